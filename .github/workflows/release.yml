@@ -44,7 +44,7 @@ jobs:
           server=$!
           until bin/orana status --check writable; do sleep 1; done
           echo pool=20 | bin/orana config put shop.properties --file - --yes
-          bin/orana backup backup
+          bin/orana backup create backup
           kill "$server"
           wait "$server"
       - uses: actions/upload-artifact@v4

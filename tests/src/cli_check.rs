@@ -41,21 +41,21 @@ pub fn check_cli(expected_service: ExpectedService<'_>, home: &Path) -> Result<(
     let expected: BTreeSet<u16> = ports.iter().copied().collect();
     let ask = |arguments: &[&str]| ask(registry, arguments);
     eventually(WAIT_TIMEOUT, || {
-        let listed = ask(&["providers", service, "--json"])?;
+        let listed = ask(&["instance", "list", service, "-o", "json"])?;
         let listed: BTreeSet<u16> = listed.as_array().into_iter().flatten().filter_map(port).collect();
         ensure!(
             listed == expected,
-            "`orana providers` lists {listed:?}, not {expected:?}"
+            "`orana instance list` lists {listed:?}, not {expected:?}"
         );
         Ok(())
     })?;
-    let services = ask(&["services", "--json"])?;
+    let services = ask(&["services", "-o", "json"])?;
     let mut names = services["services"].as_array().into_iter().flatten();
     ensure!(
         names.any(|one| one["interface"] == service),
         "`orana services` lacks `{service}`: {services}"
     );
-    let answer = ask(&["call", service, method, arguments, "--json"])?;
+    let answer = ask(&["call", service, method, arguments, "-o", "json"])?;
     ensure!(
         answer["result"].as_str().is_some_and(|result| result.contains("Ada")),
         "`orana call`: {answer}"
@@ -63,16 +63,20 @@ pub fn check_cli(expected_service: ExpectedService<'_>, home: &Path) -> Result<(
     check_watch(registry, service, expected, home)
 }
 
-/// Checks that `orana watch` reports each provider once.
+/// Checks that `orana instance watch` reports each provider once.
 fn check_watch(registry: &str, service: &str, mut missing: BTreeSet<u16>, home: &Path) -> Result<()> {
     let mut watch = Command::new(paths::orana_binary()?);
-    watch.args(["watch", service, "--json", "--registry", registry]);
-    let mut watch = PeerProcess::start(watch, "orana watch", LogFile::new(home.join("orana-watch.log")))?;
+    watch.args(["instance", "watch", service, "-o", "json", "--registry", registry]);
+    let mut watch = PeerProcess::start(
+        watch,
+        "orana instance watch",
+        LogFile::new(home.join("orana-watch.log")),
+    )?;
     watch.wait_until(WAIT_TIMEOUT, |line| {
         let line: Value = serde_json::from_str(line).ok()?;
         if line["event"] == "added" {
             let port = port(&line["entry"])?;
-            assert!(missing.remove(&port), "`orana watch` reports {port} twice");
+            assert!(missing.remove(&port), "`orana instance watch` reports {port} twice");
         }
         missing.is_empty().then_some(())
     })
@@ -88,7 +92,7 @@ pub fn check_registrations(
     home: &Path,
 ) -> Result<()> {
     eventually(WAIT_TIMEOUT, || {
-        let listed = ask(registry, &["providers", service, "--json"])?;
+        let listed = ask(registry, &["instance", "list", service, "-o", "json"])?;
         let listed = listed.as_array().into_iter().flatten();
         let mut listed: Vec<_> = listed
             .filter_map(|entry| Some((port(entry)?, entry["registered"].as_str()?.to_owned())))
@@ -102,17 +106,17 @@ pub fn check_registrations(
         expected.sort();
         ensure!(
             listed == expected,
-            "`orana providers` lists {listed:?}, not {expected:?}"
+            "`orana instance list` lists {listed:?}, not {expected:?}"
         );
         Ok(())
     })?;
-    let listed = ask(registry, &["services", "--applications", "--json"])?;
+    let listed = ask(registry, &["application", "list", "-o", "json"])?;
     for (application, _) in providers {
         let mut applications = listed["registries"][0]["applications"].as_array().into_iter().flatten();
         let found = applications.find(|one| one["application"] == *application);
         ensure!(
             found.is_some_and(|found| found["instances"] == 1),
-            "`orana services --applications` has no single instance of `{application}`: {listed}"
+            "`orana application list` has no single instance of `{application}`: {listed}"
         );
     }
     check_watch(

@@ -27,8 +27,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(400);
 /// Commands that a reader repeats until the members have noticed a change.
 const REPEATED: [&str; 5] = [
     "orana status",
-    "orana self-check",
-    "orana providers",
+    "orana cluster check",
+    "orana instance list",
     "orana explain",
     "ls ",
 ];

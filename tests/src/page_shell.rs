@@ -23,17 +23,15 @@ const RETRY_DELAY: Duration = Duration::from_millis(400);
 
 /// Commands that change nothing. They are repeated until their output is right, because clients need a moment.
 const QUESTIONS: &[&str] = &[
-    "orana address",
-    "orana applications",
-    "orana clients",
+    "orana application",
+    "orana client",
     "orana config get",
     "orana config list",
-    "orana consumers",
+    "orana service consumers",
     "orana explain",
     "orana instance list",
-    "orana journal",
-    "orana now",
-    "orana providers",
+    "orana event",
+    "orana problems",
     "orana services",
     "orana status",
     "orana znode",

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod api;
+mod applications;
 mod backup;
 mod call;
 mod capacity;
@@ -17,13 +18,13 @@ mod demo;
 mod drain;
 mod explain;
 mod export;
+mod identity;
 mod import;
 mod init;
 mod instance;
 mod login;
 mod namespace;
 mod operations;
-mod providers;
 mod registries;
 mod restore;
 mod rule;
@@ -33,8 +34,8 @@ mod shell;
 mod site_policy;
 mod sites;
 mod status;
-mod suspects;
 mod tree;
+mod version;
 mod watch;
 
 use clap::Subcommand;
@@ -43,6 +44,7 @@ use rustix::process::umask;
 
 use crate::failure::CommandError;
 use crate::operator_args::OperatorArgs;
+use crate::server_args::ServerArgs;
 
 /// Declares the commands under the headings of the help. `Name(Arguments)` runs `Arguments::run`, and
 /// `Name(Arguments) => function` runs the function.
@@ -73,114 +75,117 @@ macro_rules! commands {
 }
 
 commands! {
-    "Start" {
-        /// Try Orana: a temporary server with a small shop that runs on it
+    "Getting started" {
+        /// Try Orana with a temporary server and a sample shop
         Demo(demo::DemoCommand),
         /// Run the server
         Server(server::ServerCommand),
-        /// Log in to a server, and save it for the next commands
+        /// Log in to a server and save it as the current context
         Login(login::LoginCommand),
-        /// List the saved servers, or choose one
+        /// Revoke the session that `orana login` created and remove the saved token
+        Logout(ServerArgs) => identity::logout,
+        /// Show the server, account and namespace that commands use
+        Whoami(OperatorArgs) => identity::whoami,
+        /// Manage saved servers and their default namespaces
+        #[command(visible_alias = "contexts")]
         Context(context::ContextCommand),
     }
     "Services" {
-        /// List the services of a server or registry, or remove an empty one
-        Services(services::ServicesCommand),
-        /// List the providers of a service
-        Providers(providers::ProvidersCommand),
-        /// List the consumers of a service
-        Consumers(consumers::ConsumersCommand),
-        /// List the applications with their Dubbo versions
-        Applications(operations::SearchArgs) => operations::applications,
-        /// Register, change, list and watch instances of any service
+        /// Inspect services, their consumers and their call statistics
+        #[command(subcommand, visible_alias = "services")]
+        Service(services::ServiceCommand),
+        /// List, watch, register and update service instances
+        #[command(subcommand, visible_alias = "instances")]
         Instance(instance::InstanceCommand),
-        /// Print changes of the providers of a service until interrupted
-        Watch(watch::WatchCommand),
-        /// Call a method of a service
+        /// List applications
+        #[command(subcommand, visible_alias = "applications")]
+        Application(applications::ApplicationCommand),
+        /// Call a method of a Dubbo service
         Call(call::CallCommand),
-    }
-    "Configurations and traffic" {
-        /// List, read, publish, compare and roll back configurations
-        #[command(alias = "configs")]
-        Config(config::ConfigCommand),
-        /// List, create, rename, delete and compare namespaces
-        #[command(alias = "namespaces")]
-        Namespace(namespace::NamespaceCommand),
-        /// List and change time-outs, weights, routes and other rules of Dubbo applications
-        Rule(rule::RuleCommand),
-        /// Take a host or an instance out of all lists before it is stopped, or bring it back
+        /// Take a host or instance out of service before stopping it, or bring it back
         Drain(drain::DrainCommand),
-        /// Undo a change of rules or configurations
+    }
+    "Configs and traffic" {
+        /// Read, publish, compare and roll back configs
+        #[command(visible_alias = "configs")]
+        Config(config::ConfigCommand),
+        /// Manage Dubbo traffic rules, such as timeouts, weights and routes
+        #[command(visible_alias = "rules")]
+        Rule(rule::RuleCommand),
+        /// Manage and compare namespaces
+        #[command(visible_alias = "namespaces")]
+        Namespace(namespace::NamespaceCommand),
+        /// Undo a config or rule change
         Undo(change::UndoCommand),
     }
-    "Find a cause" {
-        /// List the problems that need an operator
-        Now(operations::ScopeArgs) => operations::now,
-        /// Find services, applications, addresses, rules and configurations
-        Search(operations::SearchArgs) => operations::search,
-        /// List everything that is registered at HOST or HOST:PORT
-        Address(operations::SearchArgs) => operations::address,
-        /// Explain which providers a call can reach and why, without calling them
+    "Troubleshooting" {
+        /// List the problems that need attention
+        #[command(subcommand, visible_alias = "problems")]
+        Problem(operations::ProblemCommand),
+        /// Show when and why instances registered, changed and were removed
+        #[command(subcommand, visible_alias = "events")]
+        Event(operations::EventCommand),
+        /// Show who changed what, and which requests were denied
+        #[command(subcommand, visible_alias = "audits")]
+        Audit(operations::AuditCommand),
+        /// Explain which providers a call can reach and why, without making the call
         Explain(explain::ExplainCommand),
-        /// Show calls, errors and times, of all services or of one
-        Monitor(operations::MonitorArgs) => operations::monitor,
-        /// Show when and why the instances of an address or service came, changed and went
-        Journal(operations::HistoryArgs) => operations::journal,
-        /// Show which user or client has made changes, and the refused requests
-        Audit(operations::AuditArgs),
-        /// List the instances whose clients may have ended, or take them out of the lists
-        Suspects(suspects::SuspectsCommand),
-        /// List the sessions, connections and pollers, or show what one of them registers and follows
-        Clients(clients::ClientsCommand),
-        /// Show the children, the data or the owner of a node, on the server or in another ZooKeeper
+        /// Inspect connected clients and what they register and subscribe to
+        #[command(visible_alias = "clients")]
+        Client(clients::ClientsCommand),
+        /// Search across services, applications, addresses, rules and configs
+        #[command(subcommand, visible_alias = "resources")]
+        Resource(operations::ResourceCommand),
+        /// Browse the ZooKeeper tree of this server or of another ZooKeeper
+        #[command(visible_alias = "znodes")]
         Znode(tree::TreeCommand),
     }
-    "Run a cluster" {
-        /// Write certificates and settings for each machine of a secure cluster
+    "Cluster management" {
+        /// Generate certificates and settings for each host of a secure cluster
         Init(init::InitCommand),
         /// Show the status of a running server
         Status(status::StatusCommand),
-        /// List the members of a cluster, or change them
+        /// Manage cluster members, check security and recover from failures
+        #[command(visible_alias = "clusters")]
         Cluster(cluster::ClusterCommand),
-        /// List the other sites that this one follows, or change the links to them
-        #[command(alias = "sites")]
+        /// Manage links to other sites
+        #[command(visible_alias = "sites")]
         Site(sites::SitesCommand),
-        /// Save the state of a running server in a file
+        /// Create and restore backups
+        #[command(subcommand, visible_alias = "backups")]
         Backup(backup::BackupCommand),
-        /// Create a data directory from a backup
-        Restore(restore::RestoreCommand),
-        /// Estimate the size of the machines for a number of applications
+        /// Estimate the CPU, memory and disk space that a deployment needs
         Capacity(capacity::CapacityCommand),
     }
     "Security" {
-        /// List and change the users of a server
-        #[command(alias = "users")]
+        /// Manage users
+        #[command(visible_alias = "users")]
         User(accounts::UsersCommand),
-        /// List, create and revoke the tokens of a server
-        #[command(alias = "tokens")]
+        /// Manage API tokens
+        #[command(visible_alias = "tokens")]
         Token(accounts::TokensCommand),
-        /// Create certificates for TLS: for the members of a cluster, and for clients
-        Certificates(certificates::CertificatesCommand),
-        /// Show open ports, defaults in use, and clients that bypass the API; fails if strangers can write rules
-        SelfCheck(OperatorArgs) => operations::self_check,
+        /// Create TLS certificates for members and clients
+        #[command(subcommand, visible_alias = "certificates")]
+        Certificate(certificates::CertificateCommand),
     }
     "Other registries" {
-        /// Copy everything from another registry, to replace it
+        /// Migrate from ZooKeeper, Nacos or Eureka
         Import(import::ImportCommand),
-        /// Copy the data to another registry, to move back to it
+        /// Copy the data to ZooKeeper or Nacos to roll back a migration
         Export(export::ExportCommand),
-        /// List the supported registries and their URL parameters
-        Registries(registries::RegistriesCommand),
-        /// Remove the expired entries of a Redis registry
-        Clean(clean::CleanCommand),
+        /// Show the supported registries, or clean up a Redis registry
+        #[command(subcommand, visible_alias = "registries")]
+        Registry(registries::RegistryCommand),
     }
-    "Shell" {
-        /// Send any request of the HTTP API, and print its answer
+    "Tools" {
+        /// Send requests to the HTTP API
+        #[command(subcommand, visible_alias = "apis")]
         Api(api::ApiCommand),
-        /// Print the script with which a shell completes these commands
-        Completions(shell::CompletionsCommand),
-        /// Write the manual pages of all commands into a directory
-        Manual(shell::ManualCommand),
+        /// Generate shell completions and man pages
+        #[command(subcommand, visible_alias = "shells")]
+        Shell(shell::ShellCommand),
+        /// Show the client and server versions
+        Version(version::VersionCommand),
     }
 }
 

@@ -1,21 +1,30 @@
 //! The definition of the whole command line, with its help in groups.
 
+#[cfg(test)]
+mod quoted_commands;
+#[cfg(test)]
+mod tests;
+
 use std::ffi::OsString;
 
 use clap::builder::Styles;
-use clap::{Command, CommandFactory, FromArgMatches, Parser};
+use clap::{Arg, Args, Command, CommandFactory, FromArgMatches, Parser};
 
 use crate::command::{CliCommand, GROUPS};
 use crate::failure::EXIT_CODES;
+use crate::namespace_args::ClusterWideArgs;
+use crate::operator_args::OperatorArgs;
 
-/// Options with a value that may also stand before the command, as in an alias `orana --context test`.
-const LEADING_OPTIONS: [&str; 4] = ["--server", "--context", "--namespace", "-n"];
+/// The verb that a noun on its own stands for.
+const DEFAULT_VERB: &str = "list";
 
 const SERVER_HELP: &str = "\
-Commands ask the server of --server, of ORANA_SERVER, of the context that `orana login` has saved, or else
-127.0.0.1:7710. -n names a namespace. `orana help COMMAND` explains a command, and `orana demo` starts a server to try.";
+Most commands have the form `orana NOUN VERB [NAME]`. A noun can be singular or plural, and on its own it means `list`.
+Use -n to select a namespace, -A for all namespaces, and -o json|yaml|wide to choose the output format.
+The server comes from --server, ORANA_SERVER or the current context, and defaults to 127.0.0.1:7710.
+Run `orana help COMMAND` for details, or `orana demo` to try things out.";
 
-/// Registry and configuration centre for Dubbo, Nacos, Eureka and ZooKeeper clients
+/// Service registry and config center for Dubbo, Nacos, Eureka and ZooKeeper clients
 #[derive(Parser)]
 #[command(name = "orana", version)]
 struct CommandLine {
@@ -25,8 +34,9 @@ struct CommandLine {
 
 /// The command of this process. Exits with code 2 for an invalid command line, and with 0 after `--help`.
 pub(crate) fn parse() -> CliCommand {
-    let arguments = with_command_first(std::env::args_os().collect());
-    let mut matches = definition().get_matches_from(arguments);
+    let root = definition();
+    let arguments = normalize(&root, std::env::args_os());
+    let mut matches = root.get_matches_from(arguments);
     match CommandLine::from_arg_matches_mut(&mut matches) {
         Ok(line) => line.command,
         Err(error) => error.exit(),
@@ -63,50 +73,47 @@ fn grouped_commands(root: &Command) -> String {
     text
 }
 
-/// Moves the [`LEADING_OPTIONS`] behind the command, because only the commands that use them accept them.
-fn with_command_first(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    let mut position = 1;
-    while let Some(argument) = arguments.get(position).and_then(|argument| argument.to_str()) {
-        match argument.split_once('=') {
-            Some((option, _)) if LEADING_OPTIONS.contains(&option) => position += 1,
-            None if LEADING_OPTIONS.contains(&argument) => position += 2,
-            _ => break,
+/// Rewrites a command line to `orana NOUN VERB [flags]`: adds `list` to a bare noun, and moves common flags behind
+/// the verb, so that an alias such as `orana --context test` works while each verb declares only the flags it uses.
+fn normalize(root: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
+    let common = ClusterWideArgs::augment_args(OperatorArgs::augment_args(Command::new("common")));
+    let mut rest = arguments.peekable();
+    let mut path = Vec::from_iter(rest.next());
+    let mut flags = Vec::new();
+    let mut command = root;
+    while command.has_subcommands()
+        && let Some(word) = rest.peek().and_then(|word| word.to_str())
+    {
+        if let Some(subcommand) = command.find_subcommand(word) {
+            command = subcommand;
+            path.extend(rest.next());
+        } else if let Some(count) = flag_length(&common, word).or_else(|| flag_length(command, word)) {
+            flags.extend(rest.by_ref().take(count));
+        } else {
+            break;
         }
     }
-    if let Some(up_to_command) = arguments.get_mut(1..=position) {
-        up_to_command.rotate_right(1);
+    // Any other word is probably a misspelled verb, which must not turn into a search term.
+    let is_list_flag = |word: &OsString| word.to_string_lossy().starts_with('-') && word != "-h" && word != "--help";
+    if command.find_subcommand(DEFAULT_VERB).is_some() && rest.peek().is_none_or(is_list_flag) {
+        path.push(DEFAULT_VERB.into());
     }
-    arguments
+    path.into_iter().chain(flags).chain(rest).collect()
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_arguments_of_a_command_collide() {
-        definition().debug_assert();
-    }
-
-    #[test]
-    fn the_help_has_each_command_once() {
-        let help = definition().render_help().to_string();
-        for command in definition().get_subcommands() {
-            let start = format!("\n  {} ", command.get_name());
-            assert_eq!(help.matches(&start).count(), 1, "{start} in {help}");
-        }
-    }
-
-    #[test]
-    fn server_and_namespace_may_stand_before_the_command() {
-        for (given, expected) in [
-            ("orana -n dev --server=a rule list", "orana rule -n dev --server=a list"),
-            ("orana services -n dev", "orana services -n dev"),
-            ("orana --server a", "orana --server a"),
-            ("orana", "orana"),
-        ] {
-            let moved = with_command_first(given.split(' ').map(OsString::from).collect());
-            assert_eq!(moved, expected.split(' ').collect::<Vec<_>>());
-        }
-    }
+/// The number of words that a flag and its value take up, or `None` if `word` is not a flag of `command`.
+fn flag_length(command: &Command, word: &str) -> Option<usize> {
+    let find = |is_match: &dyn Fn(&Arg) -> bool| command.get_arguments().find(|flag| is_match(flag));
+    let (flag, has_value) = if let Some(long) = word.strip_prefix("--") {
+        let name = long.split('=').next();
+        (find(&|flag| flag.get_long() == name)?, long.contains('='))
+    } else {
+        let short = word.strip_prefix('-')?.chars().next()?;
+        (find(&|flag| flag.get_short() == Some(short))?, word.len() > 2)
+    };
+    Some(if flag.get_action().takes_values() && !has_value {
+        2
+    } else {
+        1
+    })
 }

@@ -55,6 +55,9 @@ pub(crate) struct ConsumerArgs {
     config_center: Option<ServiceUrl>,
     #[command(flatten)]
     tls: ProviderTlsArgs,
+    /// Used if neither `--host` nor `--application` names a host.
+    #[arg(skip)]
+    pub(crate) default_host: Option<String>,
 }
 
 impl ConsumerArgs {
@@ -68,10 +71,10 @@ impl ConsumerArgs {
     }
 
     /// The name and the host of the calling application.
-    fn caller(&self) -> (&str, Option<&str>) {
+    pub(crate) fn caller(&self) -> (&str, Option<&str>) {
         match self.application.split_once('@') {
             Some((name, host)) => (name, self.host.as_deref().or(Some(host))),
-            None => (&self.application, self.host.as_deref()),
+            None => (&self.application, self.host.as_deref().or(self.default_host.as_deref())),
         }
     }
 
@@ -90,10 +93,7 @@ impl ConsumerArgs {
             ("--provider-tls", self.tls.is_on()),
         ];
         if let Some((option, _)) = own.iter().chain(unsupported).find(|(_, is_given)| *is_given) {
-            let message = format!(
-                "`{option}` works only in the namespace `public`, or with \
-                 `--registry 'nacos://HOST:8848?namespace={namespace}'`"
-            );
+            let message = format!("`{option}` cannot be used with `--via-server`");
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         let key = self.service();

@@ -25,6 +25,11 @@ pub(crate) struct SavedContexts {
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct SavedContext {
+    /// Its key in the file; empty if it has not been saved.
+    #[serde(skip)]
+    pub(crate) name: String,
+    /// The ID of the namespace that commands use without `-n`.
+    pub(crate) namespace: Option<String>,
     /// The URL of its HTTP port.
     pub(crate) server: String,
     pub(crate) ca: Option<PathBuf>,
@@ -56,7 +61,11 @@ impl SavedContexts {
         }
         let text = fs::read_to_string(&path).map_err(|error| failure(&path, error))?;
         // The whole error would quote a line, which may have a token.
-        toml::from_str(&text).map_err(|error| failure(&path, error.message()))
+        let mut saved: SavedContexts = toml::from_str(&text).map_err(|error| failure(&path, error.message()))?;
+        for (name, context) in &mut saved.contexts {
+            context.name.clone_from(name);
+        }
+        Ok(saved)
     }
 
     /// Replaces the file in one step.

@@ -48,6 +48,12 @@ impl CommandError {
         CommandError::Message(kind, message.to_string())
     }
 
+    /// The error for an unknown name. `noun` is the command that lists the known names.
+    pub(crate) fn no_such(noun: &str, name: &str) -> CommandError {
+        let message = format!("there is no {noun} `{name}`; see `orana {noun} list`");
+        CommandError::new(FailureKind::NotFound, message)
+    }
+
     /// The message, without the exit code.
     pub(crate) fn message(&self) -> &str {
         match self {

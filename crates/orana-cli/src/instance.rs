@@ -11,6 +11,9 @@ pub(crate) struct ServiceInstance {
     /// `host:port`; for a consumer only the host.
     pub(crate) address: String,
     pub(crate) application: Option<String>,
+    /// The ID of the service, including its namespace and registry group, if the entry comes from the server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) service_id: Option<String>,
     pub(crate) interface: String,
     pub(crate) group: Option<String>,
     pub(crate) version: Option<String>,
@@ -41,6 +44,7 @@ impl ServiceInstance {
         ServiceInstance {
             address: url.address(),
             application: parameter("application"),
+            service_id: None,
             interface: url.interface().unwrap_or_default().to_owned(),
             group: parameter("group"),
             version: parameter("version"),

@@ -5,8 +5,8 @@
 //!
 //! | need | part |
 //! |---|---|
-//! | the server, its TLS and its account; `--json` | [`operator_args::OperatorArgs`] |
-//! | `-n` | [`namespace_args::NamespaceArgs`] |
+//! | the server, its TLS and its account; `-o` | [`operator_args::OperatorArgs`], [`output_args`] |
+//! | `-n`, `-A` and the default namespace | [`namespace_args`] |
 //! | a question before a risky change; `--yes` | [`confirmation::ConfirmationArgs`] |
 //! | tables, differences and notes, in colour on a terminal | [`print`], [`table_cell`] |
 //! | the HTTP API of a Nacos server | [`nacos_api`] |
@@ -21,6 +21,7 @@ mod command_line;
 mod confirmation;
 mod consumer;
 mod container;
+mod consumer_source;
 mod contexts;
 mod disabled_providers;
 mod failure;
@@ -31,6 +32,7 @@ mod logging;
 mod nacos_api;
 mod namespace_args;
 mod operator_args;
+mod output_args;
 mod password;
 mod print;
 mod progress;

@@ -6,17 +6,17 @@ use orana_api::client::ApiClient;
 use serde::Serialize;
 
 use crate::failure::CommandError;
+use crate::output_args::OutputArgs;
 use crate::print;
 use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 
-/// The server, the account and `--json`. Subcommands inherit them.
+/// The server, the account and `-o`. Subcommands inherit them.
 #[derive(Args)]
 pub(crate) struct OperatorArgs {
     #[command(flatten)]
     server: ServerArgs,
-    /// Print the answer of the server as JSON
-    #[arg(long, global = true)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 impl AsRef<ServerArgs> for OperatorArgs {
@@ -26,22 +26,38 @@ impl AsRef<ServerArgs> for OperatorArgs {
 }
 
 impl OperatorArgs {
-    /// For a command without `--json`.
+    pub(crate) fn new(server: ServerArgs, output: OutputArgs) -> OperatorArgs {
+        OperatorArgs { server, output }
+    }
+
+    /// For a command without `-o`.
     pub(crate) fn of_server(server: ServerArgs) -> OperatorArgs {
-        OperatorArgs { server, json: false }
+        OperatorArgs {
+            server,
+            output: OutputArgs::default(),
+        }
     }
 
     /// For the second server of a command, which `orana login` has saved.
     pub(crate) fn of_context(&self, name: &str) -> OperatorArgs {
         OperatorArgs {
             server: ServerArgs::of_context(name),
-            json: self.json,
+            output: self.output,
         }
     }
 
-    /// Whether the user wants JSON.
-    pub(crate) fn is_json(&self) -> bool {
-        self.json
+    /// Whether the user asked for JSON or YAML.
+    pub(crate) fn is_structured(&self) -> bool {
+        self.output.is_structured()
+    }
+
+    /// Prints a document in the requested format.
+    pub(crate) fn print(&self, document: &impl Serialize) -> Result<(), CommandError> {
+        self.output.print(document)
+    }
+
+    pub(crate) fn output(&self) -> OutputArgs {
+        self.output
     }
 
     /// For a command that gives some of these arguments another meaning, before its first request.
@@ -75,11 +91,7 @@ impl OperatorArgs {
 
     /// Prints the answer, or a message about it.
     pub(crate) fn report(&self, answer: &impl Serialize, message: &str) -> Result<(), CommandError> {
-        if self.is_json() {
-            print::json(answer)
-        } else {
-            print::text(message)
-        }
+        self.output.report(answer, message)
     }
 
     /// Prints the answer, or its rows. `total` is the number of rows on all pages, if the list has pages.
@@ -90,8 +102,8 @@ impl OperatorArgs {
         rows: impl Iterator<Item = [String; N]>,
         total: Option<usize>,
     ) -> Result<(), CommandError> {
-        if self.json {
-            return print::json(answer);
+        if self.output.is_structured() {
+            return self.output.print(answer);
         }
         let rows: Vec<_> = rows.collect();
         print::table(&headings, &rows)?;

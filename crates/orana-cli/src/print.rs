@@ -1,4 +1,4 @@
-//! Writes to standard output: text, JSON and tables. Control characters are escaped, because values of a
+//! Writes to standard output: text, JSON, YAML and tables. Control characters are escaped, because values of a
 //! registry can contain any character. A terminal gets colours, unless `NO_COLOR` is set.
 
 use std::fmt::Display;
@@ -91,6 +91,28 @@ pub(crate) fn json_line(value: &impl Serialize) -> Result<(), CommandError> {
     json_text(&document)
 }
 
+/// Writes a YAML document with the same fields as [`json`].
+pub(crate) fn yaml(value: &impl Serialize) -> Result<(), CommandError> {
+    write_line(&json_to_yaml(serde_json::to_string(value))?)
+}
+
+/// Writes one document of a YAML stream.
+pub(crate) fn yaml_item(value: &impl Serialize) -> Result<(), CommandError> {
+    write_line(&format!("---\n{}", json_to_yaml(serde_json::to_string(value))?))
+}
+
+/// Going through JSON keeps both formats identical, and compiles the YAML serializer only once.
+fn json_to_yaml(json: serde_json::Result<String>) -> Result<String, CommandError> {
+    let value = json.and_then(|json| serde_json::from_str::<serde_json::Value>(&json));
+    let value = value.map_err(|error| CommandError::new(FailureKind::Failed, error))?;
+    let yaml = serde_saphyr::to_string(&value).map_err(|error| CommandError::new(FailureKind::Failed, error))?;
+    if escape_keeping_layout(&yaml) == yaml {
+        return Ok(yaml);
+    }
+    // The serializer left a character that a terminal would interpret. Escaped JSON is valid YAML with the same data.
+    Ok(escape_control_in_json(&format!("{value:#}")))
+}
+
 /// Writes a table with headings and aligned columns.
 pub(crate) fn table(headings: &[&str], rows: &[impl AsRef<[String]>]) -> Result<(), CommandError> {
     write_line(&align_columns(Some(headings), rows))
@@ -172,6 +194,18 @@ mod tests {
             "NAME    N\na       1\nlängst\n"
         );
         assert_eq!(align_columns::<[String; 2]>(None, &[]), "");
+    }
+
+    #[test]
+    fn yaml_keeps_types_and_escapes_control_characters() {
+        let yaml = |value: serde_json::Value| json_to_yaml(Ok(value.to_string())).unwrap();
+        assert_eq!(
+            yaml(serde_json::json!({"port": 80, "version": "1.0"})),
+            "port: 80\nversion: \"1.0\"\n"
+        );
+        for character in ['\u{1b}', '\u{9b}', '\u{202e}'] {
+            assert!(!yaml(format!("a{character}b").into()).contains(character));
+        }
     }
 
     #[test]

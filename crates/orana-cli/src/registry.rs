@@ -15,6 +15,9 @@ use tokio::time::timeout;
 use crate::disabled_providers::mark_disabled;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::{ServiceInstance, empty_parameter_note};
+use crate::namespace_args::AllNamespacesArgs;
+use crate::operator_args::OperatorArgs;
+use crate::output_args::OutputArgs;
 use crate::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all, query_applications,
 };
@@ -26,16 +29,39 @@ use crate::{print, suggestion};
 /// The URLs of at least one registry, as the user has written them.
 pub(crate) struct Registries(Vec<String>);
 
-/// Arguments of commands that list instances of one service.
+/// The flags of lists that can come from the server or from other registries.
 #[derive(Args)]
-pub(crate) struct ServiceArgs {
-    /// The id of a service, or [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
-    pub(crate) service: ServiceName,
+pub(crate) struct ListingArgs {
     #[command(flatten)]
     pub(crate) source: SourceArgs,
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+    #[command(flatten)]
+    all: AllNamespacesArgs,
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+impl ListingArgs {
+    /// The namespace filter for a request about `service`, or about all services.
+    pub(crate) fn namespace(&self, service: Option<&ServiceName>) -> Result<Option<String>, CommandError> {
+        self.all.or(|| match service {
+            Some(service) => self.source.namespace_of(service),
+            None => self.source.namespace.or_default(&self.source.server),
+        })
+    }
+
+    /// For lists that only the server has.
+    pub(crate) fn into_client(self) -> OperatorArgs {
+        OperatorArgs::new(self.source.server, self.output)
+    }
+}
+
+/// Arguments of commands that list the instances or consumers of one service.
+#[derive(Args)]
+pub(crate) struct ServiceArgs {
+    /// Service name, ID, or [GROUP/]INTERFACE[:VERSION]; an omitted group or version matches all
+    pub(crate) service: ServiceName,
+    #[command(flatten)]
+    pub(crate) listing: ListingArgs,
 }
 
 impl ServiceArgs {
@@ -88,8 +114,11 @@ impl ServiceArgs {
         }
         let is_empty = listings.iter().all(|listing| listing.entries.is_empty());
         match listings.as_slice() {
-            [only] if self.json => print::json(&only.entries)?,
-            _ if self.json => print::json(&AllInstanceListings { registries: &listings })?,
+            [only] if self.listing.output.is_structured() => self.listing.output.print(&only.entries)?,
+            _ if self.listing.output.is_structured() => self
+                .listing
+                .output
+                .print(&AllInstanceListings { registries: &listings })?,
             [_] if is_empty => {}
             _ => {
                 let tables = listings.iter();

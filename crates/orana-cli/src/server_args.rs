@@ -21,6 +21,7 @@ use tokio::time::{sleep, timeout};
 use crate::contexts::{SavedContext, SavedContexts};
 use crate::failure::{CommandError, FailureKind};
 use crate::local_member::LocalPort;
+use crate::namespace_args::PUBLIC;
 use crate::password;
 use crate::registry::block_on;
 use crate::server_target::{Credentials, ServerAddress, ServerTarget};
@@ -51,7 +52,7 @@ const HEADING: &str = "Server";
 pub(crate) struct ServerArgs {
     /// The HTTP port of the server: HOST[:PORT] or https://HOST:PORT [default: ORANA_SERVER, the current context, or
     /// 127.0.0.1:7710]
-    #[arg(long, alias = "http", global = true, help_heading = HEADING, value_name = "ADDRESS")]
+    #[arg(long, global = true, help_heading = HEADING, value_name = "ADDRESS")]
     server: Option<String>,
     /// A server that `orana login` has saved [default: ORANA_CONTEXT, or the current one]
     #[arg(long, global = true, help_heading = HEADING, value_name = "NAME", conflicts_with = "server")]
@@ -133,6 +134,18 @@ impl ServerArgs {
     /// The context that the command line names.
     pub(crate) fn context(&self) -> Option<&str> {
         self.context.as_deref()
+    }
+
+    /// The saved context that this command uses, if there is one.
+    pub(crate) fn saved_context(&self) -> Result<Option<SavedContext>, CommandError> {
+        let (_, context) = self.find_server(&SavedContexts::load()?)?;
+        Ok(Some(context).filter(|context| !context.server.is_empty()))
+    }
+
+    /// The ID of the namespace that commands use without `-n`.
+    pub(crate) fn default_namespace(&self) -> Result<String, CommandError> {
+        let saved = self.saved_context()?.and_then(|context| context.namespace);
+        Ok(saved.unwrap_or_else(|| PUBLIC.to_owned()))
     }
 
     /// Names the server, as `--server` does.

@@ -7,21 +7,22 @@ use orana_api::{Endpoint, MAX_PAGE_SIZE, Page};
 use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::PUBLIC;
-use crate::print;
+use crate::namespace_args::describe_namespaces;
 use crate::registry::{Registries, ServiceArgs};
 use crate::server_args::ServerArgs;
 use crate::service_name::ServiceName;
-use crate::table_cell::{TableCell, Time, row};
+use crate::table_cell::{TableCell, Time};
 
 /// Which source a command asks, for `--help`.
 pub(crate) const SOURCE_HELP: &str = "\
-The list of the server has the clients of all protocols. With --registry, it is what a Dubbo client reads there.";
+The list includes clients of all protocols. With --registry, it shows what a Dubbo client reads from that registry.";
 
 /// The services of a server that match a name.
 pub(crate) struct ServerServices<'a> {
     server: &'a ServerArgs,
     name: &'a ServiceName,
+    /// `None` for all namespaces.
+    pub(crate) namespace: Option<String>,
     pub(crate) services: Vec<Service>,
     /// A similar name, if there is no service.
     nearest: Option<String>,
@@ -35,27 +36,35 @@ pub(crate) enum ListSource<'a> {
 
 /// A provider or a consumer with its service.
 #[derive(Serialize)]
-struct ServiceEntry<'a, T> {
-    service: &'a str,
+pub(crate) struct ServiceEntry<'a, T> {
+    pub(crate) service: &'a str,
     interface: &'a str,
-    group: &'a Option<String>,
-    version: &'a Option<String>,
+    pub(crate) group: &'a Option<String>,
+    pub(crate) version: &'a Option<String>,
     #[serde(flatten)]
-    entry: T,
+    pub(crate) entry: T,
 }
 
 impl ServiceArgs {
     pub(crate) fn find(&self) -> Result<ListSource<'_>, CommandError> {
-        let source = &self.source;
+        let source = &self.listing.source;
         if let Some(products) = source.other_products_for(&self.service)? {
             return Ok(ListSource::Registries(products));
         }
-        let found = ServerServices::find(&source.server, &self.service, source.namespace_of(&self.service)?)?;
+        let found = ServerServices::find(
+            &source.server,
+            &self.service,
+            self.listing.namespace(Some(&self.service))?,
+        )?;
         // Only the instances themselves can tell whether they provide such a service.
-        let is_unknown = |service: &Service| service.state == ServiceState::Unknown && service.namespace == PUBLIC;
-        if !found.services.is_empty() && found.services.iter().all(is_unknown) {
-            let group = self.service.registry_group.as_deref();
-            return Ok(ListSource::Registries(source.server_as_registry(group)?));
+        if let Some(first) = found.services.first()
+            && found
+                .services
+                .iter()
+                .all(|service| service.state == ServiceState::Unknown && service.namespace == first.namespace)
+            && let Some(registry) = source.server_as_registry(&first.namespace, &self.service)?
+        {
+            return Ok(ListSource::Registries(registry));
         }
         Ok(ListSource::Server(found))
     }
@@ -69,7 +78,7 @@ impl<'a> ServerServices<'a> {
         namespace: Option<String>,
     ) -> Result<ServerServices<'a>, CommandError> {
         let query = |page| ListServices {
-            q: Some(name.key.interface().to_owned()),
+            q: (!name.is_any()).then(|| name.key.interface().to_owned()),
             namespace: namespace.clone(),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
@@ -85,6 +94,7 @@ impl<'a> ServerServices<'a> {
         Ok(ServerServices {
             server,
             name,
+            namespace,
             services,
             nearest,
         })
@@ -114,83 +124,41 @@ impl<'a> ServerServices<'a> {
         all_pages(self.server, query, |list| (list.page, list.consumers))
     }
 
-    pub(crate) fn print_providers(&self, is_json: bool) -> Result<(), CommandError> {
-        let mut entries = Vec::new();
-        for service in &self.services {
-            service_notes(service).into_iter().for_each(print::note);
-            let instances = self.instances(service)?;
-            entries.extend(
-                instances
-                    .into_iter()
-                    .map(|instance| ServiceEntry::new(service, instance)),
-            );
+    /// The error for an empty list of `what`, such as "instances".
+    pub(crate) fn not_found(&self, what: &str) -> CommandError {
+        let mut message = format!(
+            "no {what} of `{}` found in {}",
+            self.name.key,
+            describe_namespaces(&self.namespace)
+        );
+        if let Some(hint) = self.hint() {
+            message.push_str(&format!("; {hint}"));
         }
-        let headings = [
-            "ADDRESS",
-            "APPLICATION",
-            "GROUP",
-            "VERSION",
-            "WEIGHT",
-            "RELEASE",
-            "STARTED",
-            "NAMESPACE",
-            "THROUGH",
-            "STATE",
-        ];
-        self.print("providers", &entries, headings, provider_row, is_json)
+        CommandError::new(FailureKind::NotFound, message)
     }
 
-    pub(crate) fn print_consumers(&self, is_json: bool) -> Result<(), CommandError> {
-        let mut entries = Vec::new();
-        for service in &self.services {
-            let consumers = self.consumers(service)?;
-            entries.extend(
-                consumers
-                    .into_iter()
-                    .map(|consumer| ServiceEntry::new(service, consumer)),
-            );
+    /// Points to other namespaces in which the service has instances, or else to a similar name.
+    pub(crate) fn hint(&self) -> Option<String> {
+        if let Some(namespace) = &self.namespace
+            && self.services.iter().all(|service| service.providers == 0)
+        {
+            let mut elsewhere = ServerServices::find(self.server, self.name, None).ok()?.services;
+            elsewhere.retain(|service| service.namespace != *namespace && service.providers > 0);
+            if !elsewhere.is_empty() {
+                let namespaces = describe_namespaces(elsewhere.iter().map(|service| &service.namespace));
+                return Some(format!(
+                    "the service is registered in {namespaces}, which you can select with -n"
+                ));
+            }
         }
-        let headings = [
-            "ADDRESS",
-            "APPLICATION",
-            "GROUP",
-            "VERSION",
-            "RELEASE",
-            "STARTED",
-            "NAMESPACE",
-            "THROUGH",
-            "CLIENT",
-        ];
-        self.print("consumers", &entries, headings, consumer_row, is_json)
-    }
-
-    /// An empty list is an error, as with a registry.
-    fn print<T: Serialize, const N: usize>(
-        &self,
-        category: &str,
-        entries: &[T],
-        headings: [&str; N],
-        to_row: impl Fn(&T) -> [String; N],
-        is_json: bool,
-    ) -> Result<(), CommandError> {
-        if is_json {
-            print::json(&entries)?;
-        } else if !entries.is_empty() {
-            print::table(&headings, &entries.iter().map(to_row).collect::<Vec<_>>())?;
-        }
-        if !entries.is_empty() {
-            return Ok(());
-        }
-        let mut message = format!("the server has no {category} of `{}`", self.name.key);
-        if let Some(nearest) = &self.nearest {
-            message.push_str(&format!("; did you mean `{nearest}`?"));
-        }
-        Err(CommandError::new(FailureKind::NotFound, message))
+        self.nearest
+            .as_ref()
+            .map(|nearest| format!("did you mean `{nearest}`?"))
     }
 }
 
 impl<'a, T> ServiceEntry<'a, T> {
-    fn new(service: &'a Service, entry: T) -> ServiceEntry<'a, T> {
+    pub(crate) fn new(service: &'a Service, entry: T) -> ServiceEntry<'a, T> {
         ServiceEntry {
             service: &service.id,
             interface: &service.interface,
@@ -266,43 +234,4 @@ pub(crate) fn health(process: &Process) -> String {
         text.push_str(", provisional");
     }
     text
-}
-
-/// The protocol of its registration, or the other site that has it.
-fn through(process: &Process) -> String {
-    match &process.site {
-        Some(site) => format!("site {site}"),
-        None => process.registered_through.to_string(),
-    }
-}
-
-fn provider_row(provider: &ServiceEntry<'_, ServiceInstance>) -> [String; 10] {
-    let process = &provider.entry.process;
-    row([
-        &process.address,
-        &process.application,
-        provider.group,
-        provider.version,
-        &process.weight,
-        &process.release,
-        &Time(process.started_at),
-        &provider.entry.namespace,
-        &through(process),
-        &health(process),
-    ])
-}
-
-fn consumer_row(listed: &ServiceEntry<'_, Consumer>) -> [String; 9] {
-    let consumer = &listed.entry;
-    row([
-        &consumer.address,
-        &consumer.application,
-        listed.group,
-        listed.version,
-        &consumer.release,
-        &consumer.started_at.map(Time),
-        &consumer.namespace,
-        &consumer.registered_through.to_string(),
-        &consumer.client_version,
-    ])
 }

@@ -58,8 +58,28 @@ impl FromStr for ServiceName {
 }
 
 impl ServiceName {
+    /// Matches every service.
+    pub(crate) fn any() -> ServiceName {
+        ServiceName::of_interface("*")
+    }
+
+    /// Matches every group and version of an interface.
+    pub(crate) fn of_interface(interface: &str) -> ServiceName {
+        ServiceName {
+            key: ServiceKey::new(interface, None, None),
+            registry_group: None,
+            namespace: None,
+            literal: interface.to_owned(),
+            text: interface.to_owned(),
+        }
+    }
+
+    pub(crate) fn is_any(&self) -> bool {
+        self.key.interface() == "*"
+    }
+
     /// Whether it has more than the name of a plain service or of an interface.
-    pub(crate) fn is_qualified(&self) -> bool {
+    fn is_qualified(&self) -> bool {
         self.text.contains([':', '@'])
     }
 

@@ -26,14 +26,6 @@ pub(crate) struct SourceArgs {
     pub(crate) server: ServerArgs,
 }
 
-/// Where the consumers of a service find it.
-pub(crate) enum ServiceSource {
-    /// The command can be such a consumer.
-    Registries(Registries),
-    /// A namespace of the server. Only Nacos clients can use it, so the command asks the API for operators.
-    Namespace(String),
-}
-
 impl SourceArgs {
     /// The other products, if the command is to use them.
     pub(crate) fn other_products(&self) -> Option<Registries> {
@@ -57,33 +49,20 @@ impl SourceArgs {
         Ok(products)
     }
 
-    /// The id of the namespace that `-n` or the name of the service has.
-    pub(crate) fn namespace_of(&self, name: &ServiceName) -> Result<Option<String>, CommandError> {
-        match (self.namespace.resolve(&self.server)?, &name.namespace) {
-            (Some(given), Some(in_name)) if given != *in_name => {
-                let message = format!("`-n` names the namespace `{given}`, but the service is in `{in_name}`");
-                Err(CommandError::new(FailureKind::Usage, message))
-            }
-            (given, in_name) => Ok(given.or_else(|| in_name.clone())),
-        }
+    /// The ID of the namespace in which to look for this service.
+    pub(crate) fn namespace_of(&self, name: &ServiceName) -> Result<String, CommandError> {
+        self.namespace.of_service(&self.server, name)
     }
 
-    /// Where the consumers of this service find it.
-    pub(crate) fn of_service(&self, name: &ServiceName) -> Result<ServiceSource, CommandError> {
-        if let Some(products) = self.other_products_for(name)? {
-            return Ok(ServiceSource::Registries(products));
-        }
-        Ok(match self.namespace_of(name)? {
-            Some(namespace) if namespace != PUBLIC => ServiceSource::Namespace(namespace),
-            _ => ServiceSource::Registries(self.server_as_registry(name.registry_group.as_deref())?),
-        })
-    }
-
-    /// The namespace `public` of the server, for the SDK.
-    pub(crate) fn server_as_registry(&self, group: Option<&str>) -> Result<Registries, CommandError> {
-        // A missing or silent server gets the time-out and the message of all other commands.
-        self.server.download("/health/live", |_| Ok(()))?;
-        Ok(Registries::new(vec![registry_url(self.server.target()?, group)]))
+    /// The server as a registry of the SDK, which can ask Dubbo 3 instances for metadata that the server lacks.
+    /// `None` in namespaces that `orana://` does not serve.
+    pub(crate) fn server_as_registry(
+        &self,
+        namespace: &str,
+        name: &ServiceName,
+    ) -> Result<Option<Registries>, CommandError> {
+        let url = registry_url(self.server.target()?, name.registry_group.as_deref());
+        Ok((namespace == PUBLIC).then(|| Registries::new(vec![url])))
     }
 }
 
@@ -108,4 +87,32 @@ fn registry_url(target: &ServerTarget, group: Option<&str>) -> String {
         }
     }
     format!("orana://{account}{}?{}", target.server.address, parameters.join("&"))
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_core::ServiceUrl;
+    use orana_tls::TlsClientFiles;
+
+    use super::*;
+
+    #[test]
+    fn the_registry_url_carries_the_credentials_and_tls_files() {
+        let target = ServerTarget {
+            server: "registry".parse().unwrap(),
+            tls: Some(TlsClientFiles {
+                authority: Some("/ca.pem".into()),
+                ..TlsClientFiles::default()
+            }),
+            credentials: Credentials::Password {
+                user: "ada".to_owned(),
+                password: "a &+b".to_owned(),
+            },
+            allows_plain: false,
+        };
+        let url = ServiceUrl::parse(&registry_url(&target, None)).unwrap();
+        assert_eq!(url.password(), Some("a%20%26%2Bb"));
+        assert_eq!(url.parameter("ssl-enabled"), Some("true"));
+        assert_eq!(url.parameter("ssl-ca"), Some("/ca.pem"));
+    }
 }

@@ -131,9 +131,9 @@ fn the_command_line_takes_ids_and_names() {
         let cluster = FrontendCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         api.command("namespace create dev --name 开发")?;
-        api.command("namespace rename 开发 tries")?;
-        api.command("namespace describe tries anything")?;
-        let shown = api.command("namespace describe dev")?;
+        api.command("namespace update 开发 --name tries")?;
+        api.command("namespace update tries --description anything")?;
+        let shown = api.command("namespace get dev")?;
         ensure!(
             shown.contains("tries") && shown.contains("anything") && !shown.contains("public"),
             "{shown}"
@@ -172,7 +172,7 @@ fn commands_and_pages_find_a_service_with_separators_in_its_name() {
             )?;
             let id = format!("{name}@DEFAULT_GROUP@dev");
             for named in [&format!("{name} -n dev"), &id] {
-                let providers = api.command(&format!("providers {named}"))?;
+                let providers = api.command(&format!("instance list {named}"))?;
                 ensure!(providers.contains(&format!("10.0.0.1:{port}")), "{named}: {providers}");
             }
             api.expect(200, &format!("GET /services/{}", encode_segment(&id)), "")?;

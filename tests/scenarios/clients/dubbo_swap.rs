@@ -271,7 +271,7 @@ fn import_server(scenario: &TestScenario, original: &TestServer) -> Result<TestS
     import.args([
         "--zookeeper",
         &successor.address(),
-        "--http",
+        "--server",
         &successor.admin().to_string(),
     ]);
     let output = import.output()?;

@@ -39,14 +39,23 @@ const HOSTILE_CLIENTS: usize = 1000;
 /// Maximum additional memory of the server in MiB while they are connected.
 const MAX_HOSTILE_MEMORY_MIB: u64 = 48;
 
-/// Certificates of `orana certificates` for this machine and for one client.
+/// Certificates of `orana certificate create` for this machine and for one client.
 struct Certificates(PathBuf);
 
 impl Certificates {
     fn create(scenario: &TestScenario, name: &str) -> Result<Certificates> {
         let directory = scenario.dir().join(name);
         let out = directory.to_string_lossy();
-        let names = ["certificates", "--for", "localhost", "--clients", "shop", "--out", &out];
+        let names = [
+            "certificate",
+            "create",
+            "--for",
+            "localhost",
+            "--clients",
+            "shop",
+            "--out",
+            &out,
+        ];
         let (code, text) = orana(&names)?;
         ensure!(code == Some(0), "{text}");
         Ok(Certificates(directory))

@@ -63,7 +63,7 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
         let address = cluster.server(followers[0]).admin().to_string();
         let file = scenario.dir().join("backup");
         let text = thread::scope(|scope| {
-            let saving = scope.spawn(|| orana(&["backup", "--server", &address], &file));
+            let saving = scope.spawn(|| orana(&["backup", "create", "--server", &address], &file));
             cluster.kill(&[leader])?;
             saving.join().map_err(|_| anyhow::anyhow!("a thread panicked"))?
         })?;
@@ -76,7 +76,7 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
             fs::remove_dir_all(cluster.server(number).data())?;
         }
         let data = cluster.server(0).data();
-        let restore = ["restore", file.to_str().context("a path")?, "--data"];
+        let restore = ["backup", "restore", file.to_str().context("a path")?, "--data"];
         orana(&restore, &data)?;
         let again = run_orana(&restore, &data)?;
         ensure!(

@@ -84,7 +84,7 @@ fn register_applications(scenario: &TestScenario, machines: &PageMachines) -> Re
     eventually(TIMEOUT, || {
         let services = machines.run("w", "orana services")?.to_lowercase();
         ensure!(services.contains("cart") && services.contains("python"), "{services}");
-        let check = machines.run("w", "orana self-check")?;
+        let check = machines.run("w", "orana cluster check")?;
         ensure!(
             check.matches("crossed the network without TLS: 1").count() == 3,
             "{check}"

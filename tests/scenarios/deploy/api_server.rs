@@ -40,7 +40,7 @@ impl ApiServer {
     pub(super) fn start(directory: &Path) -> Result<ApiServer> {
         let shell = ReaderShell::new(directory, &TOOLS)?;
         shell.run(
-            "orana certificates --for api --out api-certificates
+            "orana certificate create --for api --out api-certificates
              echo secret,reader,reader,system:masters > tokens.csv
              kubectl config set-cluster test --server=https://127.0.0.1:6443 \
                --certificate-authority=api-certificates/api/ca.pem

@@ -105,7 +105,7 @@ clientAddresses: false";
         shell.run(
             "kubectl create namespace orana
              kubectl label namespace orana pod-security.kubernetes.io/enforce=restricted
-             orana certificates --for orana --out own
+             orana certificate create --for orana --out own
              kubectl -n orana create secret generic certificate --from-file=tls.crt=own/orana/certificate.pem \
                --from-file=tls.key=own/orana/key.pem --from-file=ca.crt=own/orana/ca.pem
              kubectl -n orana create secret generic password --from-literal=password=my-own-password

@@ -43,7 +43,7 @@ fn consumers_with_both_addresses_call_the_provider_and_obey_the_rule() {
             .start(&reader, "shop-nacos")?;
         let commands = page.section("Set a first rule")?.commands()?;
         reader.shell.run(commands.last().context("the slow call")?)?;
-        let consumers = reader.run_line("orana consumers com.example.api.StockService")?;
+        let consumers = reader.run_line("orana service consumers com.example.api.StockService")?;
         ensure!(consumers.contains("nacos"), "{consumers}");
         Ok(())
     });
@@ -72,7 +72,7 @@ fn provider_and_consumer_log_in_at_a_secured_cluster_with_both_addresses() {
             let mut stock = secure(provider(&mut reader, &page, DUBBO)?)?.start(&reader, &format!("stock-{scheme}"))?;
             let _shop = secure(consumer(&mut reader, &page, DUBBO)?)?.start(&reader, &format!("shop-{scheme}"))?;
             reader.shell.run(&page.section("Run them")?.commands()?[0])?;
-            let providers = reader.run_line("orana providers com.example.api.StockService")?;
+            let providers = reader.run_line("orana instance list com.example.api.StockService")?;
             ensure!(providers.contains(scheme), "{providers}");
             stock.stop(WAIT_TIMEOUT)?;
         }

@@ -67,7 +67,10 @@ impl<'s> GuideReader<'s> {
     pub(super) fn with_secured_cluster(scenario: &'s TestScenario) -> Result<GuideReader<'s>> {
         let home = scenario.dir().join("reader");
         let mut shell = PageShell::new(&home)?;
-        run_line(&mut shell, "orana certificates --for 127.0.0.1 --out certificates")?;
+        run_line(
+            &mut shell,
+            "orana certificate create --for 127.0.0.1 --out certificates",
+        )?;
         let certificates = home.join("certificates/127.0.0.1");
         fs::copy(certificates.join("ca.pem"), home.join("ca.pem"))?;
         shell.replace("/etc/shop", home.display());

@@ -89,7 +89,7 @@ impl<'a> SmokeTest<'a> {
     }
 
     fn run(&self) -> Result<()> {
-        output_of(&mut self.command("certificates --for 127.0.0.1 --out tls"))?;
+        output_of(&mut self.command("certificate create --for 127.0.0.1 --out tls"))?;
         let mut server = self.start_server()?;
         self.write()?;
         eventually(WAIT_LIMIT, || self.check_reads())?;

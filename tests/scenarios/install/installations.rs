@@ -35,7 +35,7 @@ fn follow_the_page(machine: &SystemdMachine, sections: &Sections) -> Result<()> 
     ensure!(machine.run(&format!("stat -c %U /proc/{process}"))? == "orana\n");
     machine.run("echo pool=20 | orana config put shop.properties --file - --yes")?;
     // The limits of the unit must let the server find out that this client is root.
-    machine.run("orana backup /root/backup")?;
+    machine.run("orana backup create /root/backup")?;
 
     // The same version once more runs the scripts of an upgrade.
     machine.follow(&page.section(sections.upgrade)?)?;
@@ -96,7 +96,7 @@ fn the_files_of_init_work_within_the_limits_of_the_unit() {
             "echo correct-horse-battery | orana user setup admin
              echo correct-horse-battery | orana login --user admin",
         )?;
-        machine.wait_for("orana self-check")?;
+        machine.wait_for("orana cluster check")?;
         machine.wait_for("test -n \"$(ls /var/lib/orana/backups)\"").map(drop)
     });
 }

@@ -80,7 +80,7 @@ fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
         }
         let changes = json!([{"change": "timeout: 250 -> timeout: 777"}, {"change": "(none) -> timeout: 250"}]);
         wait_for(&api, "audit?q=time-out", json!({"entries": changes}))?;
-        ensure!(api.command("audit timeout")?.contains("250 -> timeout: 777"));
+        ensure!(api.command("audit list timeout")?.contains("250 -> timeout: 777"));
         Ok(())
     });
 }
@@ -230,13 +230,13 @@ fn check_lists(api: &AdminClient) -> Result<()> {
     let (_, file) = orana_tests::http::request(api.port, "GET", "/v1/services?format=csv&q=stock", "", "")?;
     ensure!(file.lines().count() == 2 && file.contains(STOCK), "{file}");
     for (command, expected) in [
-        ("now", "org.example.Price"),
-        ("search stock", STOCK),
+        ("problems", "org.example.Price"),
+        ("resource list stock", STOCK),
         ("applications", "2.7.23"),
-        ("address 10.0.0.1", STOCK),
-        ("self-check", "zookeeper"),
-        ("api GET /v1/centre", "members"),
-        ("api GET /v1/services?format=csv", STOCK),
+        ("instance list --address 10.0.0.1", STOCK),
+        ("cluster check", "zookeeper"),
+        ("api request GET /v1/centre", "members"),
+        ("api request GET /v1/services?format=csv", STOCK),
     ] {
         let output = api.command(command)?;
         ensure!(output.contains(expected), "orana {command}: {output}");
@@ -373,6 +373,6 @@ fn check_journal(api: &AdminClient, ports: FrontendPorts) -> Result<()> {
         let entries = json!({"total": 2, "entries": [{"event": event}, {"event": "registered"}]});
         wait_for(api, &format!("journal?subject=10.0.0.{number}"), entries)?;
     }
-    ensure!(api.command("journal 10.0.0.1")?.contains("drained"));
+    ensure!(api.command("event list 10.0.0.1")?.contains("drained"));
     Ok(())
 }

@@ -31,10 +31,10 @@ fn check_nodes(scenario: &TestScenario) -> Result<()> {
     ensure!(ask("list", "/shop/a", &[])? == (Some(0), String::new()));
     ensure!(ask("get", "/shop/a", &[])? == (Some(0), "first\n".into()));
 
-    let (_, out) = ask("stat", "/shop", &["--json"])?;
+    let (_, out) = ask("stat", "/shop", &["-o", "json"])?;
     let stat: Value = serde_json::from_str(&out)?;
     ensure!(stat["path"] == "/shop" && stat["stat"]["numChildren"] == 2, "{out}");
-    let (_, out) = ask("get", "/shop/a", &["--json"])?;
+    let (_, out) = ask("get", "/shop/a", &["-o", "json"])?;
     let node: Value = serde_json::from_str(&out)?;
     ensure!(node["data"] == "first" && node["stat"]["dataLength"] == 5, "{out}");
 
@@ -69,7 +69,7 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     )?;
     let admin = server.admin().to_string();
 
-    let (code, out) = orana(&["services", "--json", "--server", &admin])?;
+    let (code, out) = orana(&["services", "-o", "json", "--server", &admin])?;
     let list: Value = serde_json::from_str(&out)?;
     ensure!(code == Some(0) && list["total"] == 1, "{out}");
     let cart = json!({
@@ -79,7 +79,7 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     });
     ensure!(list["services"] == json!([cart]), "{out}");
 
-    let (code, out) = orana(&["status", "--json", "--server", &admin])?;
+    let (code, out) = orana(&["status", "-o", "json", "--server", &admin])?;
     let status: Value = serde_json::from_str(&out)?;
     ensure!(
         code == Some(0) && status["role"].is_string() && status["version"].is_string(),

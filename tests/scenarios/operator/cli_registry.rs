@@ -35,20 +35,20 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     let registry = format!("zookeeper://{}", server.address());
     let ask = |arguments: &[&str]| orana(&[arguments, &["--registry", &registry]].concat());
 
-    let (code, out, error) = ask(&["providers", SERVICE])?;
+    let (code, out, error) = ask(&["instance", "list", SERVICE])?;
     ensure!(
         code == Some(3) && out.is_empty(),
         "there is no provider yet: {code:?} {out}"
     );
     ensure!(error.contains(SERVICE), "{error}");
-    let (code, out, _) = ask(&["providers", SERVICE, "--json"])?;
+    let (code, out, _) = ask(&["instance", "list", SERVICE, "-o", "json"])?;
     ensure!(
         (code, out.trim()) == (Some(3), "[]"),
         "there is no provider yet: {code:?} {out}"
     );
 
     let mut watch = Command::new(paths::orana_binary()?);
-    watch.args(["watch", SERVICE, "--json", "--registry", &registry]);
+    watch.args(["instance", "watch", SERVICE, "-o", "json", "--registry", &registry]);
     let mut watch = PeerProcess::start(watch, "watch", LogFile::new(scenario.dir().join("watch.log")))?;
 
     let application = DubboApplication::new(scenario, dubbo, server.address()).without_centres(Duration::from_secs(6));
@@ -63,11 +63,11 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     seen(&mut watch, "added").context("`watch` reports the provider")?;
 
     let consumer = application.start_consumer("consumer")?.ready()?;
-    let (code, out, _) = ask(&["services", "--json"])?;
+    let (code, out, _) = ask(&["services", "-o", "json"])?;
     let list: Value = serde_json::from_str(&out)?;
     let counted = json!([{"interface": SERVICE, "group": null, "version": null, "providers": 1, "consumers": 1}]);
     ensure!(code == Some(0) && list["services"] == counted, "{out}");
-    let (_, out, _) = ask(&["providers", SERVICE, "--json"])?;
+    let (_, out, _) = ask(&["instance", "list", SERVICE, "-o", "json"])?;
     let list: Value = serde_json::from_str(&out)?;
     ensure!(
         list[0]["address"] == *address && list[0]["application"] == "provider",
@@ -75,15 +75,15 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     );
     let url = list[0]["url"].as_str().unwrap_or_default();
     ensure!(url.starts_with(&format!("dubbo://{address}/{SERVICE}?")), "{url}");
-    let (_, out, _) = ask(&["consumers", SERVICE, "--json"])?;
+    let (_, out, _) = ask(&["service", "consumers", SERVICE, "-o", "json"])?;
     let list: Value = serde_json::from_str(&out)?;
     ensure!(list[0]["application"] == "consumer" && list.get(1).is_none(), "{out}");
-    let (_, out, _) = ask(&["providers", SERVICE])?;
+    let (_, out, _) = ask(&["instance", "list", SERVICE])?;
     ensure!(out.contains(&address) && out.starts_with("ADDRESS"), "{out}");
 
     let misspelled = SERVICE.replace("ee", "e");
     let meant = format!("did you mean `{SERVICE}`?");
-    for command in [&["providers", &*misspelled][..], &["call", &misspelled, "greet"]] {
+    for command in [&["instance", "list", &*misspelled][..], &["call", &misspelled, "greet"]] {
         let (code, out, error) = ask(command)?;
         ensure!(
             code == Some(3) && out.is_empty() && error.contains(&meant),
@@ -105,7 +105,8 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
         "20",
         "--concurrency",
         "4",
-        "--json",
+        "-o",
+        "json",
     ];
     let (code, out, _) = orana(
         &[
@@ -124,7 +125,7 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
         );
     }
 
-    let (code, out, error) = ask(&["call", SERVICE, "leave", "[]", "--json"])?;
+    let (code, out, error) = ask(&["call", SERVICE, "leave", "[]", "-o", "json"])?;
     let call: Value = serde_json::from_str(&out)?;
     ensure!(code != Some(0) && call["error"]["code"].is_u64(), "{code:?} {out}");
     ensure!(
@@ -138,7 +139,8 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
         r#"["Ada", 2000]"#,
         "--timeout",
         "200",
-        "--json",
+        "-o",
+        "json",
     ])?;
     let call: Value = serde_json::from_str(&out)?;
     ensure!(code == Some(1) && call["error"]["kind"] == "timeout", "{out}");

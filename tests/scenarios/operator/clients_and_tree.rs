@@ -156,7 +156,7 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
         })?;
 
         let api = AdminClient::new(cluster.ports[0].http);
-        let listed = api.command("clients stock 10.0.0.1:20880")?;
+        let listed = api.command("client list stock 10.0.0.1:20880")?;
         ensure!(
             listed.lines().count() == 2 && listed.contains("Dubbo 3.3.6"),
             "{listed}"
@@ -166,7 +166,7 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
             .last()
             .and_then(|line| line.split(' ').next())
             .context("an id")?;
-        ensure!(api.command(&format!("clients {id}"))?.contains("/lock"));
+        ensure!(api.command(&format!("client get {id}"))?.contains("/lock"));
         ensure!(
             api.command("znode stat /lock")?.contains(id),
             "the owner is a client of another member"
@@ -252,7 +252,7 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
         ensure!(last_page.page.total == 120 && last_page.nodes[0].name == "100");
         let api = AdminClient::new(ports.http);
         ensure!(api.command("znode list /jobs")?.lines().count() == 120);
-        ensure!(api.command("znode get /binary --json")?.contains("/wA="));
+        ensure!(api.command("znode get /binary -o json")?.contains("/wA="));
         api.expect(403, "GET /v1/tree/node?path=/vault", "")?;
         api.expect(404, "GET /v1/tree/node?path=/absent", "")?;
         api.expect(422, "GET /v1/tree/children?path=audit", "")?;

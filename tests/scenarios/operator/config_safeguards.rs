@@ -96,7 +96,7 @@ fn a_deletion_and_a_second_undo_are_called_by_their_names() {
         write(&api, "a=1")?;
         let output = api.command("config delete G/pay.properties")?;
         let (_, undo) = output
-            .split_once("deleted; undo it with `orana ")
+            .split_once("deleted in namespace `public`; undo it with `orana ")
             .context(output.clone())?;
         let undo = undo.trim_end().trim_end_matches('`');
         api.command(undo)?;

@@ -147,10 +147,10 @@ fn pages_and_commands_show_the_numbers_of_the_api() {
         ensure_fields(&service, json!({"providers": 3, "taking_calls": 2}))?;
 
         let command = |arguments: &str| Ok::<Value, anyhow::Error>(serde_json::from_str(&api.command(arguments)?)?);
-        for side in ["providers", "consumers"] {
-            let listed = command(&format!("{side} {STOCK} --json"))?;
+        for (side, list) in [("providers", "instance list"), ("consumers", "service consumers")] {
+            let listed = command(&format!("{list} {STOCK} -o json"))?;
             ensure!(json!(listed.as_array().map(Vec::len)) == service[side], "{listed}");
-            ensure!(command("services --json")?["services"][0][side] == service[side]);
+            ensure!(command("services -o json")?["services"][0][side] == service[side]);
         }
         ensure!(api.command("services")?.contains("degraded (2 of 3)"));
         let mut browser = Browser::new(api.port);
@@ -176,10 +176,10 @@ fn an_empty_service_is_removed_by_a_command_or_a_form() {
                 "POST /v1/instances",
                 json!({"service": service, "address": "10.0.0.1:80", "ttl": "1h"}),
             )?;
-            ensure!(api.command(&format!("services --remove {service}")).is_err());
+            ensure!(api.command(&format!("service delete {service}")).is_err());
             api.command(&format!("instance deregister {service} 10.0.0.1:80"))?;
         }
-        api.command("services --remove cart")?;
+        api.command("service delete cart")?;
         let mut browser = Browser::new(api.port);
         browser.open("/services/mail")?.shows(&["Remove the service"])?;
         browser.submit("/services/mail/remove", "confirm", &[])?;

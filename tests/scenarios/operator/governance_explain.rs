@@ -157,7 +157,7 @@ fn compare(runtime: &Runtime, reference: &Reference, registry: &str, case: &Expl
     let calls = with_attachments(reference, case);
     let mut line = vec!["explain", INTERFACE, "--method", "find", "--args", r#"["vip"]"#];
     line.extend(["--application", "shop", "--parameter", "region=hangzhou"]);
-    line.extend(["--parameter", "retries=0", "--registry", registry, "--json"]);
+    line.extend(["--parameter", "retries=0", "--registry", registry, "-o", "json"]);
     let pairs: Vec<String> = case
         .attachments
         .iter()

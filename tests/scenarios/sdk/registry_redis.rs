@@ -763,7 +763,7 @@ fn the_command_clean_removes_only_expired_entries() {
         ];
         redis.request_all(&entries.map(|(url, expiry)| cmd("HSET").arg(key).arg(url).arg(expiry).take()))?;
         let output = std::process::Command::new(orana_tests::paths::orana_binary()?)
-            .args(["clean", "--registry", &format!("redis://{}", redis.address())])
+            .args(["registry", "clean", &format!("redis://{}", redis.address())])
             .output()?;
         ensure!(
             output.stdout == b"removed h:1 from the providers of a.B\nexpired entries removed: 1\n",

@@ -268,8 +268,8 @@ fn a_completely_full_disk_leaves_reads_and_loses_no_acknowledged_data() {
 fn check_backup(scenario: &TestScenario, server: &TestServer, written: &AcknowledgedWrites) -> Result<()> {
     let (backup, data) = (scenario.dir().join("backup"), scenario.dir().join("restored"));
     let admin = server.admin().to_string();
-    run_orana(&["backup", "--server", &admin], &backup)?;
-    run_orana(&["restore", &backup.to_string_lossy(), "--data"], &data)?;
+    run_orana(&["backup", "create", "--server", &admin], &backup)?;
+    run_orana(&["backup", "restore", &backup.to_string_lossy(), "--data"], &data)?;
     let mut restored = scenario.start_server(ServerSetup::new(ServerProduct::Orana).data(&data))?;
     written.check(&mut RawClient::connect(restored.port(), SESSION_MS)?)?;
     restored.kill()

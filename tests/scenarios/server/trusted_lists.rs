@@ -135,7 +135,7 @@ fn a_client_whose_connection_was_lost_is_hidden_until_it_returns() {
         wait_for_ports(far, &[4, 5, 6])?;
         let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
         ensure!(tree.data("/services/shop/2")?.is_some() && tree.data("/lock")?.is_some());
-        let printed = AdminClient::new(far.http).command("suspects")?;
+        let printed = AdminClient::new(far.http).command("instance list --suspect")?;
         ensure!(printed.matches("lost_connection").count() == 3, "{printed}");
 
         let _resumed = RawClient::open(far.zookeeper, &ConnectOptions::resume(20_000, dying_session))?;
@@ -178,8 +178,11 @@ fn a_hold_needs_more_than_half_of_a_service_and_ends_with_new_instances_or_a_rel
         wait_for(far, "replaced", 4, 0)?;
         wait_for(far, "released", 8, 6)?;
         let api = AdminClient::new(far.http);
-        let printed = api.command("suspects release released --reason crashed")?;
-        ensure!(printed.contains("6 suspects have left"), "{printed}");
+        let printed = api.command("instance evict released --reason crashed")?;
+        ensure!(
+            printed.contains("evicted 6 suspect instances in namespace `public`"),
+            "{printed}"
+        );
         wait_for(far, "released", 2, 0)?;
         ensure!(api.get("audit")?.to_string().contains("release suspects"));
         eventually(TIMEOUT, || ensure_fields(&api.get("suspects")?, json!({"total": 0})))

@@ -154,7 +154,7 @@ impl<'a> SiteProof<'a> {
     }
 
     fn list_both(&mut self, local: &ProviderProcess) -> Result<()> {
-        let policy = format!("sites policy {}", self.applications.service());
+        let policy = format!("site policy update {}", self.applications.service());
         self.east.command(&format!("{policy} both"))?;
         self.move_without_failure(&[local.port, self.in_west.port, self.in_north.port])?;
         if self.applications.framework == Framework::SpringCloud {

@@ -74,11 +74,15 @@ fn configurations_and_rules_are_compared_and_cloned_between_sites() {
 
         put(&east, "dubbo", RULE, RULE_TEXT)?;
         let rules = "orana rule diff --with-context west";
-        expect(shell, rules, &["GROUP KEY STATE", &format!("dubbo {RULE} only here")])?;
-        expect(shell, all, &["…", "wrote 2; …"])?;
+        expect(
+            shell,
+            rules,
+            &["GROUP DATA_ID STATE", &format!("dubbo {RULE} only here")],
+        )?;
+        expect(shell, all, &["…", "wrote 2 in namespace …; …"])?;
         ensure!(text(&west, "public", "dubbo", RULE)? == RULE_TEXT);
         ensure!(text(&west, "public", "DEFAULT_GROUP", "cart.yaml")? == "password: hunter2\n");
-        expect(shell, rules, &["GROUP KEY STATE", &format!("dubbo {RULE} same")])?;
+        expect(shell, rules, &["GROUP DATA_ID STATE", &format!("dubbo {RULE} same")])?;
 
         check_other_namespace(shell, &west)?;
 
@@ -98,7 +102,7 @@ fn check_other_namespace(shell: &mut PageShell, west: &TestSite) -> Result<()> {
         .expect(201, "POST /v1/namespaces", json!({"id": "prod", "name": "prod"}))?;
     let diff = "orana config diff --with-context west --with-namespace prod";
     expect(shell, diff, &["…", "DEFAULT_GROUP shop.yaml only here", "…"])?;
-    expect(shell, clone, &["…", "wrote 2; …"])?;
+    expect(shell, clone, &["…", "wrote 2 in namespace …; …"])?;
     ensure!(text(west, "prod", "COPY", "shop.yaml")? == "timeout: 5s\n");
     expect(shell, diff, &["…", "COPY shop.yaml only in west"]).map(drop)
 }

@@ -278,9 +278,9 @@ fn the_last_instance_is_drained_only_while_another_site_can_take_over() {
         ensure_refused(&east, &drain, last)?;
         east.command(&format!("drain {IN_WEST} --end"))?;
 
-        east.command("sites policy shop local")?;
+        east.command("site policy update shop local")?;
         ensure_refused(&east, &drain, last)?;
-        east.command("sites policy shop both")?;
+        east.command("site policy update shop both")?;
         to_west.relay.cut();
         east.wait_for_link("west", |link| {
             link.state == LinkState::NoAnswer && link.shown_count == 1

@@ -243,7 +243,16 @@ fn a_link_is_limited_by_its_options_its_token_and_access_lists() {
             (&everything, " --service sh*", vec![1], vec![], vec![3]),
             (&only_bank, "", vec![], vec![2], vec![]),
         ] {
-            east.command(&format!("sites add west --url {} --token {token}{options}", west.url()))?;
+            let exists = !east.operate(&ListSites {})?.links.is_empty();
+            let (verb, wrong_verb, refusal) = if exists {
+                ("update", "create", "already exists")
+            } else {
+                ("create", "update", "no site `west`")
+            };
+            let link = format!("west --url {} --token {token}{options}", west.url());
+            ensure_refused(&east, &format!("site {wrong_verb} {link}"), refusal)?;
+            east.command(&format!("site {verb} {link}"))?;
+            ensure!(east.command("site get west")?.contains(&west.url()));
             let link = east.wait_following("west")?;
             ensure!(
                 link.instance_count == of_shop.len() + of_bank.len() + of_dev.len(),
@@ -403,16 +412,16 @@ fn a_link_is_tried_before_it_is_stored() {
                 "needs `https://`",
             ),
         ] {
-            ensure_refused(&east, &format!("sites add {arguments}"), expected)?;
+            ensure_refused(&east, &format!("site create {arguments}"), expected)?;
         }
         ensure_refused(
             &nameless,
-            &format!("sites add east --url {}", east.url()),
+            &format!("site create east --url {}", east.url()),
             "has no name",
         )?;
         ensure!(east.operate(&ListSites {})?.links.is_empty());
 
-        east.command(&format!("sites add west --url {url} --token {token} {right}"))?;
+        east.command(&format!("site create west --url {url} --token {token} {right}"))?;
         wait_for_ports(&east, "shop", &[1])
     });
 }

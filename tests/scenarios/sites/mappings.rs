@@ -68,8 +68,8 @@ fn the_policy_local_keeps_other_applications_out_of_a_mapping_and_operators_lear
         let west = TestSite::start(scenario, "west")?;
         provide(&east, "bank", "1", &["a.Pay"])?;
         tree(&east)?.put("/dubbo/mapping/a.Send", "gone")?;
-        east.command("sites policy bank local")?;
-        east.command("sites policy a.Send local")?;
+        east.command("site policy update bank local")?;
+        east.command("site policy update a.Send local")?;
         provide(&west, "other", "2", &["a.Pay", "a.Send", "a.Free"])?;
         provide(&west, "gone", "3", &[])?;
         let _link = east.follow(&west)?;
@@ -78,18 +78,18 @@ fn the_policy_local_keeps_other_applications_out_of_a_mapping_and_operators_lear
         wait_for_mapping(&east, "a.Send", "gone")?;
         wait_for_ports(&east, "gone", &[])?;
 
-        east.command("sites policy bank fallback")?;
+        east.command("site policy update bank fallback")?;
         wait_for_mapping(&east, "a.Pay", "bank,other")?;
         let detour = "site-leaves-by-mapping".to_owned();
         let codes = reason_codes(&east, "a.Pay")?;
         ensure!(codes.first() == Some(&detour), "{codes:?}");
         ensure!(reason_codes(&east, "bank")?.contains(&detour));
 
-        east.command("sites policy a.Pay local")?;
+        east.command("site policy update a.Pay local")?;
         wait_for_ports(&east, "other", &[])?;
         ensure!(!reason_codes(&east, "a.Pay")?.contains(&detour));
-        east.command("sites policy a.Pay fallback")?;
-        east.command("sites policy a.Send fallback")?;
+        east.command("site policy update a.Pay fallback")?;
+        east.command("site policy update a.Send fallback")?;
         wait_for_ports(&east, "gone", &[3])?;
         ensure!(east.operate(&ListSitePolicies::default())?.policies.is_empty());
         Ok(())

@@ -301,17 +301,17 @@ fn the_command_line_sets_a_policy_and_says_why_a_call_leaves_the_site() {
             );
             Ok(())
         };
-        expect("providers g/org.shop.Cart:1.0", &["site west"])?;
+        expect("instance list g/org.shop.Cart:1.0", &["site west"])?;
         expect("explain g/org.shop.Cart:1.0 --method find", &[leaves, "127.0.0.1:2001"])?;
         expect("explain g/org.shop.Cart:1.0", &[leaves])?;
-        expect("sites policy", &["all services have the policy fallback"])?;
-        expect("sites policy g/org.shop.Cart:1.0", &[leaves, "1 shown", "has none"])?;
+        expect("site policy", &["all services have the policy fallback"])?;
+        expect("site policy get g/org.shop.Cart:1.0", &[leaves, "1 shown", "has none"])?;
         expect(
-            "sites policy org.shop.Cart local -n public",
+            "site policy update org.shop.Cart local -n public",
             &["has the policy local", "waiting"],
         )?;
-        expect("sites policy --json", &["org.shop.Cart:1.0:g"])?;
+        expect("site policy -o json", &["org.shop.Cart:1.0:g"])?;
         expect("explain g/org.shop.Cart:1.0 --method find", &["its policy is `local`"])?;
-        expect("sites policy org.shop.Cart never", &["fallback, both, local"])
+        expect("site policy update org.shop.Cart never", &["fallback, both, local"])
     });
 }

@@ -61,7 +61,7 @@ impl<'s> ShopApplications<'s> {
         }
     }
 
-    /// The name of the service for `orana sites policy`.
+    /// The name of the service for `orana site policy`.
     pub(super) fn service(&self) -> &'static str {
         match self.framework {
             Framework::DubboByInterface => SERVICE,

@@ -29,11 +29,11 @@ const COMPLETIONS: [(&str, &str); 3] = [
 pub(super) fn collect(program: &BuiltProgram, contents: &Path) -> Result<()> {
     files::copy(&program.path, &contents.join("bin/orana"))?;
     for (shell, path) in COMPLETIONS {
-        let script = output(program.command().args(["completions", shell]))?;
+        let script = output(program.command().args(["shell", "completion", shell]))?;
         files::write(&contents.join(path), script)?;
     }
     let pages = files::empty_directory(contents.join("share/man/man1"))?;
-    output(program.command().arg("manual").arg(pages))?;
+    output(program.command().args(["shell", "man"]).arg(pages))?;
 
     // Only what Git knows: somebody who has tried `deploy/` may have left keys there.
     let tracked = output(

@@ -30,7 +30,7 @@ const START_POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[command(after_help = "New passwords are read from the terminal or from standard input.")]
 pub(crate) struct UsersCommand {
     #[command(subcommand)]
-    action: Option<UserAction>,
+    action: UserAction,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -39,6 +39,11 @@ pub(crate) struct UsersCommand {
 enum UserAction {
     /// List the users (the default)
     List,
+    /// Show a user
+    Get {
+        /// The name of the user
+        name: String,
+    },
     /// Create the first administrator with the one-time secret of the server
     Setup {
         /// The name of the administrator
@@ -107,7 +112,7 @@ struct AccountArgs {
 #[derive(Args)]
 pub(crate) struct TokensCommand {
     #[command(subcommand)]
-    action: Option<TokenAction>,
+    action: TokenAction,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -116,6 +121,11 @@ pub(crate) struct TokensCommand {
 enum TokenAction {
     /// List the tokens (the default)
     List,
+    /// Show a token
+    Get {
+        /// The name of the token
+        name: String,
+    },
     /// Create a token, and print it once
     Create {
         #[command(flatten)]
@@ -166,8 +176,9 @@ impl DataDirectory {
 impl UsersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
-        match self.action.unwrap_or(UserAction::List) {
-            UserAction::List => list_users(client),
+        match self.action {
+            UserAction::List => list_users(client, None),
+            UserAction::Get { name } => list_users(client, Some(name)),
             UserAction::Reset(directory) => {
                 print::text(&directory.with_secret(client.as_ref(), |secret| secret.draw(true))?)?;
                 print::note(
@@ -237,11 +248,11 @@ impl UsersCommand {
                     by_certificate,
                     ..ChangeUser::default()
                 })?;
-                client.report(&user, &describe("changed", &user))
+                client.report(&user, &describe("updated", &user))
             }
             UserAction::Delete { name } => {
                 let user = client.send(&RemoveUser { name, reason: None })?;
-                client.report(&user, &describe("removed", &user))
+                client.report(&user, &describe("deleted", &user))
             }
         }
     }
@@ -250,8 +261,9 @@ impl UsersCommand {
 impl TokensCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
-        match self.action.unwrap_or(TokenAction::List) {
-            TokenAction::List => list_tokens(client),
+        match self.action {
+            TokenAction::List => list_tokens(client, None),
+            TokenAction::Get { name } => list_tokens(client, Some(name)),
             TokenAction::Create { account, duration } => {
                 let created = client.send(&AddToken {
                     name: account.name,
@@ -307,11 +319,20 @@ fn describe(verb: &str, user: &User) -> String {
     format!("{verb} {} ({})", user.name, user.role)
 }
 
-fn list_users(client: &OperatorArgs) -> Result<(), CommandError> {
-    let list = client.send(&ListUsers {
+fn list_users(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError> {
+    let mut list = client.send(&ListUsers {
+        q: only.clone(),
         size: Some(MAX_PAGE_SIZE),
         ..ListUsers::default()
     })?;
+    if let Some(name) = &only {
+        list.users.retain(|user| user.name == *name);
+        list.page.total = list.users.len();
+        let user = list.users.first().ok_or_else(|| CommandError::no_such("user", name))?;
+        if client.is_structured() {
+            return client.print(user);
+        }
+    }
     let rows = list.users.iter().map(|user| {
         row([
             &user.name,
@@ -323,17 +344,29 @@ fn list_users(client: &OperatorArgs) -> Result<(), CommandError> {
     });
     client.print_rows(
         &list,
-        ["NAME", "ROLE", "PATTERNS", "DIGEST_MD5", "BY_CERTIFICATE"],
+        ["NAME", "ROLE", "SCOPES", "DIGEST_MD5", "BY_CERTIFICATE"],
         rows,
         Some(list.page.total),
     )
 }
 
-fn list_tokens(client: &OperatorArgs) -> Result<(), CommandError> {
-    let list = client.send(&ListTokens {
+fn list_tokens(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError> {
+    let mut list = client.send(&ListTokens {
+        q: only.clone(),
         size: Some(MAX_PAGE_SIZE),
         ..ListTokens::default()
     })?;
+    if let Some(name) = &only {
+        list.tokens.retain(|token| token.name == *name);
+        list.page.total = list.tokens.len();
+        let token = list
+            .tokens
+            .first()
+            .ok_or_else(|| CommandError::no_such("token", name))?;
+        if client.is_structured() {
+            return client.print(token);
+        }
+    }
     let rows = list.tokens.iter().map(|token| {
         row([
             &token.name,
@@ -343,6 +376,6 @@ fn list_tokens(client: &OperatorArgs) -> Result<(), CommandError> {
             &token.used_at.map(Time),
         ])
     });
-    let headings = ["NAME", "ROLE", "PATTERNS", "EXPIRES_AT", "USED_AT"];
+    let headings = ["NAME", "ROLE", "SCOPES", "EXPIRES_AT", "USED_AT"];
     client.print_rows(&list, headings, rows, Some(list.page.total))
 }

@@ -2,15 +2,30 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use http::Method;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 
+/// The verbs of `orana api`.
+#[derive(Subcommand)]
+pub(crate) enum ApiCommand {
+    /// Send a request and print the response
+    Request(RequestArgs),
+}
+
+impl ApiCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            ApiCommand::Request(arguments) => arguments.run(),
+        }
+    }
+}
+
 #[derive(Args)]
-pub(crate) struct ApiCommand {
+pub(crate) struct RequestArgs {
     /// GET, POST, PUT or DELETE
     method: Method,
     /// For example /v1/services?state=no_provider; /v1/openapi.json lists all
@@ -24,7 +39,7 @@ pub(crate) struct ApiCommand {
     client: OperatorArgs,
 }
 
-impl ApiCommand {
+impl RequestArgs {
     /// Prints JSON indented, and other formats as they are.
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let body = match &self.file {
@@ -41,7 +56,7 @@ impl ApiCommand {
         let is_export = target.contains("format=jsonl") || target.contains("format=csv");
         let document: &[u8] = if answer.is_empty() { b"null" } else { &answer };
         match serde_json::from_slice::<serde_json::Value>(document) {
-            Ok(document) if !is_export => print::json(&document),
+            Ok(document) if !is_export => self.client.print(&document),
             _ => print::bytes(&answer),
         }
     }

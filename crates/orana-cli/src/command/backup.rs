@@ -1,21 +1,40 @@
-//! `orana backup`: saves the state of a running server in a file.
+//! `orana backup create`: saves the state of a running server in a file.
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use age::Encryptor;
-use clap::Args;
+use clap::{Args, Subcommand};
 use orana_server::{BackupChecker, BackupHeader, parse_recipient};
 use tempfile::NamedTempFile;
 
+use super::restore::RestoreCommand;
 use crate::failure::{CommandError, FailureKind};
 use crate::server_args::ServerArgs;
 use crate::{print, progress};
 
-/// The arguments of `orana backup`.
+/// The verbs of `orana backup`.
+#[derive(Subcommand)]
+pub(crate) enum BackupCommand {
+    /// Save the state of a running server to a file
+    Create(Box<CreateArgs>),
+    /// Create a data directory from a backup
+    Restore(RestoreCommand),
+}
+
+impl BackupCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            BackupCommand::Create(arguments) => arguments.run(),
+            BackupCommand::Restore(arguments) => arguments.run(),
+        }
+    }
+}
+
+/// The arguments of `orana backup create`.
 #[derive(Args)]
-pub(crate) struct BackupCommand {
+pub(crate) struct CreateArgs {
     /// The file, or `-` for standard output. An existing file is replaced once the backup is complete
     file: PathBuf,
     /// Encrypt the backup for this public key of age (age1…); several keys can each decrypt it
@@ -25,7 +44,7 @@ pub(crate) struct BackupCommand {
     server: ServerArgs,
 }
 
-impl BackupCommand {
+impl CreateArgs {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let encryptor = encryptor(&self.recipient)?;
         if self.file == Path::new("-") {

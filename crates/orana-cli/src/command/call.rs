@@ -14,11 +14,13 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::consumer::ConsumerArgs;
+use crate::consumer_source::ConsumerSource;
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::parse_call_timeout;
+use crate::output_args::OutputArgs;
 use crate::print;
-use crate::registry::{Registries, block_on, failure_kind, refused_by_provider};
-use crate::source_args::{ServiceSource, SourceArgs};
+use crate::registry::{block_on, failure_kind, refused_by_provider};
+use crate::source_args::SourceArgs;
 
 /// Maximum size of a printed result. A small value can expand to a huge document, because it can refer to
 /// itself many times.
@@ -44,6 +46,9 @@ pub(crate) struct CallCommand {
     /// Call this provider directly, without a registry
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["registry", "server", "context", "namespace"])]
     address: Option<String>,
+    /// Have the server make the call, for providers that this host cannot reach. Requires the operator role
+    #[arg(long, conflicts_with_all = ["registry", "address"])]
+    via_server: bool,
     /// Time-out of a call, for example 300ms or 2s; as in Dubbo, a number without a unit means milliseconds
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_call_timeout)]
     timeout: Duration,
@@ -56,9 +61,8 @@ pub(crate) struct CallCommand {
     /// Number of concurrent calls
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     concurrency: u64,
-    /// Print one JSON object per call
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 /// The result of one call, for JSON.
@@ -100,7 +104,7 @@ impl CallFailure {
 }
 
 impl CallCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
+    pub(crate) fn run(mut self) -> Result<(), CommandError> {
         let arguments = parse_arguments(&self.arguments)?;
         if let Some(types) = &self.types
             && types.len() != arguments.len()
@@ -115,13 +119,14 @@ impl CallCommand {
         if self.address.is_some() {
             return block_on(self.call(None, arguments));
         }
-        match self.source.of_service(&self.consumer.name)? {
-            ServiceSource::Registries(registries) => block_on(self.call(Some(registries), arguments)),
-            ServiceSource::Namespace(namespace) => self.call_through_server(&namespace),
+        if self.via_server {
+            return self.call_through_server(&self.source.namespace_of(&self.consumer.name)?);
         }
+        let source = ConsumerSource::open(&self.source, &mut self.consumer)?;
+        block_on(self.call(Some(&source), arguments))
     }
 
-    async fn call(self, source: Option<Registries>, arguments: Vec<Value>) -> Result<(), CommandError> {
+    async fn call(self, source: Option<&ConsumerSource>, arguments: Vec<Value>) -> Result<(), CommandError> {
         let (application, reference) = self.reference(source).await?;
         let call = Arc::new((self, reference, arguments));
         let left = Arc::new(AtomicU64::new(call.0.times));
@@ -155,11 +160,11 @@ impl CallCommand {
         call.0.summarize(done)
     }
 
-    /// Creates the reference, through a registry or directly. With `--json`, a failure is printed like a
+    /// Creates the reference, through a registry or directly. With `-o json`, a failure is printed like a
     /// failed call.
-    async fn reference(&self, source: Option<Registries>) -> Result<(Application, Reference), CommandError> {
+    async fn reference(&self, source: Option<&ConsumerSource>) -> Result<(Application, Reference), CommandError> {
         let registries = match &source {
-            Some(source) => source.to_urls()?,
+            Some(source) => source.registries.to_urls()?,
             None => Vec::new(),
         };
         let started = Instant::now();
@@ -186,7 +191,7 @@ impl CallCommand {
                     failure.message = format!("{}; {hint}", failure.message);
                 }
                 let error = CommandError::new(failure.failure, &failure.message);
-                if self.json {
+                if self.output.is_structured() {
                     self.print(&CallReport {
                         result: None,
                         error: Some(failure),
@@ -201,8 +206,8 @@ impl CallCommand {
     }
 
     fn print(&self, report: &CallReport) -> Result<(), CommandError> {
-        if self.json {
-            return print::json_line(report);
+        if self.output.is_structured() {
+            return self.output.print_item(report);
         }
         if self.times > 1 {
             return Ok(());
@@ -226,7 +231,7 @@ impl CallCommand {
         let calls = done.len();
         done.sort_by_key(|(elapsed, _)| *elapsed);
         let failed = done.iter().filter(|(_, failure)| failure.is_some()).count();
-        if self.times > 1 && !self.json {
+        if self.times > 1 && !self.output.is_structured() {
             let at = |share: usize| {
                 done.get((calls * share / 100).min(calls.saturating_sub(1)))
                     .map_or(0, |(elapsed, _)| *elapsed)
@@ -272,9 +277,9 @@ impl CallCommand {
         }
     }
 
-    /// Formats a result as JSON: in one line with `--json`, else indented.
+    /// Formats a result as JSON: in one line with `-o json`, else indented.
     fn format_result(&self, value: &Value) -> Result<Box<RawValue>, CallFailure> {
-        let text = if self.json {
+        let text = if self.output.is_structured() {
             json::to_text(value, MAX_RESULT_BYTES)
         } else {
             json::to_pretty_text(value, MAX_RESULT_BYTES)

@@ -4,6 +4,7 @@
 use clap::Args;
 
 use crate::failure::CommandError;
+use crate::output_args::OutputArgs;
 use crate::print;
 
 const IDLE_BYTES: f64 = 25e6;
@@ -38,9 +39,8 @@ pub(crate) struct CapacityCommand {
     /// Average length of an encoded URL
     #[arg(long, value_name = "BYTES", default_value_t = 2_000)]
     url_bytes: u32,
-    /// Print JSON
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 impl CapacityCommand {
@@ -104,8 +104,8 @@ impl CapacityCommand {
         let rows = self
             .estimate()
             .map(|(name, label, value)| (name, label, (value * 100.0).round() / 100.0));
-        if self.json {
-            return print::json(&serde_json::Value::from_iter(
+        if self.output.is_structured() {
+            return self.output.print(&serde_json::Value::from_iter(
                 rows.map(|(name, _, value)| (name, value)),
             ));
         }
@@ -134,7 +134,7 @@ mod tests {
                 instances,
                 consumers: 20,
                 url_bytes: 2_000,
-                json: false,
+                output: OutputArgs::default(),
             };
             let [_, _, (.., resident), ..] = fleet.estimate();
             assert!((0.95..1.2).contains(&(resident / measured)), "{resident}");

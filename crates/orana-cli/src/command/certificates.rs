@@ -1,17 +1,32 @@
-//! `orana certificates`: creates an authority and the certificates of the members of a cluster and of its
+//! `orana certificate create`: creates an authority and the certificates of the members of a cluster and of its
 //! clients.
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use orana_tls::{CertificateRequest, TlsError, create_certificates};
 
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
 
-/// The arguments of `orana certificates`.
+/// The verbs of `orana certificate`.
+#[derive(Subcommand)]
+pub(crate) enum CertificateCommand {
+    /// Create certificates, and a certificate authority (CA) if there is none yet
+    Create(CreateArgs),
+}
+
+impl CertificateCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            CertificateCommand::Create(arguments) => arguments.run(),
+        }
+    }
+}
+
+/// The arguments of `orana certificate create`.
 #[derive(Args)]
-pub(crate) struct CertificatesCommand {
+pub(crate) struct CreateArgs {
     /// Host names or IP addresses of the machines. Each gets a certificate
     #[arg(
         long = "for",
@@ -33,7 +48,7 @@ pub(crate) struct CertificatesCommand {
     out: PathBuf,
 }
 
-impl CertificatesCommand {
+impl CreateArgs {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let request = CertificateRequest {
             members: without_duplicates(self.names),

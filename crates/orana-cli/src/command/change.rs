@@ -10,6 +10,7 @@ use super::operations::one_of;
 use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::parse_address;
+use crate::namespace_args::{NamespaceArgs, describe_namespaces};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 
@@ -28,7 +29,7 @@ Examples:
 Rules are for Dubbo. `orana instance update` changes the weight of other instances.")]
 pub(super) struct IntentCommand {
     /// The setting
-    #[arg(value_parser = one_of::<IntentKind>(INTENTS))]
+    #[arg(value_name = "TEMPLATE", value_parser = one_of::<IntentKind>(INTENTS))]
     intent: IntentKind,
     /// Duration, retries, load balancer, weight, percent, allowed hosts, tag, or the providers of a route
     value: Option<String>,
@@ -95,9 +96,10 @@ pub(crate) struct UndoCommand {
 }
 
 impl IntentCommand {
-    pub(super) fn run(self, client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: &NamespaceArgs) -> Result<(), CommandError> {
+        let namespace = namespace.of_subject(client, self.fields.service.first().map(String::as_str))?;
         let mut request = self.fields.into_request(self.intent);
-        request.namespace = namespace;
+        request.namespace = Some(namespace);
         if let Some(value) = &self.value {
             set_value(&mut request, value)?;
         }
@@ -176,13 +178,18 @@ pub(super) fn report(client: &OperatorArgs, change: &ChangeResult, outcome: &str
     for warning in &change.warnings {
         print::note(format_args!("warning: {warning}"));
     }
-    if client.is_json() {
-        return print::json(change);
+    if client.is_structured() {
+        return client.print(change);
     }
     for write in &change.writes {
         print::diff(&format!("--- {}\n{}", write.name.key, write.diff))?;
     }
     print::text(&describe(change, outcome))
+}
+
+/// The namespaces that a change wrote to, such as "namespace `dev`".
+pub(super) fn changed_namespaces(change: &ChangeResult) -> String {
+    describe_namespaces(change.writes.iter().map(|write| &write.name.namespace))
 }
 
 fn describe(change: &ChangeResult, outcome: &str) -> String {
@@ -205,7 +212,10 @@ fn describe(change: &ChangeResult, outcome: &str) -> String {
         }
     }
     lines.push(match &change.id {
-        Some(id) => format!("{outcome}; undo it with `orana undo {id}`"),
+        Some(id) => format!(
+            "{outcome} in {}; undo it with `orana undo {id}`",
+            changed_namespaces(change)
+        ),
         None => "nothing was written".to_owned(),
     });
     lines.join("\n")

@@ -1,4 +1,4 @@
-//! `orana clean`: removes the expired entries of a Redis registry, once or at an interval.
+//! `orana registry clean`: removes the expired entries of a Redis registry, once or at an interval.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::registry::{block_on, parse_registry};
 #[derive(Args, Debug)]
 pub(crate) struct CleanCommand {
     /// The registry, for example redis://127.0.0.1:6379
-    #[arg(long, value_name = "URL")]
+    #[arg(value_name = "URL")]
     registry: String,
     /// Keep running, and clean at this interval, for example 30s
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]

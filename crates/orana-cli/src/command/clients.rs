@@ -1,11 +1,11 @@
 //! `orana clients`: the clients of all members, or what one of them registers and follows.
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use orana_api::clients::{Client, ClientUse, GetClient, ListClients};
 use orana_api::{MAX_PAGE_SIZE, Protocol, parse_term};
 
 use crate::failure::CommandError;
-use crate::namespace_args::NamespaceArgs;
+use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::{Time, row};
@@ -15,35 +15,57 @@ const PROTOCOLS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
 /// The arguments of `orana clients`.
 #[derive(Args)]
 pub(crate) struct ClientsCommand {
-    /// The id of a client, to show what it registers and follows. Or words from addresses, applications and SDKs
-    #[arg(value_name = "ID|WORD")]
+    #[command(subcommand)]
+    action: ClientAction,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Subcommand)]
+enum ClientAction {
+    /// List the sessions, connections and polling clients of all members (the default)
+    List(ListArgs),
+    /// Show what a client registers, subscribes to and listens to
+    Get {
+        /// Client ID, as shown by `orana client list`
+        id: String,
+    },
+}
+
+#[derive(Args)]
+struct ListArgs {
+    /// Filter by words in the ID, address, application or SDK
     words: Vec<String>,
-    /// Only clients of this protocol
+    /// Filter by protocol
     #[arg(long, value_parser = PROTOCOLS)]
     protocol: Option<String>,
     #[command(flatten)]
     namespace: NamespaceArgs,
     #[command(flatten)]
-    client: OperatorArgs,
+    all: AllNamespacesArgs,
 }
 
 impl ClientsCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
+        match &self.action {
+            ClientAction::List(arguments) => self.list(arguments),
+            ClientAction::Get { id } => self.show(id),
+        }
+    }
+
+    fn list(&self, arguments: &ListArgs) -> Result<(), CommandError> {
+        let namespace = arguments.all.or(|| arguments.namespace.or_default(&self.client))?;
         let list = self.client.send(&ListClients {
-            namespace: self.namespace.resolve(&self.client)?,
-            protocol: self
+            namespace: namespace.clone(),
+            protocol: arguments
                 .protocol
                 .as_deref()
                 .and_then(|name| parse_term::<Protocol>(name).ok()),
-            q: Some(self.words.join(" ")).filter(|words| !words.is_empty()),
+            q: Some(arguments.words.join(" ")).filter(|words| !words.is_empty()),
             size: Some(MAX_PAGE_SIZE),
             ..ListClients::default()
         })?;
-        if let [id] = &self.words[..]
-            && list.clients.iter().any(|client| client.id == *id)
-        {
-            return self.show(id);
-        }
+        note_if_empty(list.page.total, namespace.as_deref());
         for member in &list.silent_members {
             print::note(format_args!("{member} does not answer, so its clients are missing"));
         }

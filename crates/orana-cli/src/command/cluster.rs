@@ -11,12 +11,13 @@ use orana_api::cluster::{
 };
 use orana_api::status::ProvisionalChanges;
 
+use crate::command::operations::self_check;
 use crate::command::status::format_size;
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::{Address, parse_address};
 use crate::instance::or_dash;
+use crate::operator_args::OperatorArgs;
 use crate::print;
-use crate::server_args::ServerArgs;
 
 /// The arguments of `orana cluster`.
 #[derive(Args)]
@@ -25,16 +26,17 @@ use crate::server_args::ServerArgs;
 )]
 pub(crate) struct ClusterCommand {
     #[command(flatten)]
-    server: ServerArgs,
-    /// Print JSON
-    #[arg(long, global = true)]
-    json: bool,
+    client: OperatorArgs,
     #[command(subcommand)]
-    change: Option<ClusterChange>,
+    action: ClusterAction,
 }
 
 #[derive(Subcommand)]
-enum ClusterChange {
+enum ClusterAction {
+    /// List the members (the default)
+    List,
+    /// Check for open ports, unsafe defaults and failed backups; fails if anonymous remote clients can write rules
+    Check,
     /// Add a member. If no member has the address yet, print the command line that starts it
     AddMember {
         /// Address under which the other members will reach the new one
@@ -71,17 +73,15 @@ enum ClusterChange {
 
 impl ClusterCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        // These need no running server.
-        match &self.change {
-            Some(ClusterChange::Recover(command)) => return command.run(),
-            Some(ClusterChange::Skip(command)) => return command.run(),
-            _ => {}
-        }
-        let cluster = self.server.send(&GetCluster {})?;
-        match &self.change {
-            None | Some(ClusterChange::Recover(_) | ClusterChange::Skip(_)) => self.print_members(&cluster),
-            Some(ClusterChange::AddMember { address }) => self.add(address),
-            Some(ClusterChange::RemoveMember { member }) => {
+        let read_cluster = || self.client.send(&GetCluster {});
+        match &self.action {
+            ClusterAction::List => self.print_members(&read_cluster()?),
+            ClusterAction::Check => self_check(&self.client),
+            ClusterAction::Recover(command) => command.run(),
+            ClusterAction::Skip(command) => command.run(),
+            ClusterAction::AddMember { address } => self.add(address),
+            ClusterAction::RemoveMember { member } => {
+                let cluster = read_cluster()?;
                 let member = find(&cluster, member)?;
                 let result = format!("{} was removed; stop its process if it still runs", describe(member));
                 self.apply(
@@ -91,7 +91,8 @@ impl ClusterCommand {
                     &result,
                 )
             }
-            Some(ClusterChange::ReplaceMember { old, new }) => {
+            ClusterAction::ReplaceMember { old, new } => {
+                let cluster = read_cluster()?;
                 let old = find(&cluster, old)?;
                 let new = find(&cluster, new)?;
                 let request = ReplaceMember {
@@ -104,14 +105,16 @@ impl ClusterCommand {
                     &format!("{} has replaced {}; {advice}", describe(new), describe(old)),
                 )
             }
-            Some(ClusterChange::TransferLeader { member }) => {
+            ClusterAction::TransferLeader { member } => {
+                let cluster = read_cluster()?;
                 let member = find(&cluster, member)?;
                 let request = TransferLeadership {
                     member: member.id.clone(),
                 };
                 self.apply(&request, &format!("{} leads", describe(member)))
             }
-            Some(ClusterChange::PromoteMember { member }) => {
+            ClusterAction::PromoteMember { member } => {
+                let cluster = read_cluster()?;
                 let member = find(&cluster, member)?;
                 let request = PromoteMember {
                     member: member.id.clone(),
@@ -123,20 +126,15 @@ impl ClusterCommand {
 
     /// Sends a change, and prints the changed cluster or the sentence `result`.
     fn apply(&self, change: &impl Endpoint, result: &str) -> Result<(), CommandError> {
-        let changed = self.server.send(change)?;
-        if self.json {
-            print::json(&changed)
-        } else {
-            print::text(result)
-        }
+        self.client.report(&self.client.send(change)?, result)
     }
 
     fn add(&self, address: &str) -> Result<(), CommandError> {
-        let added = self.server.send(&AddMember {
+        let added = self.client.send(&AddMember {
             address: address.to_owned(),
         })?;
         match &added {
-            _ if self.json => print::json(&added),
+            _ if self.client.is_structured() => self.client.print(&added),
             MemberAddition::NotRunning(join) => print::text(&format!(
                 "Start the new member with an empty data directory. It gets a vote once it has received the log.\n\n  {}",
                 join.command
@@ -146,8 +144,8 @@ impl ClusterCommand {
     }
 
     fn print_members(&self, cluster: &Cluster) -> Result<(), CommandError> {
-        if self.json {
-            return print::json(cluster);
+        if self.client.is_structured() {
+            return self.client.print(cluster);
         }
         if let Some(removal) = &cluster.removal {
             print::note(format_args!("{removal}; ask another member for the present list"));

@@ -15,7 +15,7 @@ use orana_api::configs::{ConfigSummary, ListConfigs};
 pub(super) use self::name::TextScope;
 pub(super) use self::transfer::{ImportArgs, PolicyArg, abort_error};
 use crate::failure::CommandError;
-use crate::namespace_args::{NamespaceArgs, PUBLIC};
+use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::{Time, row};
@@ -23,7 +23,7 @@ use crate::table_cell::{Time, row};
 #[derive(Args)]
 pub(crate) struct ConfigCommand {
     #[command(subcommand)]
-    action: Option<ConfigAction>,
+    action: ConfigAction,
     #[command(flatten)]
     namespace: NamespaceArgs,
     #[command(flatten)]
@@ -37,7 +37,7 @@ enum ConfigAction {
     #[command(flatten)]
     Text(Box<TextAction>),
     /// Give a text to some clients first, and then to all or to none
-    #[command(subcommand)]
+    #[command(subcommand, visible_alias = "canaries")]
     Canary(Box<gray::GrayAction>),
     /// Write the configurations of a Nacos MySQL dump, a ZIP file or a directory as one change
     Import(transfer::ImportArgs),
@@ -68,7 +68,7 @@ pub(super) enum TextAction {
     Delete(write::DeleteArgs),
 }
 
-#[derive(Args, Default)]
+#[derive(Args)]
 struct ListArgs {
     /// Only those with these words in their name or text
     words: Option<String>,
@@ -87,23 +87,32 @@ struct ListArgs {
     /// List the deleted ones, which `rollback` restores
     #[arg(long)]
     deleted: bool,
+    #[command(flatten)]
+    all: AllNamespacesArgs,
 }
 
 impl ConfigCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         let namespace = self.namespace.resolve(client)?;
-        let or_public = |namespace: Option<String>| namespace.unwrap_or_else(|| PUBLIC.to_owned());
+        let or_default = |namespace: Option<String>| namespace.map_or_else(|| client.as_ref().default_namespace(), Ok);
         let scope = |namespace| TextScope {
             client,
             namespace,
             is_rule: false,
         };
-        match self.action.unwrap_or(ConfigAction::List(ListArgs::default())) {
-            ConfigAction::List(arguments) => arguments.run(client, namespace),
-            ConfigAction::Import(arguments) => arguments.run(client, namespace).map(drop),
-            ConfigAction::Export(arguments) => arguments.run(client, or_public(namespace)),
-            ConfigAction::Clone(arguments) => arguments.run(client, or_public(namespace)),
+        match self.action {
+            ConfigAction::List(arguments) => {
+                let namespace = arguments.all.or(|| or_default(namespace))?;
+                arguments.run(client, namespace)
+            }
+            ConfigAction::Import(arguments) => {
+                // The namespace of a context limits a SQL dump just as `-n` does.
+                let of_context = Some(or_default(None)?).filter(|id| id != crate::namespace_args::PUBLIC);
+                arguments.run(client, namespace.or(of_context)).map(drop)
+            }
+            ConfigAction::Export(arguments) => arguments.run(client, or_default(namespace)?),
+            ConfigAction::Clone(arguments) => arguments.run(client, or_default(namespace)?),
             ConfigAction::Text(action) => action.run(&scope(namespace)),
             ConfigAction::Canary(action) => action.run(&scope(namespace)),
         }
@@ -128,7 +137,7 @@ impl TextAction {
 impl ListArgs {
     fn run(self, client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
         let list = client.send(&ListConfigs {
-            namespace,
+            namespace: namespace.clone(),
             group: self.group,
             config_type: self.config_type,
             application: self.application,
@@ -138,6 +147,7 @@ impl ListArgs {
             size: Some(MAX_PAGE_SIZE),
             ..ListConfigs::default()
         })?;
+        note_if_empty(list.page.total, namespace.as_deref());
         if !list.complete {
             print::note("warning: the search had no time for all texts; name a namespace or a group");
         }
@@ -158,13 +168,13 @@ impl ListArgs {
         let headings = [
             "NAMESPACE",
             "GROUP",
-            "KEY",
+            "DATA_ID",
             "TYPE",
             "VERSION",
             "AT",
             "USER",
             "CLIENT",
-            "GRAY SINCE",
+            "CANARY_SINCE",
         ];
         client.print_rows(&list, headings, rows, Some(list.page.total))
     }

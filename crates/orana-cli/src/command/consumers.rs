@@ -1,15 +1,18 @@
-//! `orana consumers SERVICE`: lists the consumers of a service.
+//! `orana service consumers SERVICE`: lists the consumers of a service.
 
 use clap::Args;
+use orana_api::processes::Consumer;
 use orana_core::Category;
 
 use crate::failure::CommandError;
 use crate::instance::{ServiceInstance, or_dash};
+use crate::output_args::OutputArgs;
+use crate::print;
 use crate::registry::ServiceArgs;
-use crate::server_service::{ListSource, SOURCE_HELP};
-use crate::table_cell::utc;
+use crate::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry};
+use crate::table_cell::{Time, row, utc};
 
-/// The arguments of `orana consumers`.
+/// The arguments of `orana service consumers`.
 #[derive(Args)]
 #[command(after_help = SOURCE_HELP)]
 pub(crate) struct ConsumersCommand {
@@ -20,7 +23,7 @@ pub(crate) struct ConsumersCommand {
 impl ConsumersCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let registries = match self.about.find()? {
-            ListSource::Server(services) => return services.print_consumers(self.about.json),
+            ListSource::Server(services) => return list_server(&services, self.about.listing.output),
             ListSource::Registries(registries) => registries,
         };
         let headings = [
@@ -32,11 +35,55 @@ impl ConsumersCommand {
             "RELEASE",
             "STARTED",
         ];
-        self.about.list(&registries, Category::Consumers, headings, row)
+        self.about
+            .list(&registries, Category::Consumers, headings, registry_row)
     }
 }
 
-fn row(entry: &ServiceInstance) -> [String; 7] {
+fn list_server(found: &ServerServices<'_>, output: OutputArgs) -> Result<(), CommandError> {
+    let mut entries = Vec::new();
+    for service in &found.services {
+        let consumers = found.consumers(service)?.into_iter();
+        entries.extend(consumers.map(|consumer| ServiceEntry::new(service, consumer)));
+    }
+    if output.is_structured() {
+        output.print(&entries)?;
+    } else if !entries.is_empty() {
+        let headings = [
+            "ADDRESS",
+            "APPLICATION",
+            "GROUP",
+            "VERSION",
+            "RELEASE",
+            "STARTED",
+            "NAMESPACE",
+            "THROUGH",
+            "CLIENT",
+        ];
+        print::table(&headings, &entries.iter().map(consumer_row).collect::<Vec<_>>())?;
+    }
+    if entries.is_empty() {
+        return Err(found.not_found("consumers"));
+    }
+    Ok(())
+}
+
+fn consumer_row(listed: &ServiceEntry<'_, Consumer>) -> [String; 9] {
+    let consumer = &listed.entry;
+    row([
+        &consumer.address,
+        &consumer.application,
+        listed.group,
+        listed.version,
+        &consumer.release,
+        &consumer.started_at.map(Time),
+        &consumer.namespace,
+        &consumer.registered_through.to_string(),
+        &consumer.client_version,
+    ])
+}
+
+fn registry_row(entry: &ServiceInstance) -> [String; 7] {
     [
         entry.address.clone(),
         or_dash(entry.application.clone()),

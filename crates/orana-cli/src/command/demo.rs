@@ -25,6 +25,7 @@ use tracing::level_filters::LevelFilter;
 use self::environment::{Environment, STAGES};
 use super::server::ready_address;
 use crate::failure::{CommandError, FailureKind};
+use crate::output_args::OutputArgs;
 use crate::registry::block_on;
 use crate::server_args::foreign_client;
 use crate::{logging, print};
@@ -38,9 +39,8 @@ const START_ATTEMPTS: usize = 5;
 /// The arguments of `orana demo`.
 #[derive(Args)]
 pub(crate) struct DemoCommand {
-    /// Print the addresses as one line of JSON, when the demo is ready
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 /// Where the server of the demo is.
@@ -110,8 +110,8 @@ impl DemoCommand {
             )?);
         }
         misroute_cart(&api).await?;
-        if self.json {
-            print::json_line(addresses)?;
+        if self.output.is_structured() {
+            self.output.print_item(addresses)?;
         } else {
             print::text(&addresses.welcome())?;
         }

@@ -13,7 +13,7 @@ use orana_api::{MAX_PAGE_SIZE, TimeSpan};
 use self::progress::{describe, subject, warnings};
 use crate::failure::{CommandError, FailureKind};
 use crate::grammar::{parse_address, parse_duration};
-use crate::namespace_args::NamespaceArgs;
+use crate::namespace_args::{ClusterWideArgs, describe_namespaces};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::{Time, row};
@@ -23,7 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 
 #[derive(Args)]
-#[command(after_help = "Without -n, the address is drained in all namespaces.")]
+#[command(after_help = "Without -n, the address is drained in all namespaces, regardless of the context's namespace.")]
 #[command(group(ArgGroup::new("drained").args(["address", "site"])))]
 pub(crate) struct DrainCommand {
     /// The host or instance. Without it, the drains are listed
@@ -54,10 +54,10 @@ pub(crate) struct DrainCommand {
     #[arg(long, requires = "drained", conflicts_with_all = ["end", "wait"])]
     dry_run: bool,
     /// Bring the address or the site back
-    #[arg(long, visible_alias = "undo", requires = "drained", conflicts_with_all = ["duration", "wait", "until_exit"])]
+    #[arg(long, requires = "drained", conflicts_with_all = ["duration", "wait", "until_exit"])]
     end: bool,
     #[command(flatten)]
-    namespace: NamespaceArgs,
+    namespace: ClusterWideArgs,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -122,8 +122,10 @@ impl DrainCommand {
             namespace,
             reason: self.reason.clone(),
         })?;
+        let namespaces = describe_namespaces(&ended.namespace);
         let name = name.as_deref().unwrap_or(&ended.address);
-        self.client.report(&ended, &format!("the drain of {name} has ended"))
+        self.client
+            .report(&ended, &format!("the drain of {name} has ended in {namespaces}"))
     }
 
     /// The id of this drain is the same at each site, so the name must be checked first.

@@ -2,21 +2,21 @@
 //! Builds the same reference as the consumer, but neither connects to providers nor registers a consumer.
 
 use clap::Args;
-use orana::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
+use orana::explain::Explanation;
 use orana::{Application, Reference};
-use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
 use orana_api::site_policies::{GetServiceSites, ServiceSites};
 use orana_core::ServiceKey;
 
 use super::call::parse_arguments;
 use crate::consumer::{ConsumerArgs, settle};
+use crate::consumer_source::ConsumerSource;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::empty_parameter_note;
-use crate::namespace_args::PUBLIC;
+use crate::output_args::OutputArgs;
 use crate::print;
 use crate::query_results::check_all_answered;
 use crate::registry::{Registries, block_on, query_url};
-use crate::source_args::{ServiceSource, SourceArgs};
+use crate::source_args::SourceArgs;
 
 /// The arguments of `orana explain`.
 #[derive(Args)]
@@ -31,22 +31,19 @@ pub(crate) struct ExplainCommand {
     args: String,
     #[command(flatten)]
     source: SourceArgs,
-    /// Print JSON
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 impl ExplainCommand {
     /// Prints the explanation. Returns an error if no provider is left.
-    pub(crate) fn run(self) -> Result<(), CommandError> {
+    pub(crate) fn run(mut self) -> Result<(), CommandError> {
         let arguments = parse_arguments(&self.args)?;
         let Some(method) = &self.method else {
             return self.explain_sites();
         };
-        let registries = match self.source.of_service(&self.consumer.name)? {
-            ServiceSource::Registries(registries) => registries,
-            ServiceSource::Namespace(namespace) => return self.ask_server(&namespace, method, !arguments.is_empty()),
-        };
+        let source = ConsumerSource::open(&self.source, &mut self.consumer)?;
+        let registries = &source.registries;
         // A reference also works while its registry is down. Here an unreachable registry must be an
         // error.
         let service = self.consumer.service();
@@ -57,7 +54,7 @@ impl ExplainCommand {
         }
         let site_reasons = self.site_notes(&service);
         block_on(async {
-            let (application, reference) = self.reference(&registries).await?;
+            let (application, reference) = self.reference(registries).await?;
             settle(&reference).await;
             let mut explanation = reference.explain(method, &arguments)?;
             let registered = results.iter().flat_map(|result| result.outcome.iter().flatten());
@@ -65,7 +62,7 @@ impl ExplainCommand {
             explanation.notes.extend(notes);
             explanation.notes.extend(site_reasons);
             let hint = match explanation.registered {
-                0 => registries.suggest(&service).await,
+                0 => source.suggest(&service).await,
                 _ => None,
             };
             drop(reference);
@@ -92,7 +89,7 @@ impl ExplainCommand {
         let name = &self.consumer.name;
         let request = GetServiceSites {
             id,
-            namespace: Some(self.source.namespace_of(name)?.unwrap_or_else(|| PUBLIC.to_owned())),
+            namespace: Some(self.source.namespace_of(name)?),
             group: name.registry_group.clone(),
         };
         self.source.server.send(&request).map(Some)
@@ -124,26 +121,15 @@ impl ExplainCommand {
             let message = "`--method` is required, unless the server follows another site";
             return Err(CommandError::new(FailureKind::Usage, message));
         };
-        if self.json {
-            return print::json(&sites);
+        if self.output.is_structured() {
+            return self.output.print(&sites);
         }
         sites.reasons().try_for_each(|reason| print::text(&reason.text))
     }
 
-    /// The server runs the same code of a consumer.
-    fn ask_server(&self, namespace: &str, method: &str, has_arguments: bool) -> Result<(), CommandError> {
-        let unsupported = [("--args", has_arguments)];
-        let request = self.consumer.explain_request(namespace, method, &unsupported)?;
-        let mut answer = self.source.server.send(&request)?;
-        let reason = answer.no_provider_reason.take();
-        let call = format!("{}.{method}", self.consumer.service());
-        self.print(&to_explanation(answer, call, format!("namespace {namespace}")))?;
-        reason.map_or(Ok(()), |reason| Err(not_found(reason)))
-    }
-
     fn print(&self, explanation: &Explanation) -> Result<(), CommandError> {
-        if self.json {
-            print::json(explanation)
+        if self.output.is_structured() {
+            self.output.print(explanation)
         } else {
             print::text(&explanation.to_string())
         }
@@ -154,44 +140,6 @@ impl ExplainCommand {
         // An empty provider list is a valid answer here.
         let reference = self.consumer.refer(&application, false)?.check(false).await?;
         Ok((application, self.consumer.add_attachments(reference)))
-    }
-}
-
-/// Gives the answer of the server the form that the command prints for all registries.
-fn to_explanation(answer: CallExplanation, call: String, registry: String) -> Explanation {
-    let text = |setting: TextSetting| SourcedValue::new(setting.value, setting.origin);
-    let number = |setting: NumberSetting| SourcedValue::new(setting.value, setting.origin);
-    let stages = answer.stages.into_iter().map(|stage| ExplainStage {
-        name: stage.name,
-        rule: stage.rule,
-        before: stage.before,
-        after: stage.after,
-        removed: stage.removed.into_iter().map(Into::into).collect(),
-    });
-    let candidates = answer.candidates.into_iter().map(|candidate| ExplainedCandidate {
-        address: candidate.address.into(),
-        weight: candidate.weight,
-        full_weight: candidate.weight,
-        probability: candidate.probability,
-        note: candidate.site.map(|site| format!("at the site {site}")),
-    });
-    let mut notes = answer.notes;
-    notes.extend(answer.site_reasons.into_iter().map(|reason| reason.text));
-    Explanation {
-        call,
-        consumer: answer.consumer,
-        registry,
-        registered: answer.registered,
-        stages: stages.collect(),
-        candidates: candidates.collect(),
-        loadbalance: text(answer.loadbalance),
-        cluster: text(answer.cluster),
-        retries: number(answer.retries),
-        timeout: number(answer.timeout),
-        mock: answer.mock.map(text),
-        notes,
-        no_provider_reason: None,
-        unknown_method: None,
     }
 }
 

@@ -192,7 +192,7 @@ fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&C
     } else if let Some(first) = plan.members.first() {
         lines.push(format!(
             "\nWhen all run, create the administrator on {first}:\n\n  \
-             orana user setup admin\n  orana login --user admin\n  orana self-check\n\n\
+             orana user setup admin\n  orana login --user admin\n  orana cluster check\n\n\
              The console is https://{}:7710. Browsers and other clients with TLS need `{out}/{AUTHORITY_FILE}`.",
             url_host(first)
         ));

@@ -7,9 +7,12 @@ use clap::Args;
 use dialoguer::Input;
 use orana_api::Endpoint;
 use orana_api::accounts::{GetSession, LogIn};
+use orana_api::services::ListNamespaces;
 
+use super::context::discard_session;
 use crate::contexts::{SavedContext, SavedContexts};
 use crate::failure::{CommandError, FailureKind};
+use crate::namespace_args::find_namespace;
 use crate::registry::block_on;
 use crate::server_args::{ServerArgs, check_privacy, connect, unless_silent};
 use crate::server_target::{Credentials, ServerTarget};
@@ -29,6 +32,9 @@ pub(crate) struct LoginCommand {
     /// The name of the context [default: HOST:PORT]
     #[arg(long)]
     name: Option<String>,
+    /// ID or name of the namespace that later commands use without -n [default: unchanged, or public]
+    #[arg(short, long)]
+    namespace: Option<String>,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -74,12 +80,27 @@ impl LoginCommand {
 
         let name = self.name.or(earlier.map(|(name, _)| name));
         let name = name.unwrap_or_else(|| target.server.address.to_string());
-        saved.contexts.insert(name.clone(), to_context(&target, user));
+        let mut context = to_context(&target, user);
+        let replaced = saved.contexts.remove(&name);
+        context.namespace = match &self.namespace {
+            Some(namespace) => Some(resolve_namespace(&target, namespace).inspect_err(|_| discard_session(&context))?),
+            None => {
+                let of_same_server = replaced.as_ref().filter(|replaced| replaced.server == context.server);
+                of_same_server.and_then(|replaced| replaced.namespace.clone())
+            }
+        };
+        saved.contexts.insert(name.clone(), context);
         saved.current = Some(name.clone());
         saved.save()?;
+        replaced.iter().for_each(discard_session);
         let server = target.origin();
         print::text(&format!("commands now use {server} {account}; the context is `{name}`"))
     }
+}
+
+fn resolve_namespace(target: &ServerTarget, name: &str) -> Result<String, CommandError> {
+    let list = send(target, &ListNamespaces { brief: true })?;
+    find_namespace(&list.namespaces, name).map(str::to_owned)
 }
 
 /// The context of this server from an earlier login, with its name.
@@ -135,5 +156,6 @@ fn to_context(target: &ServerTarget, user: Option<String>) -> SavedContext {
         },
         user,
         allow_plain: target.allows_plain,
+        ..SavedContext::default()
     }
 }

@@ -1,4 +1,4 @@
-//! `orana namespace`: lists, creates, renames, describes, deletes and compares namespaces.
+//! `orana namespace`: lists, creates, updates, deletes and compares namespaces.
 
 use clap::{Args, Subcommand};
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
@@ -14,7 +14,7 @@ use crate::table_cell::row;
 #[derive(Args)]
 pub(crate) struct NamespaceCommand {
     #[command(subcommand)]
-    action: Option<NamespaceAction>,
+    action: NamespaceAction,
     #[command(flatten)]
     client: OperatorArgs,
 }
@@ -34,19 +34,21 @@ enum NamespaceAction {
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
-    /// Give a namespace another name. Its id stays, so clients notice nothing
-    Rename {
-        /// Its id or its present name
+    /// Show a namespace
+    Get {
+        /// Namespace ID or name
         namespace: String,
-        /// Its new name
-        name: String,
     },
-    /// Show a namespace, or give it another description
-    Describe {
-        /// Its id or name
+    /// Change the display name or description. The ID stays the same, so clients are not affected
+    Update {
+        /// Namespace ID or current name
         namespace: String,
-        /// Its new description
-        text: Option<String>,
+        /// New display name
+        #[arg(long, required_unless_present = "description")]
+        name: Option<String>,
+        /// New description
+        #[arg(long, value_name = "TEXT")]
+        description: Option<String>,
     },
     /// Delete a namespace that has no services and no configurations
     Delete {
@@ -74,7 +76,7 @@ struct CompareArgs {
 impl NamespaceCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
-        match self.action.unwrap_or(NamespaceAction::List) {
+        match self.action {
             NamespaceAction::List => list(client, None),
             NamespaceAction::Create { id, name, description } => {
                 let created = client.send(&CreateNamespace {
@@ -84,24 +86,18 @@ impl NamespaceCommand {
                 })?;
                 client.report(&created, &format!("created the namespace `{}`", created.id))
             }
-            NamespaceAction::Rename { namespace, name } => {
-                let renamed = client.send(&ChangeNamespace {
+            NamespaceAction::Get { namespace } => list(client, Some(namespace_id(client, &namespace)?)),
+            NamespaceAction::Update {
+                namespace,
+                name,
+                description,
+            } => {
+                let updated = client.send(&ChangeNamespace {
                     id: namespace_id(client, &namespace)?,
-                    name: Some(name),
-                    description: None,
+                    name,
+                    description,
                 })?;
-                client.report(&renamed, &format!("`{}` is now called `{}`", renamed.id, renamed.name))
-            }
-            NamespaceAction::Describe { namespace, text: None } => {
-                list(client, Some(namespace_id(client, &namespace)?))
-            }
-            NamespaceAction::Describe { namespace, text } => {
-                let described = client.send(&ChangeNamespace {
-                    id: namespace_id(client, &namespace)?,
-                    name: None,
-                    description: text,
-                })?;
-                client.report(&described, &format!("changed the description of `{}`", described.id))
+                client.report(&updated, &format!("updated the namespace `{}`", updated.id))
             }
             NamespaceAction::Delete { namespace } => {
                 let deleted = client.send(&DeleteNamespace {
@@ -119,6 +115,9 @@ fn list(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError>
     let mut list = client.send(&ListNamespaces::default())?;
     list.namespaces
         .retain(|one| only.as_ref().is_none_or(|id| one.id == *id));
+    if only.is_some() && client.is_structured() {
+        return client.print(&list.namespaces.first());
+    }
     let rows = list.namespaces.iter().map(|one| {
         row([
             &one.id,
@@ -150,8 +149,8 @@ fn compare(client: &OperatorArgs, arguments: &CompareArgs) -> Result<(), Command
         };
         row([&config.group, &config.key, &state])
     });
-    client.print_rows(&comparison, ["GROUP", "KEY", "STATE"], rows, None)?;
-    if !arguments.diff || client.is_json() {
+    client.print_rows(&comparison, ["GROUP", "DATA_ID", "STATE"], rows, None)?;
+    if !arguments.diff || client.is_structured() {
         return Ok(());
     }
     for config in comparison.configs {

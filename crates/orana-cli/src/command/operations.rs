@@ -1,56 +1,139 @@
 //! The commands that show one list of the API for operators.
 
-use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use orana_api::applications::{GetAddress, ListApplications};
+use clap::{Args, Subcommand};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigSummary, ListRules};
 use orana_api::journal::{EventOrigin, ListJournal};
 use orana_api::monitor::{Grouping, ListTop};
 use orana_api::overview::{FindingLevel, GetOverview, GetSelfCheck, Search};
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
+use serde_json::value::RawValue;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::{parse_address, parse_time};
-use crate::namespace_args::NamespaceArgs;
+use crate::grammar::parse_time;
+use crate::namespace_args::{AllNamespacesArgs, ClusterWideArgs, NamespaceArgs, note_if_empty};
 use crate::operator_args::OperatorArgs;
-use crate::server_service::health;
 use crate::table_cell::{Time, row};
 
+/// The verbs of `orana problem`.
+#[derive(Subcommand)]
+pub(crate) enum ProblemCommand {
+    /// List the current problems (the default)
+    List(ProblemArgs),
+}
+
+impl ProblemCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            ProblemCommand::List(arguments) => problems(arguments),
+        }
+    }
+}
+
+/// The verbs of `orana event`.
+#[derive(Subcommand)]
+pub(crate) enum EventCommand {
+    /// List recent events (the default)
+    List(EventArgs),
+}
+
+impl EventCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            EventCommand::List(arguments) => events(arguments),
+        }
+    }
+}
+
+/// The verbs of `orana audit`.
+#[derive(Subcommand)]
+pub(crate) enum AuditCommand {
+    /// List recent audit log entries (the default)
+    List(AuditArgs),
+    /// Stream new entries, by default as one JSON object per line
+    Watch(AuditWatchArgs),
+}
+
+impl AuditCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            AuditCommand::List(arguments) => audit(arguments),
+            AuditCommand::Watch(arguments) => watch_audit(&arguments),
+        }
+    }
+}
+
+/// The verbs of `orana resource`.
+#[derive(Subcommand)]
+pub(crate) enum ResourceCommand {
+    /// List the resources of any kind that match a query
+    List(SearchArgs),
+}
+
+impl ResourceCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            ResourceCommand::List(arguments) => search(arguments),
+        }
+    }
+}
+
 #[derive(Args)]
-pub(crate) struct ScopeArgs {
+pub(super) struct ScopeArgs {
     #[command(flatten)]
     namespace: NamespaceArgs,
+    #[command(flatten)]
+    all: AllNamespacesArgs,
+    #[command(flatten)]
+    pub(super) client: OperatorArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct ProblemArgs {
+    #[command(flatten)]
+    namespace: ClusterWideArgs,
     #[command(flatten)]
     client: OperatorArgs,
 }
 
 #[derive(Args)]
 pub(crate) struct SearchArgs {
-    /// The name, address or words to look for
-    subject: Option<String>,
+    /// Name, address or words to search for
+    query: String,
     #[command(flatten)]
     scope: ScopeArgs,
 }
 
 #[derive(Args)]
-pub(crate) struct HistoryArgs {
-    #[command(flatten)]
-    search: SearchArgs,
+pub(crate) struct EventArgs {
+    /// Filter by service or address
+    subject: Option<String>,
     #[command(flatten)]
     period: PeriodArgs,
+    #[command(flatten)]
+    scope: ScopeArgs,
 }
 
 #[derive(Args)]
 pub(crate) struct AuditArgs {
+    /// Filter by name, address or other words
+    query: Option<String>,
     #[command(flatten)]
-    history: HistoryArgs,
-    /// Print each new entry as a line of JSON, until the server ends the stream
-    #[arg(long, conflicts_with_all = ["subject", "namespace", "since", "limit"])]
-    follow: bool,
-    /// Start after the entry with this revision; 0 for all entries
-    #[arg(long, value_name = "REVISION", requires = "follow")]
+    period: PeriodArgs,
+    #[command(flatten)]
+    namespace: ClusterWideArgs,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct AuditWatchArgs {
+    /// Start after the entry with this revision; 0 replays all entries
+    #[arg(long, value_name = "REVISION")]
     after: Option<i64>,
+    #[command(flatten)]
+    client: OperatorArgs,
 }
 
 #[derive(Args)]
@@ -76,9 +159,7 @@ pub(crate) struct MonitorArgs {
     #[command(flatten)]
     period: PeriodArgs,
     #[command(flatten)]
-    namespace: NamespaceArgs,
-    #[command(flatten)]
-    client: OperatorArgs,
+    scope: ScopeArgs,
 }
 
 /// Reads a term of the API. `--help` lists the `names`.
@@ -90,23 +171,13 @@ where
 }
 
 impl ScopeArgs {
-    /// The id of the namespace, if the command names one.
-    fn namespace(&self) -> Result<Option<String>, CommandError> {
-        self.namespace.resolve(&self.client)
+    /// The namespace filter for a request about `subject`, which may be a service ID.
+    pub(super) fn namespace(&self, subject: Option<&str>) -> Result<Option<String>, CommandError> {
+        self.all.or(|| self.namespace.of_subject(&self.client, subject))
     }
 }
 
-impl AuditArgs {
-    pub(super) fn run(self) -> Result<(), CommandError> {
-        if self.follow {
-            follow_audit(&self)
-        } else {
-            audit(self.history)
-        }
-    }
-}
-
-pub(super) fn now(ScopeArgs { namespace, client }: ScopeArgs) -> Result<(), CommandError> {
+fn problems(ProblemArgs { namespace, client }: ProblemArgs) -> Result<(), CommandError> {
     let namespace = namespace.resolve(&client)?;
     let overview = client.send(&GetOverview { namespace })?;
     let rows = overview.problems.iter().map(|problem| {
@@ -129,12 +200,13 @@ pub(super) fn now(ScopeArgs { namespace, client }: ScopeArgs) -> Result<(), Comm
     )
 }
 
-pub(super) fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
-    let q = subject.ok_or_else(|| CommandError::new(FailureKind::Usage, "name the words to look for"))?;
+fn search(SearchArgs { query, scope }: SearchArgs) -> Result<(), CommandError> {
+    let namespace = scope.namespace(Some(&query))?;
     let found = scope.client.send(&Search {
-        q,
-        namespace: scope.namespace()?,
+        q: query,
+        namespace: namespace.clone(),
     })?;
+    note_if_empty(found.hits.len(), namespace.as_deref());
     let rows = found.hits.iter().map(|hit| {
         let state = hit.state.map(|state| state.to_string());
         row([&hit.kind.to_string(), &hit.id, &state, &hit.count, &hit.namespace])
@@ -144,56 +216,6 @@ pub(super) fn search(SearchArgs { subject, scope }: SearchArgs) -> Result<(), Co
         .print_rows(&found, ["KIND", "ID", "STATE", "COUNT", "NAMESPACE"], rows, None)
 }
 
-pub(super) fn applications(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
-    let list = scope.client.send(&ListApplications {
-        q: subject,
-        namespace: scope.namespace()?,
-        size: Some(MAX_PAGE_SIZE),
-        ..ListApplications::default()
-    })?;
-    let rows = list.applications.iter().map(|one| {
-        row([
-            &one.name,
-            &one.instances,
-            &one.services_provided,
-            &one.services_called,
-            &one.releases,
-            &one.namespace,
-        ])
-    });
-    let headings = [
-        "NAME",
-        "INSTANCES",
-        "SERVICES_PROVIDED",
-        "SERVICES_CALLED",
-        "RELEASES",
-        "NAMESPACE",
-    ];
-    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
-}
-
-pub(super) fn address(SearchArgs { subject, scope }: SearchArgs) -> Result<(), CommandError> {
-    let host = parse_address(&subject.unwrap_or_default());
-    let found = scope.client.send(&GetAddress {
-        host: host.map_err(|error| CommandError::new(FailureKind::Usage, error))?,
-        namespace: scope.namespace()?,
-        size: Some(MAX_PAGE_SIZE),
-        ..GetAddress::default()
-    })?;
-    let rows = found.registrations.iter().map(|registration| {
-        let process = &registration.process;
-        row([
-            &registration.service,
-            &process.side.to_string(),
-            &process.address,
-            &process.application,
-            &health(process),
-        ])
-    });
-    let headings = ["SERVICE", "SIDE", "ADDRESS", "APPLICATION", "STATE"];
-    scope.client.print_rows(&found, headings, rows, Some(found.page.total))
-}
-
 pub(super) fn rules(
     client: &OperatorArgs,
     namespace: Option<String>,
@@ -201,10 +223,11 @@ pub(super) fn rules(
 ) -> Result<(), CommandError> {
     let list = client.send(&ListRules {
         q: words,
-        namespace,
+        namespace: namespace.clone(),
         size: Some(MAX_PAGE_SIZE),
         ..ListRules::default()
     })?;
+    note_if_empty(list.page.total, namespace.as_deref());
     let rows = list.rules.iter().map(|rule| {
         let ConfigSummary { name, current, .. } = &rule.config;
         row([
@@ -219,7 +242,7 @@ pub(super) fn rules(
         ])
     });
     let headings = [
-        "KEY",
+        "DATA_ID",
         "STATE",
         "SERVICES",
         "VERSION",
@@ -231,16 +254,17 @@ pub(super) fn rules(
     client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
-pub(super) fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
-    let namespace = search.scope.namespace()?;
-    let client = search.scope.client;
+fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), CommandError> {
+    let namespace = scope.namespace(subject.as_deref())?;
+    let client = scope.client;
     let journal = client.send(&ListJournal {
-        subject: search.subject,
-        namespace,
+        subject,
+        namespace: namespace.clone(),
         from: period.since,
         size: Some(period.limit),
         ..ListJournal::default()
     })?;
+    note_if_empty(journal.page.total, namespace.as_deref());
     let rows = journal.entries.iter().map(|entry| {
         let event = match entry.origin {
             EventOrigin::Cluster => entry.event.to_string(),
@@ -266,18 +290,18 @@ pub(super) fn journal(HistoryArgs { search, period }: HistoryArgs) -> Result<(),
         "SERVICE",
         "SIDE",
         "USER",
-        "FRONTEND",
+        "PROTOCOL",
         "CLIENT",
         "NAMESPACE",
     ];
     client.print_rows(&journal, headings, rows, Some(journal.page.total))
 }
 
-fn follow_audit(arguments: &AuditArgs) -> Result<(), CommandError> {
+fn watch_audit(arguments: &AuditWatchArgs) -> Result<(), CommandError> {
     let query = arguments
         .after
         .map_or_else(String::new, |after| format!("?after={after}"));
-    let client = &arguments.history.search.scope.client;
+    let client = &arguments.client;
     let mut received = Vec::new();
     client.download(&format!("/v1/audit/stream{query}"), |part| {
         received.extend_from_slice(part);
@@ -287,20 +311,28 @@ fn follow_audit(arguments: &AuditArgs) -> Result<(), CommandError> {
             .map_or(0, |end| end + 1);
         let lines: Vec<u8> = received.drain(..complete).collect();
         let lines = String::from_utf8_lossy(&lines);
-        lines
-            .lines()
-            .filter(|line| !line.is_empty())
-            .try_for_each(crate::print::json_text)
+        for line in lines.lines().filter(|line| !line.is_empty()) {
+            let entry: &RawValue =
+                serde_json::from_str(line).map_err(|error| CommandError::new(FailureKind::Failed, error))?;
+            client.output().print_item(&entry)?;
+        }
+        Ok(())
     })?;
     let message = "the server has ended the stream; continue with `--after` and the revision of the last entry";
     Err(CommandError::new(FailureKind::Failed, message))
 }
 
-fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError> {
-    let namespace = search.scope.namespace()?;
-    let client = search.scope.client;
+fn audit(
+    AuditArgs {
+        query,
+        period,
+        namespace,
+        client,
+    }: AuditArgs,
+) -> Result<(), CommandError> {
+    let namespace = namespace.resolve(&client)?;
     let log = client.send(&ListAudit {
-        q: search.subject,
+        q: query,
         namespace,
         from: period.since,
         size: Some(period.limit),
@@ -325,7 +357,7 @@ fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError
         "ID",
         "AT",
         "USER",
-        "FRONTEND",
+        "PROTOCOL",
         "CLIENT",
         "NAMESPACES",
         "ACTION",
@@ -338,11 +370,11 @@ fn audit(HistoryArgs { search, period }: HistoryArgs) -> Result<(), CommandError
 }
 
 pub(super) fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
-    let top = arguments.client.send(&ListTop {
+    let top = arguments.scope.client.send(&ListTop {
         by: Some(arguments.by),
         side: arguments.side,
+        namespace: arguments.scope.namespace(arguments.service.as_deref())?,
         service: arguments.service,
-        namespace: arguments.namespace.resolve(&arguments.client)?,
         from: arguments.period.since,
         size: Some(arguments.period.limit),
         ..ListTop::default()
@@ -357,16 +389,19 @@ pub(super) fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
         ])
     });
     let headings = ["NAME", "CALLS", "ERRORS", "AVERAGE_MS", "SLOWEST_MS"];
-    arguments.client.print_rows(&top, headings, rows, Some(top.page.total))
+    arguments
+        .scope
+        .client
+        .print_rows(&top, headings, rows, Some(top.page.total))
 }
 
-pub(super) fn self_check(client: OperatorArgs) -> Result<(), CommandError> {
+pub(super) fn self_check(client: &OperatorArgs) -> Result<(), CommandError> {
     let report = client.send(&GetSelfCheck {})?;
     let rows = report
         .findings
         .iter()
         .map(|one| row([&one.level.to_string(), &one.subject, &one.finding, &one.advice]));
-    client.print_rows(&report, ["LEVEL", "SUBJECT", "FINDING", "ADVICE"], rows, None)?;
+    client.print_rows(&report, ["LEVEL", "SUBJECT", "MESSAGE", "ADVICE"], rows, None)?;
     if report
         .findings
         .iter()

@@ -1,25 +1,32 @@
-//! `orana registries [SCHEME]`: lists the supported registries and configuration centres with their
+//! `orana registry`: lists the supported registries and configuration centres with their
 //! default ports and URL parameters. The information comes from the SDK; no registry is accessed.
 
-use clap::Args;
+use clap::Subcommand;
 use orana_discovery::backend::{BACKENDS, BackendDescription, COMMON_PARAMETERS, UrlParameter};
 use orana_discovery::config_center::CONFIG_BACKENDS;
 use orana_discovery::multiple;
 use serde::Serialize;
 
+use super::clean::CleanCommand;
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::or_dash;
+use crate::output_args::OutputArgs;
 use crate::print;
 
-/// The arguments of `orana registries`.
-#[derive(Args)]
-pub(crate) struct RegistriesCommand {
-    /// Show the URL parameters of this scheme
-    #[arg(value_name = "SCHEME")]
-    scheme: Option<String>,
-    /// Print JSON
-    #[arg(long)]
-    json: bool,
+/// The verbs of `orana registry`.
+#[derive(Subcommand)]
+pub(crate) enum RegistryCommand {
+    /// List the supported registries and config centers (the default)
+    List(OutputArgs),
+    /// Show the URL parameters of a registry
+    Get {
+        /// URL scheme, such as nacos
+        scheme: String,
+        #[command(flatten)]
+        output: OutputArgs,
+    },
+    /// Remove expired entries from a Redis registry
+    Clean(CleanCommand),
 }
 
 /// A URL scheme and its product.
@@ -52,10 +59,15 @@ struct SchemeList {
     everywhere: Vec<ParameterDescription>,
 }
 
-impl RegistriesCommand {
+impl RegistryCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
+        let (selected, output) = match self {
+            RegistryCommand::List(output) => (None, output),
+            RegistryCommand::Get { scheme, output } => (Some(scheme), output),
+            RegistryCommand::Clean(command) => return command.run(),
+        };
         let mut schemes = schemes();
-        if let Some(wanted) = &self.scheme {
+        if let Some(wanted) = &selected {
             let known: Vec<&str> = schemes.iter().map(|scheme| scheme.scheme).collect();
             if !known.contains(&wanted.as_str()) {
                 let message = format!(
@@ -66,11 +78,11 @@ impl RegistriesCommand {
             }
             schemes.retain(|scheme| scheme.scheme == wanted);
         }
-        if self.json {
+        if output.is_structured() {
             let everywhere = describe_parameters(COMMON_PARAMETERS);
-            return print::json(&SchemeList { schemes, everywhere });
+            return output.print(&SchemeList { schemes, everywhere });
         }
-        match (self.scheme.is_some(), schemes.first()) {
+        match (selected.is_some(), schemes.first()) {
             (true, Some(scheme)) => scheme.print(),
             _ => list(&schemes),
         }
@@ -130,7 +142,7 @@ fn list(schemes: &[SchemeDescription]) -> Result<(), CommandError> {
         .collect();
     print::table(&["SCHEME", "PORT", "REGISTRY", "CONFIG CENTRE", "PRODUCT"], &rows)?;
     print::text(&format!(
-        "\n`orana registries SCHEME` shows the URL parameters of a scheme.\nTo combine several registries, use \
+        "\n`orana registry get SCHEME` shows the URL parameters of a scheme.\nTo combine several registries, use \
          `{}://HOST?service-registry=ADDRESS,…&reference-registry=ADDRESS,…`.",
         multiple::SCHEME
     ))

@@ -1,4 +1,4 @@
-//! `orana restore`: creates a data directory from a backup. It needs no running server.
+//! `orana backup restore`: creates a data directory from a backup. It needs no running server.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -16,10 +16,10 @@ use crate::print;
 /// The beginning of each file that age has encrypted.
 const AGE_HEADER: &[u8] = b"age-encryption.org/";
 
-/// The arguments of `orana restore`.
+/// The arguments of `orana backup restore`.
 #[derive(Args)]
 pub(crate) struct RestoreCommand {
-    /// A file that `orana backup` has written
+    /// A file that `orana backup create` has written
     file: PathBuf,
     /// The new data directory. It must be empty or missing
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]

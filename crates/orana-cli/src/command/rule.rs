@@ -6,13 +6,13 @@ use super::change::IntentCommand;
 use super::config::{TextAction, TextScope};
 use super::operations::rules;
 use crate::failure::CommandError;
-use crate::namespace_args::NamespaceArgs;
+use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs};
 use crate::operator_args::OperatorArgs;
 
 #[derive(Args)]
 pub(crate) struct RuleCommand {
     #[command(subcommand)]
-    action: Option<RuleAction>,
+    action: RuleAction,
     #[command(flatten)]
     namespace: NamespaceArgs,
     #[command(flatten)]
@@ -25,6 +25,8 @@ enum RuleAction {
     List {
         /// Only the rules with these words
         words: Option<String>,
+        #[command(flatten)]
+        all: AllNamespacesArgs,
     },
     /// Change a time-out, weight, route or other setting, without writing the text of a rule
     Set(Box<IntentCommand>),
@@ -35,13 +37,12 @@ enum RuleAction {
 impl RuleCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
-        let namespace = self.namespace.resolve(client)?;
-        match self.action.unwrap_or(RuleAction::List { words: None }) {
-            RuleAction::List { words } => rules(client, namespace, words),
-            RuleAction::Set(command) => command.run(client, namespace),
+        match self.action {
+            RuleAction::List { words, all } => rules(client, all.or(|| self.namespace.or_default(client))?, words),
+            RuleAction::Set(command) => command.run(client, &self.namespace),
             RuleAction::Text(action) => action.run(&TextScope {
                 client,
-                namespace,
+                namespace: self.namespace.resolve(client)?,
                 is_rule: true,
             }),
         }

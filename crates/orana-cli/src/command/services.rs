@@ -1,48 +1,75 @@
 //! `orana services`: lists the services of a server as its API counts them, or the Dubbo services of any
 //! registry.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::HashMap;
 
-use clap::Args;
-use orana_api::services::{ListServices, RemoveService, Service, ServiceState};
+use clap::{Args, Subcommand};
+use orana_api::services::{GetService, ListServices, RemoveService, Service, ServiceState};
 use orana_core::{Category, ServiceKey, ServiceUrl};
-use orana_discovery::{ServiceQuery, discovery};
 use serde::Serialize;
 
-use crate::failure::{CommandError, FailureKind};
+use super::consumers::ConsumersCommand;
+use super::operations::{MonitorArgs, monitor};
+use crate::failure::CommandError;
 use crate::instance::or_dash;
+use crate::namespace_args::{NamespaceArgs, note_if_empty};
+use crate::operator_args::OperatorArgs;
 use crate::print;
-use crate::query_results::{
-    RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all,
-};
-use crate::registry::{Registries, block_on, query_url};
+use crate::query_results::{RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables};
+use crate::registry::{ListingArgs, Registries, query_url};
 use crate::server_service::{all_pages, service_notes, service_state};
-use crate::source_args::SourceArgs;
+use crate::table_cell::{TableCell, row};
 
 /// Page size for fetching the whole list, the maximum of the server.
 const FETCH_PAGE_SIZE: u32 = 100_000;
 
-/// The arguments of `orana services`.
+/// The verbs of `orana service`.
+#[derive(Subcommand)]
+pub(crate) enum ServiceCommand {
+    /// List services (the default)
+    List(ListArgs),
+    /// Show the state, applications, methods and rules of a service
+    Get(NameArgs),
+    /// Delete a service that has no instances or consumers
+    Delete(NameArgs),
+    /// List the consumers and subscribers of a service
+    Consumers(ConsumersCommand),
+    /// Show call counts, errors and latency as reported by Dubbo applications
+    Top(MonitorArgs),
+}
+
+impl ServiceCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            ServiceCommand::List(arguments) => arguments.run(),
+            ServiceCommand::Get(arguments) => arguments.get(),
+            ServiceCommand::Delete(arguments) => arguments.delete(),
+            ServiceCommand::Consumers(arguments) => arguments.run(),
+            ServiceCommand::Top(arguments) => monitor(arguments),
+        }
+    }
+}
+
 #[derive(Args)]
-pub(crate) struct ServicesCommand {
+pub(crate) struct NameArgs {
+    /// Service name, ID, or [GROUP/]INTERFACE[:VERSION]
+    service: String,
     #[command(flatten)]
-    source: SourceArgs,
-    /// List the applications that are registered as a whole, as Dubbo 3 does it, instead of the services
-    #[arg(long, conflicts_with_all = ["page", "namespace", "remove"])]
-    applications: bool,
+    namespace: NamespaceArgs,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct ListArgs {
+    #[command(flatten)]
+    listing: ListingArgs,
     /// Show only this page, counted from 1
     #[arg(long, value_name = "N", conflicts_with = "registry", value_parser = clap::value_parser!(u32).range(1..))]
     page: Option<u32>,
     /// Services per page
     #[arg(long, value_name = "N", default_value_t = 50, requires = "page", value_parser = clap::value_parser!(u32).range(1..=1000))]
     size: u32,
-    /// Remove this service from the server, if it has no instances and no consumers. It is NAME, or
-    /// NAME@GROUP@NAMESPACE
-    #[arg(long, value_name = "SERVICE", conflicts_with_all = ["page", "registry"])]
-    remove: Option<String>,
-    /// Print JSON
-    #[arg(long)]
-    json: bool,
 }
 
 /// One page of the list.
@@ -83,24 +110,6 @@ struct ServiceListing {
     services: Vec<ServiceCounts>,
 }
 
-/// An application that is registered as a whole.
-#[derive(Debug, PartialEq, Serialize)]
-struct ApplicationCounts {
-    application: String,
-    /// The number of its processes.
-    instances: usize,
-    /// The number of services that they provide.
-    services: usize,
-}
-
-/// The applications in one registry, for a table or JSON.
-#[derive(Serialize)]
-struct ApplicationListing {
-    #[serde(flatten)]
-    state: RegistryStatus,
-    applications: Vec<ApplicationCounts>,
-}
-
 /// The services in several registries, for JSON.
 #[derive(Serialize)]
 struct AllServiceListings<'a> {
@@ -109,98 +118,81 @@ struct AllServiceListings<'a> {
 
 const HEADINGS: [&str; 5] = ["INTERFACE", "GROUP", "VERSION", "PROVIDERS", "CONSUMERS"];
 
-impl ServicesCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
-        if self.applications {
-            return self.list_applications();
+impl NameArgs {
+    fn get(self) -> Result<(), CommandError> {
+        let details = self.client.send(&GetService {
+            namespace: Some(self.namespace.of_subject(&self.client, Some(&self.service))?),
+            id: self.service,
+            group: None,
+        })?;
+        let service = &details.service;
+        service_notes(service).into_iter().for_each(print::note);
+        if self.client.is_structured() {
+            return self.client.print(&details);
         }
-        if let Some(registries) = self.source.other_products()
-            && self.remove.is_none()
-            && self.page.is_none()
-        {
-            return self.run_registries(&registries);
-        }
-        match &self.remove {
-            Some(service) => self.remove_service(service),
-            None => self.list_server(),
-        }
+        let methods: Vec<String> = details.methods.iter().map(|method| method.name.clone()).collect();
+        let field = |name: &str, value: &dyn TableCell| row([&name.to_owned(), value]);
+        print::rows(&[
+            field("id", &service.id),
+            field("namespace", &service.namespace),
+            field("group", &service.group),
+            field("state", &service_state(service)),
+            field("instances", &service.providers),
+            field("consumers", &service.consumers),
+            field("provided by", &service.provided_by),
+            field("called by", &service.called_by),
+            field("methods", &methods),
+            field("rules", &service.rules),
+        ])
     }
 
-    fn remove_service(&self, service: &str) -> Result<(), CommandError> {
-        let request = RemoveService {
-            id: service.to_owned(),
-            namespace: self.source.namespace.resolve(&self.source.server)?,
+    fn delete(self) -> Result<(), CommandError> {
+        let namespace = self.namespace.of_subject(&self.client, Some(&self.service))?;
+        let result = format!("deleted `{}` in namespace `{namespace}`", self.service);
+        let written = self.client.send(&RemoveService {
+            id: self.service,
+            namespace: Some(namespace),
             ..RemoveService::default()
-        };
-        let written = self.source.server.send(&request)?;
-        if self.json {
-            print::json(&written)
-        } else {
-            print::text(&format!("removed {service}"))
+        })?;
+        self.client.report(&written, &result)
+    }
+}
+
+impl ListArgs {
+    fn run(self) -> Result<(), CommandError> {
+        match self.listing.source.other_products() {
+            Some(registries) if self.page.is_none() => self.run_registries(&registries),
+            _ => self.list_server(),
         }
     }
 
     fn list_server(&self) -> Result<(), CommandError> {
-        let ServiceList { total, services } = self.fetch()?;
+        let namespace = self.listing.namespace(None)?;
+        let ServiceList { total, services } = self.fetch(namespace.clone())?;
+        note_if_empty(total, namespace.as_deref());
         services.iter().flat_map(service_notes).for_each(print::note);
-        if self.json {
+        if self.listing.output.is_structured() {
             let services: Vec<_> = services.iter().map(ServerService::new).collect();
-            return print::json(&ServiceList { total, services });
+            return self.listing.output.print(&ServiceList { total, services });
         }
-        let row = |service: &Service| {
-            let more = [service.namespace.clone(), service.group.clone(), service_state(service)];
-            [&ServerService::new(service).counts.row()[..], &more].concat()
+        let is_wide = self.listing.output.is_wide();
+        let to_row = |service: &Service| {
+            let mut cells = ServerService::new(service).counts.row().to_vec();
+            cells.extend(row([&service.namespace, &service.group, &service_state(service)]));
+            if is_wide {
+                cells.extend(row([&service.id, &service.provided_by, &service.called_by]));
+            }
+            cells
         };
-        let headings = [&HEADINGS[..], &["NAMESPACE", "REGISTRY_GROUP", "STATE"]].concat();
-        print::table(&headings, &services.iter().map(row).collect::<Vec<_>>())?;
+        let mut headings = [&HEADINGS[..], &["NAMESPACE", "REGISTRY_GROUP", "STATE"]].concat();
+        if is_wide {
+            headings.extend(["ID", "PROVIDED_BY", "CALLED_BY"]);
+        }
+        print::table(&headings, &services.iter().map(to_row).collect::<Vec<_>>())?;
         if services.len() != total {
             print::text(&format!("{} of {total} services", services.len()))?;
         }
         Ok(())
-    }
-
-    /// Lists the applications in each given registry.
-    fn list_applications(&self) -> Result<(), CommandError> {
-        let registries = match self.source.other_products() {
-            Some(registries) => registries,
-            None => self.source.server_as_registry(None)?,
-        };
-        let urls = registries.to_urls()?;
-        let addresses = urls.iter().map(|url| {
-            discovery::application_registry(url).ok_or_else(|| {
-                let scheme = url.protocol().unwrap_or_default();
-                CommandError::new(
-                    FailureKind::Usage,
-                    format!("`{scheme}` registries do not list applications"),
-                )
-            })
-        });
-        let addresses = addresses.collect::<Result<Vec<_>, _>>()?;
-        let everything = ServiceQuery::from_url(&query_url(&ServiceKey::new("*", None, None), "providers"))?;
-        let results = block_on(query_all(&addresses, &everything))?;
-        if let [_] = results.as_slice() {
-            check_all_answered(&results)?;
-        }
-        let listing = |result: &RegistryResult| ApplicationListing {
-            state: result.state(),
-            applications: count_applications(result.outcome.iter().flatten()),
-        };
-        let listings: Vec<_> = results.iter().map(listing).collect();
-        if self.json {
-            print::json(&serde_json::json!({ "registries": listings }))?
-        } else {
-            let row = |one: &ApplicationCounts| {
-                [
-                    one.application.clone(),
-                    one.instances.to_string(),
-                    one.services.to_string(),
-                ]
-            };
-            let rows = |listing: &ApplicationListing| listing.applications.iter().map(row).collect();
-            let tables: Vec<_> = listings.iter().map(|listing| (&listing.state, rows(listing))).collect();
-            print_tables("PROVIDERS", ["APPLICATION", "INSTANCES", "SERVICES"], &tables)?;
-        }
-        check_complete(&results)
     }
 
     /// Lists the services of each given registry.
@@ -212,11 +204,14 @@ impl ServicesCommand {
         }
         let listings: Vec<ServiceListing> = results.iter().map(ServiceListing::new).collect();
         match listings.as_slice() {
-            [only] if self.json => print::json(&ServiceList {
+            [only] if self.listing.output.is_structured() => self.listing.output.print(&ServiceList {
                 total: only.services.len(),
                 services: &only.services,
             })?,
-            _ if self.json => print::json(&AllServiceListings { registries: &listings })?,
+            _ if self.listing.output.is_structured() => self
+                .listing
+                .output
+                .print(&AllServiceListings { registries: &listings })?,
             _ => {
                 let rows = |listing: &ServiceListing| listing.services.iter().map(ServiceCounts::row).collect();
                 let tables: Vec<_> = listings.iter().map(|listing| (&listing.state, rows(listing))).collect();
@@ -230,8 +225,7 @@ impl ServicesCommand {
     }
 
     /// Reads the requested page, or else all pages.
-    fn fetch(&self) -> Result<ServiceList<Vec<Service>>, CommandError> {
-        let namespace = self.source.namespace.resolve(&self.source.server)?;
+    fn fetch(&self, namespace: Option<String>) -> Result<ServiceList<Vec<Service>>, CommandError> {
         let query = |page, size| ListServices {
             namespace: namespace.clone(),
             page: Some(page),
@@ -239,14 +233,14 @@ impl ServicesCommand {
             ..ListServices::default()
         };
         if let Some(page) = self.page {
-            let list = self.source.server.send(&query(page, self.size))?;
+            let list = self.listing.source.server.send(&query(page, self.size))?;
             return Ok(ServiceList {
                 total: list.page.total,
                 services: list.services,
             });
         }
         let services = all_pages(
-            &self.source.server,
+            &self.listing.source.server,
             |page| query(page, FETCH_PAGE_SIZE),
             |list| (list.page, list.services),
         )?;
@@ -285,26 +279,6 @@ impl ServiceListing {
     }
 }
 
-/// Counts the instances and services of each application.
-fn count_applications<'a>(providers: impl Iterator<Item = &'a ServiceUrl>) -> Vec<ApplicationCounts> {
-    let mut applications: BTreeMap<&str, (BTreeSet<_>, BTreeSet<_>)> = BTreeMap::new();
-    for url in providers {
-        let (instances, services) = applications
-            .entry(url.parameter("application").unwrap_or_default())
-            .or_default();
-        // A process has the same start time at all its ports.
-        let start = url.parameter("timestamp");
-        instances.insert((url.host(), start, url.port().filter(|_| start.is_none())));
-        services.insert(url.service_key().map(|service| service.to_string()));
-    }
-    let counts = |(application, (instances, services)): (&str, (BTreeSet<_>, BTreeSet<_>))| ApplicationCounts {
-        application: application.to_owned(),
-        instances: instances.len(),
-        services: services.len(),
-    };
-    applications.into_iter().map(counts).collect()
-}
-
 /// Counts the providers and consumers of each service.
 fn count_services<'a>(urls: impl Iterator<Item = &'a ServiceUrl>) -> Vec<ServiceCounts> {
     let mut counts: HashMap<ServiceKey, (usize, usize)> = HashMap::new();
@@ -338,28 +312,5 @@ impl ServiceCounts {
             self.providers.to_string(),
             self.consumers.to_string(),
         ]
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_process_with_several_services_and_ports_is_one_instance() {
-        let urls = [
-            "dubbo://h:1/a.B?application=shop&timestamp=5",
-            "dubbo://h:1/a.C?application=shop&timestamp=5",
-            "tri://h:2/a.B?application=shop&timestamp=5",
-            "dubbo://h:3/a.B?application=shop&timestamp=6",
-            "dubbo://h:4/a.B?application=stock",
-        ];
-        let urls = urls.map(|text| ServiceUrl::parse(text).unwrap());
-        let counts = count_applications(urls.iter());
-        let counts: Vec<_> = counts
-            .iter()
-            .map(|one| (&*one.application, one.instances, one.services))
-            .collect();
-        assert_eq!(counts, [("shop", 2, 2), ("stock", 1, 1)]);
     }
 }

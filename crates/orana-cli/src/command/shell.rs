@@ -1,18 +1,36 @@
-//! `orana completions` and `orana manual`: what a package installs beside the program.
+//! `orana shell completion` and `orana shell man`: what a package installs beside the program.
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use clap_complete::Shell;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::{command_line, print};
 
+/// The verbs of `orana shell`.
+#[derive(Subcommand)]
+pub(crate) enum ShellCommand {
+    /// Print the completion script for a shell
+    Completion(CompletionsCommand),
+    /// Write the man pages of all commands to a directory
+    Man(ManualCommand),
+}
+
+impl ShellCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        match self {
+            ShellCommand::Completion(arguments) => arguments.run(),
+            ShellCommand::Man(arguments) => arguments.run(),
+        }
+    }
+}
+
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  orana completions bash > ~/.local/share/bash-completion/completions/orana
-  orana completions fish > ~/.config/fish/completions/orana.fish")]
+  orana shell completion bash > ~/.local/share/bash-completion/completions/orana
+  orana shell completion fish > ~/.config/fish/completions/orana.fish")]
 pub(crate) struct CompletionsCommand {
     /// The shell
     shell: Shell,

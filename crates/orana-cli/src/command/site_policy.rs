@@ -1,60 +1,79 @@
-//! `orana sites policy`: when the clients of a service get the instances of other sites.
+//! `orana site policy`: when the clients of a service get the instances of other sites.
 
-use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
-use orana_api::parse_term;
+use clap::{Args, Subcommand};
 use orana_api::site_policies::{
     GetServiceSites, ListSitePolicies, RemoteInstances, ServiceSites, SetSitePolicy, SitePolicy, SiteSelection,
 };
 use orana_api::sites::LinkState;
 
+use super::operations::one_of;
 use crate::failure::CommandError;
-use crate::namespace_args::NamespaceArgs;
+use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::row;
 
-/// The arguments of `orana sites policy`.
+/// The arguments of `orana site policy`.
 #[derive(Args)]
 pub(crate) struct SitePolicyCommand {
-    /// NAME, NAME@GROUP@NAMESPACE, or [GROUP/]INTERFACE[:VERSION]. Without it, lists the services whose policy is not
-    /// fallback
-    service: Option<String>,
-    /// When clients get remote instances. fallback: while no local one takes calls; both: always; local: never. Without
-    /// it, shows the policy and the instances at each site
-    #[arg(value_parser = PossibleValuesParser::new(["fallback", "both", "local"]).try_map(|name| parse_term::<SitePolicy>(&name)))]
-    policy: Option<SitePolicy>,
-    /// Reason for the audit log
-    #[arg(long, requires = "policy")]
-    reason: Option<String>,
+    #[command(subcommand)]
+    action: PolicyAction,
     #[command(flatten)]
     namespace: NamespaceArgs,
 }
 
+#[derive(Subcommand)]
+enum PolicyAction {
+    /// List the services whose policy is not fallback (the default)
+    List(AllNamespacesArgs),
+    /// Show the policy of a service and its instances at each site
+    Get {
+        /// Service name, ID, or [GROUP/]INTERFACE[:VERSION]
+        service: String,
+    },
+    /// Change the policy of a service
+    Update {
+        /// Service name, ID, or [GROUP/]INTERFACE[:VERSION]
+        service: String,
+        /// When clients receive remote instances: fallback (while no local instance is serving), both (always) or
+        /// local (never)
+        #[arg(value_parser = one_of::<SitePolicy>(&["fallback", "both", "local"]))]
+        policy: SitePolicy,
+        /// Reason for the audit log
+        #[arg(long)]
+        reason: Option<String>,
+    },
+}
+
 impl SitePolicyCommand {
     pub(crate) fn run(self, client: &OperatorArgs) -> Result<(), CommandError> {
-        let namespace = self.namespace.resolve(client)?;
-        let Some(id) = self.service else {
-            return list(client, namespace);
-        };
-        let sites = match self.policy {
-            Some(policy) => client.send(&SetSitePolicy {
-                id,
-                namespace,
-                group: None,
+        match self.action {
+            PolicyAction::List(all) => list(client, all.or(|| self.namespace.or_default(client))?),
+            PolicyAction::Get { service } => {
+                let namespace = self.namespace.of_subject(client, Some(&service))?;
+                let sites = client.send(&GetServiceSites {
+                    id: service,
+                    namespace: Some(namespace.clone()),
+                    group: None,
+                })?;
+                print_sites(client, &sites, &namespace)
+            }
+            PolicyAction::Update {
+                service,
                 policy,
-                reason: self.reason,
-            })?,
-            None => client.send(&GetServiceSites {
-                id,
-                namespace,
-                group: None,
-            })?,
-        };
-        if client.is_json() {
-            return print::json(&sites);
+                reason,
+            } => {
+                let namespace = self.namespace.of_subject(client, Some(&service))?;
+                let sites = client.send(&SetSitePolicy {
+                    id: service,
+                    namespace: Some(namespace.clone()),
+                    group: None,
+                    policy,
+                    reason,
+                })?;
+                print_sites(client, &sites, &namespace)
+            }
         }
-        print_sites(&sites)
     }
 }
 
@@ -70,9 +89,15 @@ fn list(client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandE
     client.print_rows(&list, ["SERVICE", "POLICY"], rows, None)
 }
 
-fn print_sites(sites: &ServiceSites) -> Result<(), CommandError> {
+fn print_sites(client: &OperatorArgs, sites: &ServiceSites, namespace: &str) -> Result<(), CommandError> {
+    if client.is_structured() {
+        return client.print(sites);
+    }
     let own = &sites.own;
-    print::text(&format!("`{}` has the policy {}", own.service, own.policy))?;
+    print::text(&format!(
+        "`{}` has the policy {} in namespace `{namespace}`",
+        own.service, own.policy
+    ))?;
     for application in &sites.applications {
         print::text(&format!(
             "`{}` has the policy {}; consumers with application discovery read its list, for all its interfaces",
@@ -80,7 +105,7 @@ fn print_sites(sites: &ServiceSites) -> Result<(), CommandError> {
         ))?;
     }
     if own.sites.is_empty() {
-        return print::text("this site follows no other; `orana sites add` adds one");
+        return print::text("this site follows no other; `orana site create` adds one");
     }
     let local = format!("{} (this site)", sites.site.as_deref().unwrap_or_default());
     let mut rows = Vec::new();

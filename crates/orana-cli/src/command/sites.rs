@@ -18,25 +18,24 @@ use crate::table_cell::{Time, row};
 #[derive(Args)]
 pub(crate) struct SitesCommand {
     #[command(subcommand)]
-    action: Option<SitesAction>,
+    action: SitesAction,
     #[command(flatten)]
     client: OperatorArgs,
 }
 
 #[derive(Subcommand)]
 enum SitesAction {
-    /// Follow another site, or change the link to it
-    ///
-    /// --token and --ca belong to the other site here. The account and the authority of this site come from the
-    /// context that `orana login` has saved, or from --user, ORANA_TOKEN and SSL_CERT_FILE.
-    #[command(mut_arg("token", |token| token
-        .help("A token of the other site with the role viewer. The link stores only a key that reads its instances")
-        .help_heading(None::<&str>)
-        .env(None::<&str>)))]
-    #[command(mut_arg("ca", |ca| ca
-        .help("File with the authority of the other site [default: the authorities of the system of each member]")
-        .help_heading(None::<&str>)))]
-    Add(Box<AddArgs>),
+    /// List the links to other sites, and the sites that subscribe to this one (the default)
+    List,
+    /// Show the link to a site
+    Get {
+        /// The name of the other site
+        name: String,
+    },
+    /// Create a link that copies the instances of another site
+    Create(Box<LinkArgs>),
+    /// Replace the settings of a link; omitted flags return to their defaults
+    Update(Box<LinkArgs>),
     /// Stop following a site, and remove its instances from all lists
     Delete {
         /// The name of the other site
@@ -54,11 +53,22 @@ enum SitesAction {
         reason: Option<String>,
     },
     /// Show or choose when the clients of a service get the instances of other sites
+    #[command(visible_alias = "policies")]
     Policy(SitePolicyCommand),
 }
 
 #[derive(Args)]
-struct AddArgs {
+#[command(after_help = "\
+Here, --token and --ca refer to the other site. The account and CA for this site come from the current context, or
+from --user, ORANA_TOKEN and SSL_CERT_FILE.")]
+#[command(mut_arg("token", |token| token
+    .help("Viewer token of the other site. The link stores only a derived key that can read instances")
+    .help_heading(None::<&str>)
+    .env(None::<&str>)))]
+#[command(mut_arg("ca", |ca| ca
+    .help("CA certificate of the other site [default: the system CAs of each member]")
+    .help_heading(None::<&str>)))]
+struct LinkArgs {
     /// The name of the other site, as in its setting `site`
     name: String,
     /// The HTTP port of each of its members, or of a load balancer, such as https://west:7710
@@ -93,19 +103,21 @@ impl SitesCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         match self.action {
-            None => list(client),
-            Some(SitesAction::Add(arguments)) => add(*arguments),
-            Some(SitesAction::Delete { name, reason }) => {
+            SitesAction::List => list(client, None),
+            SitesAction::Get { name } => list(client, Some(&name)),
+            SitesAction::Create(arguments) => save_link(*arguments, LinkChange::Create),
+            SitesAction::Update(arguments) => save_link(*arguments, LinkChange::Update),
+            SitesAction::Delete { name, reason } => {
                 let link = client.send(&RemoveSite { name, reason })?;
                 let summary = format!("this site no longer follows `{}`; its copies are removed", link.name);
                 client.report(&link, &summary)
             }
-            Some(SitesAction::Forget { name, reason }) => {
+            SitesAction::Forget { name, reason } => {
                 let forgotten = client.send(&ForgetFollower { name, reason })?;
                 let summary = format!("drains no longer wait for `{}`, unless it asks again", forgotten.name);
                 client.report(&forgotten, &summary)
             }
-            Some(SitesAction::Policy(policy)) => policy.run(client),
+            SitesAction::Policy(policy) => policy.run(client),
         }
     }
 }
@@ -115,7 +127,12 @@ fn read_text(file: &Path) -> Result<String, CommandError> {
     std::fs::read_to_string(file).map_err(|error| CommandError::new(FailureKind::Usage, unreadable(error)))
 }
 
-fn add(mut arguments: AddArgs) -> Result<(), CommandError> {
+enum LinkChange {
+    Create,
+    Update,
+}
+
+fn save_link(mut arguments: LinkArgs, change: LinkChange) -> Result<(), CommandError> {
     let server = arguments.client.server_mut();
     let authority = server.take_authority();
     let token = match (server.take_given_token(), &arguments.token_file) {
@@ -126,6 +143,16 @@ fn add(mut arguments: AddArgs) -> Result<(), CommandError> {
         (None, Some(file)) => Some(read_text(file)?),
         (token, None) => token,
     };
+    let links = arguments.client.send(&ListSites {})?.links;
+    let exists = links.iter().any(|link| link.name == arguments.name);
+    match change {
+        LinkChange::Create if exists => {
+            let message = format!("a link to `{}` already exists; use `orana site update`", arguments.name);
+            return Err(CommandError::new(FailureKind::Failed, message));
+        }
+        LinkChange::Update if !exists => return Err(CommandError::no_such("site", &arguments.name)),
+        LinkChange::Create | LinkChange::Update => {}
+    }
     let added = arguments.client.send(&AddSite {
         name: arguments.name,
         urls: arguments.url,
@@ -150,10 +177,18 @@ fn add(mut arguments: AddArgs) -> Result<(), CommandError> {
     arguments.client.report(&added, &summary)
 }
 
-fn list(client: &OperatorArgs) -> Result<(), CommandError> {
-    let list = client.send(&ListSites {})?;
-    if client.is_json() {
-        return print::json(&list);
+fn list(client: &OperatorArgs, only: Option<&str>) -> Result<(), CommandError> {
+    let mut list = client.send(&ListSites {})?;
+    if let Some(name) = only {
+        list.links.retain(|link| link.name == name);
+        list.followers.retain(|follower| follower.name == name);
+        let link = list.links.first().ok_or_else(|| CommandError::no_such("site", name))?;
+        if client.is_structured() {
+            return client.print(link);
+        }
+    }
+    if client.is_structured() {
+        return client.print(&list);
     }
     let own = match &list.site {
         Some(name) => format!("this site is `{name}`"),

@@ -8,6 +8,7 @@ use orana_api::status::GetStatus;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::CommandError;
+use crate::output_args::OutputArgs;
 use crate::print;
 use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 
@@ -16,12 +17,11 @@ use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
 pub(crate) struct StatusCommand {
     #[command(flatten)]
     server: ServerArgs,
-    /// Print the JSON document of the server
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: OutputArgs,
     /// Only check one property. The exit code is 0 if the server has it, and the message names the reason
     /// if not
-    #[arg(long, value_enum, value_name = "PROPERTY", conflicts_with = "json")]
+    #[arg(long, value_enum, value_name = "PROPERTY", conflicts_with = "output")]
     check: Option<HealthCheck>,
 }
 
@@ -61,8 +61,8 @@ impl StatusCommand {
         }
         let api = self.server.api(ANSWER_TIMEOUT)?;
         let status: StatusPart = self.server.wait(async { Ok(api.get(&GetStatus {}.path()).await?) })?;
-        if self.json {
-            return print::json(&status);
+        if self.output.is_structured() {
+            return self.output.print(&status);
         }
         print::rows(&to_rows(&status))
     }

@@ -18,16 +18,15 @@ use self::source::TreeSource;
 use self::stat::StatDocument;
 use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
+use crate::output_args::OutputArgs;
 use crate::print;
 use crate::table_cell::row;
 
 /// The arguments of `orana znode`.
 #[derive(Args)]
 pub(crate) struct TreeCommand {
-    /// The same as `list PATH` [default: /]
-    path: Option<String>,
     #[command(subcommand)]
-    action: Option<TreeAction>,
+    action: TreeAction,
     /// Read another ZooKeeper instead of the server, such as zookeeper://10.0.0.1:2181 [default: ORANA_REGISTRY]
     #[arg(long, global = true, value_name = "URL", conflicts_with_all = ["server", "context"])]
     registry: Option<String>,
@@ -91,47 +90,38 @@ struct NodeUsers<'a> {
 
 impl TreeCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let action = match (self.path, self.action) {
-            (Some(path), Some(_)) => {
-                let message = format!("the path `{path}` belongs behind `list`, `get` or `stat`");
-                return Err(CommandError::new(FailureKind::Usage, message));
-            }
-            (None, Some(action)) => action,
-            (path, None) => TreeAction::List {
-                path: path.unwrap_or_else(|| "/".to_owned()),
-            },
-        };
+        let action = self.action;
         let (TreeAction::List { path } | TreeAction::Get { path } | TreeAction::Stat { path }) = &action;
         if !path.starts_with('/') {
             let message = format!("invalid path `{path}`: it must start with `/`");
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         let source = TreeSource::choose(self.registry, &self.client)?;
-        let is_json = self.client.is_json();
+        let output = self.client.output();
         match &action {
-            TreeAction::List { .. } => list(&source, path, is_json),
-            TreeAction::Get { .. } => get(&source, path, is_json),
-            TreeAction::Stat { .. } => describe(&source, path, is_json),
+            TreeAction::List { .. } => list(&source, path, output),
+            TreeAction::Get { .. } => get(&source, path, output),
+            TreeAction::Stat { .. } => describe(&source, path, output),
         }
     }
 }
 
-fn list(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), CommandError> {
+fn list(source: &TreeSource<'_>, path: &str, output: OutputArgs) -> Result<(), CommandError> {
     let mut children = source.children(path)?;
     children.sort();
-    if is_json {
-        return print::json(&ChildrenDocument { path, children });
+    if output.is_structured() {
+        return output.print(&ChildrenDocument { path, children });
     }
     let names: Vec<_> = children.iter().map(|name| escape_control(name)).collect();
     print::text(&names.join("\n"))
 }
 
-fn get(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), CommandError> {
+fn get(source: &TreeSource<'_>, path: &str, output: OutputArgs) -> Result<(), CommandError> {
     let (data, stat) = source.data(path)?;
     let bytes = data.as_deref();
     let text = bytes.and_then(|bytes| std::str::from_utf8(bytes).ok());
-    if is_json {
-        return print::json(&DataDocument {
+    if output.is_structured() {
+        return output.print(&DataDocument {
             path,
             data: text,
             base64: bytes.filter(|_| text.is_none()).map(|bytes| STANDARD.encode(bytes)),
@@ -146,11 +136,11 @@ fn get(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), Command
     }
 }
 
-fn describe(source: &TreeSource<'_>, path: &str, is_json: bool) -> Result<(), CommandError> {
+fn describe(source: &TreeSource<'_>, path: &str, output: OutputArgs) -> Result<(), CommandError> {
     let (stat, node) = source.stat(path)?;
     let users = node.as_ref().map(NodeUsers::of);
-    if is_json {
-        return print::json(&NodeDocument { path, stat, users });
+    if output.is_structured() {
+        return output.print(&NodeDocument { path, stat, users });
     }
     let mut rows = stat.rows().to_vec();
     rows.extend(users.iter().flat_map(NodeUsers::rows));

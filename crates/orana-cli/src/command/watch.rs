@@ -1,4 +1,4 @@
-//! `orana watch SERVICE`: prints one line for each added, removed or changed instance until it is
+//! `orana instance watch SERVICE`: prints one line for each added, removed or changed instance until it is
 //! interrupted.
 
 mod polling;
@@ -16,26 +16,19 @@ use tokio::task::JoinSet;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::{ServiceInstance, empty_parameter_note};
-use crate::namespace_args::PUBLIC;
 use crate::print;
-use crate::registry::{Registries, block_on, query_url};
-use crate::service_name::ServiceName;
-use crate::source_args::{ServiceSource, SourceArgs};
+use crate::registry::{Registries, ServiceArgs, block_on, query_url};
+use crate::server_service::ListSource;
 use crate::table_cell::utc;
 
-/// The arguments of `orana watch`.
+/// The arguments of `orana instance watch`.
 #[derive(Args)]
 pub(crate) struct WatchCommand {
-    /// The id of a service, or [GROUP/]INTERFACE[:VERSION]; without group or version, all groups or versions match
-    service: ServiceName,
     #[command(flatten)]
-    source: SourceArgs,
+    about: ServiceArgs,
     /// Also watch the consumers
     #[arg(long)]
     consumers: bool,
-    /// Print one JSON object per line
-    #[arg(long)]
-    json: bool,
 }
 
 /// One line of output.
@@ -87,10 +80,9 @@ struct KnownInstances(BTreeMap<(&'static str, String), ServiceInstance>);
 
 impl WatchCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        match self.source.of_service(&self.service)? {
-            ServiceSource::Namespace(namespace) => self.poll(&namespace),
-            ServiceSource::Registries(_) if self.is_plain_service()? => self.poll(PUBLIC),
-            ServiceSource::Registries(registries) => block_on(self.watch(registries)),
+        match self.about.find()? {
+            ListSource::Server(found) => self.poll(found.namespace.as_deref()),
+            ListSource::Registries(registries) => block_on(self.watch(registries)),
         }
     }
 
@@ -137,11 +129,14 @@ impl WatchCommand {
         } else {
             "providers"
         };
-        let mut query = query_url(&watch.service.key, categories);
+        let mut query = query_url(&watch.about.service.key, categories);
         // Reports an unreachable registry immediately instead of after the subscription's time-out. If
         // several registries are watched, this one may come later.
         let first = registry
-            .lookup(&ServiceQuery::from_url(&query_url(&watch.service.key, "providers"))?)
+            .lookup(&ServiceQuery::from_url(&query_url(
+                &watch.about.service.key,
+                "providers",
+            ))?)
             .await;
         if let Err(error) = first {
             if name.is_none() {
@@ -171,7 +166,7 @@ impl WatchCommand {
             let place = name.as_ref().map(|name| format!(" at {name}")).unwrap_or_default();
             print::note(format_args!(
                 "no providers of `{}` yet{place}; waiting for changes, press Ctrl-C to stop",
-                watch.service.key
+                watch.about.service.key
             ));
         }
         loop {
@@ -179,7 +174,7 @@ impl WatchCommand {
                 notification = subscription.changed() => match notification {
                     Some(_) => watch.print_events(name, update(&subscription, &applications))?,
                     None => {
-                        let message = format!("the registry ended the subscription to `{}`", watch.service.key);
+                        let message = format!("the registry ended the subscription to `{}`", watch.about.service.key);
                         return Err(CommandError::new(FailureKind::Unreachable, message));
                     }
                 },
@@ -207,14 +202,21 @@ impl WatchCommand {
     /// Prints events. `registry` is the name of the registry if several are watched.
     fn print_events(&self, registry: &Option<String>, events: Vec<ListingEvent>) -> Result<(), CommandError> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let output = self.about.listing.output;
         for event in events {
             let time = utc(i64::try_from(now.as_millis()).unwrap_or(i64::MAX));
-            let (registry, note) = (registry.clone(), event.note(&self.service.key));
-            if self.json {
-                print::json_line(&WatchLine { time, registry, event })?;
+            let (registry, note) = (registry.clone(), event.note(&self.about.service.key));
+            if output.is_structured() {
+                output.print_item(&WatchLine { time, registry, event })?;
             } else {
                 let place = registry.map(|registry| format!("{registry}  ")).unwrap_or_default();
-                print::text(&escape_control(&format!("{time}  {place}{}", event.describe())))?;
+                let mut line = format!("{time}  {place}{}", event.describe());
+                if let ListingEvent::Added { entry, .. } = &event
+                    && output.is_wide()
+                {
+                    line.push_str(&format!("  {}", entry.url));
+                }
+                print::text(&escape_control(&line))?;
             }
             if let Some(note) = note {
                 print::note(format_args!("note: {note}"));
@@ -246,7 +248,10 @@ impl KnownInstances {
     fn replace(&mut self, categories: &[&str], entries: Vec<(&'static str, ServiceInstance)>) -> Vec<ListingEvent> {
         let mut now = BTreeMap::new();
         for (category, entry) in entries {
-            now.insert((category, format!("{:?}", entry.identity())), entry);
+            now.insert(
+                (category, format!("{:?} {:?}", entry.identity(), entry.service_id)),
+                entry,
+            );
         }
         let mut events = Vec::new();
         for (key, entry) in &self.0 {
@@ -321,6 +326,7 @@ impl ListingEvent {
                 ("application", &entry.application),
                 ("group", &entry.group),
                 ("version", &entry.version),
+                ("service", &entry.service_id),
             ];
             for (name, value) in details {
                 if let Some(value) = value {

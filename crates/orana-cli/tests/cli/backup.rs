@@ -1,4 +1,4 @@
-//! Tests `orana backup` and `orana restore` with one server.
+//! Tests `orana backup create` and `orana backup restore` with one server.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -29,32 +29,32 @@ fn a_backup_becomes_a_data_directory() {
     let server = Server::start("backup-source", &["--http", "127.0.0.1:0"]);
     let address = server.address("http");
     fs::write(&file, "an earlier backup").expect("written");
-    let (code, out, error) = orana(&["backup", text(&file), "--server", address]);
+    let (code, out, error) = orana(&["backup", "create", text(&file), "--server", address]);
     assert_eq!((code, error.as_str()), (0, ""));
     assert!(out.starts_with("saved 4 nodes and 0 sessions up to zxid 0x"), "{out}");
     let bytes = fs::read(&file).expect("a backup");
     assert!(bytes.starts_with(b"Orana backup\nformat = 1\n"));
 
     let streamed = Command::new(env!("CARGO_BIN_EXE_orana"))
-        .args(["backup", "-", "--server", address])
+        .args(["backup", "create", "-", "--server", address])
         .output()
         .expect("the binary runs");
     assert!(streamed.status.success() && streamed.stdout.starts_with(b"Orana backup\n"));
     let full = fs::File::options().write(true).open("/dev/full").expect("a device");
     let refused = Command::new(env!("CARGO_BIN_EXE_orana"))
-        .args(["backup", "-", "--server", address])
+        .args(["backup", "create", "-", "--server", address])
         .stdout(Stdio::from(full))
         .output()
         .expect("the binary runs");
     assert_eq!(refused.status.code(), Some(1));
 
-    let (code, out, error) = orana(&["restore", text(&file), "--data", text(&data)]);
+    let (code, out, error) = orana(&["backup", "restore", text(&file), "--data", text(&data)]);
     assert_eq!(code, 0, "{error}");
     assert!(
         out.starts_with("restored 4 nodes") && out.contains("`orana server --data "),
         "{out}"
     );
-    let (code, _, error) = orana(&["restore", text(&file), "--data", text(&data)]);
+    let (code, _, error) = orana(&["backup", "restore", text(&file), "--data", text(&data)]);
     assert_eq!(code, 2);
     assert!(error.contains("is not empty; choose another one"), "{error}");
     for secret in [&file, &data, &data.join("marker")] {
@@ -62,7 +62,7 @@ fn a_backup_becomes_a_data_directory() {
         assert_eq!(mode & 0o077, 0, "other users can read {}", secret.display());
     }
     let restored = Server::start_with_data(&data, &["--http", "127.0.0.1:0"]);
-    let (code, out, error) = orana(&["cluster", "--json", "--server", restored.address("http")]);
+    let (code, out, error) = orana(&["cluster", "-o", "json", "--server", restored.address("http")]);
     assert_eq!(code, 0, "{error}");
     assert!(!out.contains("\"cluster\": null"), "{out}");
 }
@@ -77,7 +77,7 @@ fn an_encrypted_backup_needs_one_of_its_keys() {
     let server = Server::start("backup-encrypted-source", &["--http", "127.0.0.1:0"]);
     let keys = [Identity::generate(), Identity::generate()];
     let [first, second] = keys.each_ref().map(|key| key.to_public().to_string());
-    let backup = ["backup", text(&file), "--server", server.address("http")];
+    let backup = ["backup", "create", text(&file), "--server", server.address("http")];
     let (code, _, error) = orana(&[&backup[..], &["--recipient", &first, "--recipient", &second]].concat());
     assert_eq!(code, 0, "{error}");
     assert!(fs::read(&file).expect("a backup").starts_with(b"age-encryption.org/v1"));
@@ -86,7 +86,7 @@ fn an_encrypted_backup_needs_one_of_its_keys() {
     let (code, _, error) = orana(&[&backup[..], &["--recipient", secret.expose_secret()]].concat());
     assert!(code == 2 && !error.contains(secret.expose_secret()), "{error}");
 
-    let restore = ["restore", text(&file), "--data", text(&data)];
+    let restore = ["backup", "restore", text(&file), "--data", text(&data)];
     let (code, _, error) = orana(&restore);
     assert!(code == 2 && error.contains("`--identity`"), "{error}");
     for (key, expected) in [(Identity::generate().to_string(), 1), (secret, 0)] {
@@ -102,7 +102,7 @@ fn damaged_and_foreign_files_are_refused_and_leave_no_data() {
     let directory = directory("backup-damaged");
     let (file, data) = (directory.join("backup"), directory.join("data"));
     let server = Server::start("backup-damaged-source", &["--http", "127.0.0.1:0"]);
-    let (code, _, error) = orana(&["backup", text(&file), "--server", server.address("http")]);
+    let (code, _, error) = orana(&["backup", "create", text(&file), "--server", server.address("http")]);
     assert_eq!(code, 0, "{error}");
     let bytes = fs::read(&file).expect("a backup");
     let newer = String::from_utf8_lossy(&bytes).replacen("format = 1", "format = 7", 1);
@@ -114,7 +114,7 @@ fn damaged_and_foreign_files_are_refused_and_leave_no_data() {
     ];
     for (content, expected) in cases {
         fs::write(&file, content).expect("written");
-        let (code, _, error) = orana(&["restore", text(&file), "--data", text(&data)]);
+        let (code, _, error) = orana(&["backup", "restore", text(&file), "--data", text(&data)]);
         assert!(code == 1 && error.contains(expected), "{error}");
         assert!(!data.exists());
     }
@@ -126,10 +126,16 @@ fn a_failed_backup_leaves_the_earlier_one() {
     let file = directory.join("backup");
     fs::write(&file, "an earlier backup").expect("written");
     // No server listens there.
-    assert_eq!(orana(&["backup", text(&file), "--server", "127.0.0.1:1"]).0, 4);
+    assert_eq!(
+        orana(&["backup", "create", text(&file), "--server", "127.0.0.1:1"]).0,
+        4
+    );
     assert_eq!(fs::read(&file).expect("the earlier backup"), b"an earlier backup");
     assert_eq!(fs::read_dir(&directory).expect("a directory").count(), 1);
-    assert_eq!(orana(&["backup", "/dev/null", "--server", "127.0.0.1:1"]).0, 2);
+    assert_eq!(
+        orana(&["backup", "create", "/dev/null", "--server", "127.0.0.1:1"]).0,
+        2
+    );
 
     let (code, _, error) = orana(&["cluster", "recover", "--yes", "--data", text(&directory)]);
     assert_eq!(code, 1);

@@ -1,4 +1,4 @@
-//! Tests `orana cluster` and `orana certificates` with three servers.
+//! Tests `orana cluster` and `orana certificate create` with three servers.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -20,7 +20,7 @@ fn cluster(server: &Server, arguments: &[&str]) -> (i32, String, String) {
 }
 
 fn document(server: &Server) -> Value {
-    let (code, out, error) = cluster(server, &["--json"]);
+    let (code, out, error) = cluster(server, &["-o", "json"]);
     assert_eq!(code, 0, "{error}");
     serde_json::from_str(&out).expect("a document")
 }
@@ -186,7 +186,7 @@ fn members_are_listed_transferred_removed_and_added() {
     let (code, _, error) = cluster(&servers[0], &["transfer-leader", lost]);
     assert_eq!(code, 1);
     assert!(error.contains("cannot lead"), "{error}");
-    let (code, out, error) = cluster(&servers[1], &["remove-member", lost, "--json"]);
+    let (code, out, error) = cluster(&servers[1], &["remove-member", lost, "-o", "json"]);
     assert_eq!(code, 0, "{error}");
     let after: Value = serde_json::from_str(&out).expect("a document");
     assert_eq!(members(&after).len(), 2);
@@ -290,18 +290,18 @@ fn a_cluster_forms_with_created_certificates() {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("certificates");
     let _ = fs::remove_dir_all(&directory);
     let out = directory.to_str().expect("text");
-    let (code, text, error) = orana(&["certificates", "--for", "a,b.example.com", "--out", out]);
+    let (code, text, error) = orana(&["certificate", "create", "--for", "a,b.example.com", "--out", out]);
     assert_eq!(code, 0, "{error}");
     assert!(text.contains(&format!("{out}/b.example.com")) && text.contains(&format!("`{out}/authority` stays here")));
     // The authority signs further certificates.
-    let (code, _, error) = orana(&["certificates", "--for", "10.0.0.3", "--out", out]);
+    let (code, _, error) = orana(&["certificate", "create", "--for", "10.0.0.3", "--out", out]);
     assert_eq!(code, 0, "{error}");
     let key = fs::metadata(directory.join("authority/ca-key.pem")).expect("a key");
     assert_eq!(key.permissions().mode() & 0o777, 0o600);
     assert!(!directory.join("a/ca-key.pem").exists());
     // An existing key is not replaced, and an invalid name creates nothing.
-    assert_eq!(orana(&["certificates", "--for", "a", "--out", out]).0, 1);
-    assert_eq!(orana(&["certificates", "--for", "c,../d", "--out", out]).0, 2);
+    assert_eq!(orana(&["certificate", "create", "--for", "a", "--out", out]).0, 1);
+    assert_eq!(orana(&["certificate", "create", "--for", "c,../d", "--out", out]).0, 2);
     assert!(!directory.join("c").exists());
 
     let settings = [

@@ -23,7 +23,7 @@ impl Demo {
     fn spawn() -> Demo {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
         let process = Command::new(env!("CARGO_BIN_EXE_orana"))
-            .args(["demo", "--json"])
+            .args(["demo", "-o", "json"])
             .env_clear()
             .envs([("HOME", directory.path()), ("TMPDIR", directory.path())])
             .current_dir(directory.path())
@@ -64,7 +64,7 @@ impl Demo {
     }
 
     pub(crate) fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.text(&format!("{line} --json"))).expect("a JSON document")
+        serde_json::from_str(&self.text(&format!("{line} -o json"))).expect("a JSON document")
     }
 
     fn files(&self) -> usize {
@@ -107,7 +107,7 @@ fn the_shop_runs_in_three_namespaces_with_one_problem() {
             ("com.shop.OrderService", 2),
             ("mall-search", 3),
         ] {
-            let providers = demo.json(&format!("providers {service} -n {namespace}"));
+            let providers = demo.json(&format!("instance list {service} -n {namespace}"));
             let addresses = column(&providers, "address");
             assert_eq!(addresses.len(), count, "{service} in {namespace}");
             assert!(addresses.iter().all(|address| TcpStream::connect(address).is_ok()));
@@ -118,20 +118,22 @@ fn the_shop_runs_in_three_namespaces_with_one_problem() {
         assert!(order["result"].is_number(), "{order}");
     }
     assert_eq!(
-        column(&demo.json("providers mall-report"), "registered_through"),
+        column(&demo.json("instance list mall-report"), "registered_through"),
         ["eureka"; 2]
     );
 
-    let listeners = demo.json("api GET /v1/configs/dev/SHOP/payment-service.yaml/listeners");
+    let listeners = demo.json("api request GET /v1/configs/dev/SHOP/payment-service.yaml/listeners");
     let hosts = column(&listeners["listeners"], "reported_address");
     assert_eq!(hosts, ["127.0.0.231", "127.0.0.232", "127.0.0.233"]);
     assert_eq!(listeners["listeners"][2]["labels"], json!(["zone=canary"]));
 
     let (code, _, error) = demo.run("call com.shop.StockService query 1 --application cart-service");
     assert!(code == 3 && error.contains("east-2"), "{error}");
-    eventually("the problem", || demo.text("now").contains("com.shop.StockService"));
+    eventually("the problem", || {
+        demo.text("problems").contains("com.shop.StockService")
+    });
     eventually("reports of calls", || {
-        demo.text("monitor --since 5m").contains("com.shop.OrderService")
+        demo.text("service top --since 5m").contains("com.shop.OrderService")
     });
     demo.end_with(Signal::INT);
 }

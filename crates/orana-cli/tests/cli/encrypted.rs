@@ -15,7 +15,8 @@ fn the_commands_use_tls_and_client_certificates() {
     let _ = fs::remove_dir_all(&directory);
     let out = directory.to_str().expect("text");
     let names = [
-        "certificates",
+        "certificate",
+        "create",
         "--for",
         "a",
         "--also",
@@ -65,11 +66,11 @@ fn the_commands_use_tls_and_client_certificates() {
     let files = format!("ssl-ca={ca}&ssl-certificate={certificate}&ssl-key={key}");
     for server in [format!("zookeeper://{zookeeper}"), format!("orana://{http}")] {
         let registry = format!("{server}?ssl-enabled=true&{files}");
-        let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
+        let (code, _, error) = orana(&["instance", "list", "com.shop.Cart", "--registry", &registry]);
         assert_eq!(code, 3, "{error}");
     }
     // The session has ended with the command.
-    let (_, text, _) = orana(&[&["status", "--json", "--server", http], &identity[..]].concat());
+    let (_, text, _) = orana(&[&["status", "-o", "json", "--server", http], &identity[..]].concat());
     assert!(
         text.contains("\"leases\":0") || text.contains("\"leases\": 0"),
         "{text}"
@@ -89,7 +90,7 @@ fn the_commands_use_tls_and_client_certificates() {
     // On the machine of the member, no argument is needed.
     for command in [
         &["status"][..],
-        &["services", "--applications"],
+        &["application", "list"],
         &["status", "--check", "ready"],
     ] {
         let (code, _, error) = orana(&[command, &["--server", http]].concat());
@@ -103,6 +104,6 @@ fn the_commands_use_tls_and_client_certificates() {
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
     assert_eq!(orana(&["znode", "list", "/", "--registry", zookeeper]).0, 0);
     let registry = format!("zookeeper://{zookeeper}?ssl-enabled=true&ssl-ca={ca}");
-    let (code, _, error) = orana(&["providers", "com.shop.Cart", "--registry", &registry]);
+    let (code, _, error) = orana(&["instance", "list", "com.shop.Cart", "--registry", &registry]);
     assert!(code != 0 && error.contains("CertificateRequired"), "{error}");
 }

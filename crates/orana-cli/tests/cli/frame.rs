@@ -25,11 +25,14 @@ fn a_login_is_saved_for_its_server_alone() {
     };
     let secret = fs::read_to_string(data.join("setup-secret")).expect("the secret");
     let setup = serde_json::json!({"secret": secret.trim(), "name": "ada", "password": PASSWORD}).to_string();
-    assert_eq!(orana(&["api", "POST", "/v1/setup", &setup, "--server", address]).0, 0);
+    assert_eq!(
+        orana(&["api", "request", "POST", "/v1/setup", &setup, "--server", address]).0,
+        0
+    );
     let (code, _, error) = run(&format!("users --server {address}"));
     assert!(code == 5 && error.contains("orana login"), "{error}");
     assert_eq!(run(&format!("login {address} --token orana_wrong_1")).0, 5);
-    let (code, _, error) = run(&format!("services --applications --server {address} --user ada"));
+    let (code, _, error) = run(&format!("application list --server {address} --user ada"));
     assert_eq!(code, 0, "{error}");
 
     let (code, out, error) = run(&format!("login {address} --user ada --name test"));
@@ -46,15 +49,15 @@ fn a_login_is_saved_for_its_server_alone() {
         "users",
         "--context test users",
         &by_address,
-        "services --applications",
+        "application list",
         "login",
     ] {
         let (code, _, error) = run(line);
         assert_eq!(code, 0, "{line}: {error}");
     }
-    let contexts: Value = serde_json::from_str(&run("context --json").1).expect("JSON");
+    let contexts: Value = serde_json::from_str(&run("context -o json").1).expect("JSON");
     let expected = serde_json::json!([
-        {"name": "test", "server": format!("http://{address}"), "account": "ada", "current": true},
+        {"name": "test", "server": format!("http://{address}"), "account": "ada", "namespace": "public", "current": true},
     ]);
     assert_eq!(contexts, expected);
     // The same server under another name gets no token.
@@ -64,23 +67,41 @@ fn a_login_is_saved_for_its_server_alone() {
     fs::set_permissions(&file, Permissions::from_mode(0o644)).expect("the file");
     assert!(run("users").2.contains("chmod 600"));
     fs::set_permissions(&file, Permissions::from_mode(0o600)).expect("the file");
-    let saved = fs::read_to_string(&file).expect("the contexts");
-    let ticket = saved
-        .split('"')
-        .find(|text| text.starts_with("session."))
-        .expect("a ticket");
-    assert_eq!(run("context delete test").0, 0);
-    assert_eq!(run(&format!("{by_address} --token {ticket}")).0, 5);
+    let saved_token = || {
+        let saved = fs::read_to_string(&file).expect("the contexts");
+        saved
+            .split('"')
+            .find(|text| text.starts_with("session."))
+            .map(str::to_owned)
+    };
+    let identity = run("whoami -o json").1;
+    assert!(
+        identity.contains(r#""name": "ada""#) && !identity.contains("session."),
+        "{identity}"
+    );
+    assert_eq!((run("user get ada").0, run("user get ad").0), (0, 3));
+
+    // Logging out also works after the server has ended the session.
+    assert_eq!(run("api request DELETE /v1/session").0, 0);
+    assert_eq!(run("whoami").0, 5);
+    assert_eq!((run("logout").0, saved_token()), (0, None));
+    assert_eq!(run("logout").0, 3);
+
+    for revoking in ["login", "logout", "context delete test"] {
+        assert_eq!(run("login --user ada").0, 0);
+        let with_token = format!("{by_address} --token {}", saved_token().expect("a session token"));
+        assert_eq!(run(&with_token).0, 0);
+        assert_eq!(run(revoking).0, 0);
+        assert_eq!(run(&with_token).0, 5, "{revoking}");
+    }
 }
 
 #[test]
 fn the_option_wins_against_the_variable() {
     let server = || http(vec![(200, "{}".to_owned())]).0;
     assert_eq!(orana_with(&[("ORANA_SERVER", &server())], &["status"]).0, 0);
-    for option in ["--server", "--http"] {
-        let (code, _, error) = orana_with(&[("ORANA_SERVER", "127.0.0.1:1")], &["status", option, &server()]);
-        assert_eq!(code, 0, "{error}");
-    }
+    let (code, _, error) = orana_with(&[("ORANA_SERVER", "127.0.0.1:1")], &["status", "--server", &server()]);
+    assert_eq!(code, 0, "{error}");
     let (code, _, error) = orana(&["services", "--server", "zookeeper://ada:w0rd@127.0.0.1"]);
     assert!(
         code == 2 && error.contains("--registry") && !error.contains("w0rd"),
@@ -95,11 +116,11 @@ fn all_commands_give_up_on_a_silent_server_after_the_same_time() {
     let lines = [
         "status",
         "services",
-        "now",
+        "problems",
         "drain a --wait",
-        "backup -",
+        "backup create -",
         "instance register a b:1",
-        "watch a.B",
+        "instance watch a.B",
         "explain a.B --method m",
         "call a.B m",
         "import --from eureka://127.0.0.1:1",
@@ -147,10 +168,13 @@ fn help_completions_and_manual_pages_have_the_commands() {
         );
     }
     for shell in ["bash", "zsh", "fish"] {
-        assert!(orana(&["completions", shell]).1.contains("until-exit"), "{shell}");
+        assert!(
+            orana(&["shell", "completion", shell]).1.contains("until-exit"),
+            "{shell}"
+        );
     }
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
-    assert_eq!(orana(&["manual", directory.path().to_str().expect("text")]).0, 0);
+    assert_eq!(orana(&["shell", "man", directory.path().to_str().expect("text")]).0, 0);
     let page = fs::read_to_string(directory.path().join("orana-rule-set.1")).expect("a page");
     assert!(page.contains("revert"), "{page}");
 }

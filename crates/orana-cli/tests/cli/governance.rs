@@ -165,11 +165,11 @@ fn control_characters_of_registered_values_are_escaped() {
         .set("group", forged);
     registrations.register(&service.build());
     for command in [
-        &["providers", "com.a.Stock"][..],
-        &["providers", "com.a.Stock", "--json"],
-        &["consumers", "com.a.Stock"],
+        &["instance", "list", "com.a.Stock"][..],
+        &["instance", "list", "com.a.Stock", "-o", "json"],
+        &["service", "consumers", "com.a.Stock"],
         &["services"],
-        &["services", "--json"],
+        &["services", "-o", "json"],
         &["explain", "com.a.Stock", "--method", "find", "--application", forged],
         &["explain", "com.a.Other", "--method", "find"],
         &["call", "com.a.Other", "find"],
@@ -184,9 +184,9 @@ fn control_characters_of_registered_values_are_escaped() {
             );
         }
     }
-    let (_, out, _) = registrations.orana(&["providers", "com.a.Stock"]);
+    let (_, out, _) = registrations.orana(&["instance", "list", "com.a.Stock"]);
     assert!(out.contains(r"evil\u{1b}[31m\n10.0.0.9:1  shop\u{9b}2J"), "{out}");
-    let (_, out, _) = registrations.orana(&["providers", "com.a.Stock", "--json"]);
+    let (_, out, _) = registrations.orana(&["instance", "list", "com.a.Stock", "-o", "json"]);
     assert_eq!(json(&out)[0]["application"], forged);
 }
 
@@ -209,9 +209,9 @@ fn every_command_reports_a_wrong_password() {
     };
     for command in [
         &["services"][..],
-        &["services", "--json"],
-        &["providers", "com.a.Secret"],
-        &["consumers", "com.a.Secret"],
+        &["services", "-o", "json"],
+        &["instance", "list", "com.a.Secret"],
+        &["service", "consumers", "com.a.Secret"],
         &["explain", "com.a.Secret", "--method", "find"],
     ] {
         let (code, out, error) = ask(command, "wrong");
@@ -233,7 +233,7 @@ fn services_of_another_user_are_reported_as_missing() {
         let registry = Registry::builder(&secret).build().expect("a registry");
         registry.register(&provider).await.expect("a registration")
     });
-    for format in [&[][..], &["--json"]] {
+    for format in [&[][..], &["-o", "json"]] {
         let (code, out, error) = registrations.orana(&[&["services"], format].concat());
         assert_eq!(code, 6, "{out} {error}");
         assert!(out.contains("com.a.Stock") && !out.contains("com.a.Secret"), "{out}");
@@ -252,11 +252,11 @@ fn a_disabled_last_provider_is_explained_for_new_and_for_running_consumers() {
     let (code, out, error) = registrations.orana(&["explain", "com.a.Stock", "--method", "find"]);
     assert_eq!(code, 3, "{out} {error}");
     assert!(out.contains("running consumers keep calling"), "{out}");
-    let (code, out, error) = registrations.orana(&["providers", "com.a.Stock"]);
+    let (code, out, error) = registrations.orana(&["instance", "list", "com.a.Stock"]);
     assert_eq!(code, 0, "{error}");
     assert!(out.contains("no (override)"), "{out}");
     assert!(error.contains("running consumers keep calling"), "{error}");
-    let (_, out, _) = registrations.orana(&["providers", "com.a.Stock", "--json"]);
+    let (_, out, _) = registrations.orana(&["instance", "list", "com.a.Stock", "-o", "json"]);
     assert_eq!(json(&out)[0]["enabled"], false, "{out}");
 }
 
@@ -280,12 +280,12 @@ fn static_entries_beside_a_live_provider_have_one_row_with_their_age() {
     ] {
         registrations.register(&entry);
     }
-    let (_, out, error) = registrations.orana(&["providers", "com.a.Stock"]);
+    let (_, out, error) = registrations.orana(&["instance", "list", "com.a.Stock"]);
     let rows: Vec<&str> = out.lines().skip(1).collect();
     assert_eq!(rows.len(), 3, "{out} {error}");
     let is_static: Vec<bool> = rows.iter().map(|row| row.contains("static, 300 days old")).collect();
     assert_eq!(is_static, [false, true, false], "{out}");
-    let (_, out, _) = registrations.orana(&["providers", "com.a.Stock", "--json"]);
+    let (_, out, _) = registrations.orana(&["instance", "list", "com.a.Stock", "-o", "json"]);
     let dynamic: Vec<bool> = json(&out)
         .as_array()
         .expect("a list")
@@ -294,7 +294,7 @@ fn static_entries_beside_a_live_provider_have_one_row_with_their_age() {
         .collect();
     assert_eq!(dynamic, [true, false, true], "{out}");
 
-    let (code, out, error) = registrations.orana(&["explain", "com.a.Stock", "--method", "find", "--json"]);
+    let (code, out, error) = registrations.orana(&["explain", "com.a.Stock", "--method", "find", "-o", "json"]);
     let explained = json(&out);
     let (_, text, _) = registrations.orana(&["explain", "com.a.Stock", "--method", "find"]);
     assert!(text.contains("static entry, "), "{text}");
@@ -344,7 +344,7 @@ fn an_unknown_method_is_an_error_with_the_known_methods() {
     let _provider = registrations.provide();
     for command in [
         &["explain", "com.a.Stock", "--method", "nope"][..],
-        &["explain", "com.a.Stock", "--method", "nope", "--json"],
+        &["explain", "com.a.Stock", "--method", "nope", "-o", "json"],
         &["call", "com.a.Stock", "nope"],
     ] {
         let (code, out, error) = registrations.orana(command);
@@ -379,7 +379,7 @@ fn the_mock_of_a_disabled_item_applies_and_is_explained() {
                     - side: consumer\n  enabled: false\n  parameters: { mock: 'force:return 1' }\n";
     registrations.publish("dubbo", "com.a.Stock::.configurators", document);
     let explain = ["explain", "com.a.Stock", "--method", "find"];
-    let (code, out, error) = registrations.orana(&[&explain[..], &["--json"]].concat());
+    let (code, out, error) = registrations.orana(&[&explain[..], &["-o", "json"]].concat());
     assert_eq!(
         (code, &json(&out)["mock"]["value"]),
         (0, &"force:return 1".into()),
@@ -406,7 +406,7 @@ fn every_command_says_why_a_provider_with_an_empty_group_is_not_called() {
     let mut registrations = Registrations::start("governance-empty-group");
     registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?group=&methods=find"));
     let commands: [(&[&str], i32); 3] = [
-        (&["providers", "com.a.Stock"], 0),
+        (&["instance", "list", "com.a.Stock"], 0),
         (&["explain", "com.a.Stock", "--method", "find"], 3),
         (&["call", "com.a.Stock", "find"], 3),
     ];

@@ -202,7 +202,7 @@ fn output(server: &Server, arguments: &[&str]) -> (Option<i32>, String) {
 fn a_registration_lasts_as_long_as_its_command() {
     let server = Server::start("http_command", &["--http", "127.0.0.1:0"]);
     assert_eq!(output(&server, &["list", "shop"]).0, Some(3), "an unknown service");
-    let mut watching = orana(&server, &["watch", "shop"])
+    let mut watching = orana(&server, &["watch", "shop", "-o", "wide"])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -221,22 +221,26 @@ fn a_registration_lasts_as_long_as_its_command() {
     ];
     let registering = orana(&server, &arguments).spawn().expect("the binary runs");
     let mut registering = Stopped(registering);
-    assert!(next_line().ends_with("added      10.0.0.5:8080 at 10.0.0.5:8080  zone=a"));
+    let added = next_line();
+    assert!(
+        added.contains("+ providers  10.0.0.5:8080") && added.contains("zone=a"),
+        "{added}"
+    );
     // Longer than it exists without a renewal.
     thread::sleep(Duration::from_secs(5));
-    let (code, list) = output(&server, &["list", "shop"]);
+    let (code, list) = output(&server, &["list", "shop", "-o", "wide"]);
     assert_eq!(code, Some(0));
     assert!(list.contains("10.0.0.5:8080") && list.contains("zone=a"), "{list}");
     registering.stop();
-    assert!(next_line().contains("removed"));
+    assert!(next_line().contains("- providers"));
 
     assert_eq!(
         output(&server, &["register", "shop", "h:1", "--ttl", "3s", "--once"]).1,
-        "h:1\n"
+        "registered `h:1` of service `shop` in namespace `public`\n"
     );
     assert_eq!(output(&server, &["renew", "shop", "h:1"]).0, Some(0));
-    assert!(next_line().contains("added"));
-    assert!(next_line().contains("removed"), "it is not renewed");
+    assert!(next_line().contains("+ providers"));
+    assert!(next_line().contains("- providers"), "it is not renewed");
     assert_eq!(output(&server, &["renew", "shop", "h:1"]).0, Some(3));
     assert_eq!(output(&server, &["register", "shop", "h"]).0, Some(2));
     watching.kill().expect("it runs");

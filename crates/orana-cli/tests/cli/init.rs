@@ -190,7 +190,7 @@ fn the_members_of_a_cluster_agree_on_the_administrator_of_a_password_file() {
         text(&file),
     ];
     for member in &Server::start_cluster("init-password-file", 3, &settings) {
-        let asked = ["self-check", "--server", member.address("http")];
+        let asked = ["cluster", "check", "--server", member.address("http")];
         // Failed logins are limited, so the test waits without one.
         eventually("the administrator", || {
             let (code, findings, _) = orana(&asked);

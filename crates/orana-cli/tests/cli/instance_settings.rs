@@ -5,7 +5,7 @@ use crate::demo::{Demo, column};
 #[test]
 fn a_setting_reaches_one_instance_in_one_namespace() {
     let demo = Demo::start();
-    let providers = demo.json("providers mall-search -n staging");
+    let providers = demo.json("instance list mall-search -n staging");
     let address = column(&providers, "address")[0];
     let set = format!("instance update mall-search {address}");
 

@@ -9,6 +9,7 @@ mod encrypted;
 mod ending;
 mod frame;
 mod governance;
+mod grammar;
 mod gray;
 mod http_api;
 mod init;

@@ -5,10 +5,10 @@ use std::process::{Command, Stdio};
 
 use crate::demo::{Demo, column};
 
-/// The first line of `orana watch`.
+/// The first line of `orana instance watch`.
 fn watch(demo: &Demo, service: &str) -> String {
     let mut process = Command::new(env!("CARGO_BIN_EXE_orana"))
-        .args(["watch", service, "--server", demo.address("http")])
+        .args(["instance", "watch", service, "--server", demo.address("http")])
         .env_clear()
         .stdout(Stdio::piped())
         .spawn()
@@ -24,20 +24,26 @@ fn watch(demo: &Demo, service: &str) -> String {
 #[test]
 fn each_printed_name_of_a_service_is_accepted() {
     let demo = Demo::start();
-    let services = demo.json("services");
+    let services = demo.json("services -A");
     let ids = column(&services["services"], "id");
     let stock: Vec<_> = ids.iter().filter(|id| id.contains("StockService")).collect();
     let search: Vec<_> = ids.iter().filter(|id| id.contains("mall-search")).collect();
     assert_eq!((stock.len(), search.len()), (3, 3), "{ids:?}");
     for id in stock.iter().chain(&search) {
-        for command in ["providers", "consumers", "instance list", "journal", "search"] {
+        for command in [
+            "instance list",
+            "service consumers",
+            "service get",
+            "event list",
+            "resource list",
+        ] {
             let out = demo.text(&format!("{command} {id}"));
             assert!(out.lines().count() > 1, "{command} {id}: {out}");
         }
         assert!(watch(&demo, id).contains("127.0.0."), "{id}");
     }
     for id in stock {
-        let providers = demo.json(&format!("providers {id}"));
+        let providers = demo.json(&format!("instance list {id}"));
         let addresses = column(&providers, "address");
         let explanation = demo.json(&format!("explain {id} --method query"));
         let mut candidates = column(&explanation["candidates"], "address");
@@ -47,24 +53,24 @@ fn each_printed_name_of_a_service_is_accepted() {
         assert_eq!(call["result"], 120, "{id}");
         assert!(addresses.contains(&call["provider"].as_str().expect("an address")));
         demo.text(&format!("rule set retries 1 --service {id} --dry-run"));
-        demo.text(&format!("monitor {id}"));
+        demo.text(&format!("service top {id}"));
     }
-    let (code, _, error) = demo.run("providers mall-search@DEFAULT_GROUP@dev -n staging");
+    let (code, _, error) = demo.run("instance list mall-search@DEFAULT_GROUP@dev -n staging");
     assert!(code == 2 && error.contains("`dev`"), "{error}");
 }
 
 #[test]
 fn printed_addresses_namespaces_and_times_are_accepted() {
     let demo = Demo::start();
-    let providers = demo.json("providers com.shop.StockService -n 开发环境");
+    let providers = demo.json("instance list com.shop.StockService -n 开发环境");
     let address = column(&providers, "address")[0];
     for line in [
-        format!("address {address}"),
-        format!("journal {address} -n dev"),
+        format!("instance list --address {address} -n dev"),
+        format!("event list {address} -n dev"),
         format!("drain {address} -n 开发环境 --for 1h"),
         "drain -n dev".to_owned(),
         format!("drain {address} -n dev --end"),
-        format!(r#"call com.shop.StockService query "cup" --address {address} --timeout 1m --json"#),
+        format!(r#"call com.shop.StockService query "cup" --address {address} --timeout 1m -o json"#),
     ] {
         let out = demo.text(&line);
         assert!(out.contains(address), "{line}: {out}");
@@ -78,12 +84,12 @@ fn printed_addresses_namespaces_and_times_are_accepted() {
 
     for command in [
         "services",
-        "providers a.B",
+        "instance list a.B",
         "explain a.B --method m",
-        "now",
+        "problems",
         "rule",
         "drain",
-        "monitor",
+        "service top",
     ] {
         let (code, _, error) = demo.run(&format!("-n prod {command}"));
         assert!(code == 3 && error.contains("dev (开发环境)"), "{command}: {error}");

@@ -27,11 +27,11 @@ fn the_commands_show_what_is_provisional() {
         ("cluster", "(registrations: 1, deregistrations: 0)"),
         ("status", "provisional deregistrations 0"),
         ("status", " registrations 1"),
-        ("providers shop", "up, provisional"),
-        ("instance list shop", "yes, provisional"),
-        ("journal shop", "registered (provisional) 10.0.0.5:80"),
+        ("instance list shop", "up, provisional"),
+        ("instances", "up, provisional"),
+        ("event list shop", "registered (provisional) 10.0.0.5:80"),
         ("services", "shop"),
-        ("suspects", "there are no suspects"),
+        ("instance list --suspect", "there are no suspects"),
         ("clients", ""),
         ("audit", ""),
         ("config list", ""),
@@ -41,6 +41,6 @@ fn the_commands_show_what_is_provisional() {
         let (code, output) = run(survivor, command);
         assert!(code == 0 && output.contains(text), "orana {command}: {code} {output}");
     }
-    let (code, output) = run(survivor, "suspects release");
+    let (code, output) = run(survivor, "instance evict");
     assert!(code != 0 && output.contains("majority"), "{code} {output}");
 }

@@ -32,7 +32,7 @@ fn ls_prints_sorted_children() {
         orana(&["znode", "list", "/x", "--registry", &script()]),
         (0, "a\nb\né\n".into(), String::new())
     );
-    let (code, out, _) = orana(&["znode", "list", "/x", "--json", "--registry", &script()]);
+    let (code, out, _) = orana(&["znode", "list", "/x", "-o", "json", "--registry", &script()]);
     assert_eq!(
         (code, json(&out)),
         (0, json!({"path": "/x", "children": ["a", "b", "é"]}))
@@ -59,10 +59,10 @@ fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
         orana(&["znode", "get", "/x", "--registry", &script(b"a: 1\n")]).1,
         "a: 1\n"
     );
-    let (_, out, _) = orana(&["znode", "get", "/x", "--json", "--registry", &script(b"a: 1")]);
+    let (_, out, _) = orana(&["znode", "get", "/x", "-o", "json", "--registry", &script(b"a: 1")]);
     assert_eq!(json(&out)["data"], "a: 1");
     assert_eq!(json(&out)["stat"]["version"], 3);
-    let (_, out, _) = orana(&["znode", "get", "/x", "--json", "--registry", &script(b"\xff\0")]);
+    let (_, out, _) = orana(&["znode", "get", "/x", "-o", "json", "--registry", &script(b"\xff\0")]);
     assert_eq!((&json(&out)["base64"], json(&out).get("data")), (&"/wA=".into(), None));
 }
 
@@ -70,7 +70,7 @@ fn get_prints_text_unchanged_and_adds_a_missing_line_end() {
 fn missing_data_differs_from_empty_data_in_json() {
     let get = |data| {
         let address = zookeeper(ScriptedReply::Reply(ServerReply::Data(data, STAT)));
-        json(&orana(&["znode", "get", "/x", "--json", "--registry", &address]).1)
+        json(&orana(&["znode", "get", "/x", "-o", "json", "--registry", &address]).1)
     };
     assert_eq!(get(None).get("data"), None);
     assert_eq!(get(Some(b""))["data"], "");
@@ -88,7 +88,7 @@ fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
     ] {
         assert!(out.lines().any(|printed| printed == line), "{out}");
     }
-    let (_, out, _) = orana(&["znode", "stat", "/x", "--json", "--registry", &script()]);
+    let (_, out, _) = orana(&["znode", "stat", "/x", "-o", "json", "--registry", &script()]);
     assert_eq!(json(&out)["stat"]["czxid"], "0x10000000000001");
     assert_eq!(json(&out)["stat"]["numChildren"], 2);
 }
@@ -158,7 +158,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
         notes.contains("is no provider: its name has a broken escape: `%9d%b`"),
         "{notes}"
     );
-    let (_, out, _) = orana(&["services", "--json", "--server", &script()]);
+    let (_, out, _) = orana(&["services", "-o", "json", "--server", &script()]);
     let expected = json!({"total": 2, "services": [
         {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11,
             "id": "com.a.Greeter:1.0.0:blue", "namespace": "public", "registry_group": "DEFAULT_GROUP",
@@ -184,7 +184,7 @@ fn the_providers_of_a_server_have_their_health_and_their_exact_weight() {
         vec![service("a.Shop", 1, 0), service("a.ShopCart", 1, 0)],
     );
     let (address, _) = http(vec![services, page_of("instances", 1, vec![instance])]);
-    let (code, out, error) = orana(&["providers", "a.Shop", "--server", &address]);
+    let (code, out, error) = orana(&["instance", "list", "a.Shop", "--server", &address]);
     assert_eq!((code, out.lines().count()), (0, 2), "{out}{error}");
     assert!(
         out.contains(" 2.5 ") && out.ends_with("switched_off by ada at 1970-01-01T00:01:00Z\n"),
@@ -201,8 +201,8 @@ fn all_pages_are_fetched() {
     assert_eq!(
         request_lines.iter().collect::<Vec<_>>(),
         [
-            "GET /v1/services?page=1&size=100000 HTTP/1.1",
-            "GET /v1/services?page=2&size=100000 HTTP/1.1"
+            "GET /v1/services?namespace=public&page=1&size=100000 HTTP/1.1",
+            "GET /v1/services?namespace=public&page=2&size=100000 HTTP/1.1"
         ]
     );
     let (address, request_lines) = http(vec![page(3)]);
@@ -210,7 +210,7 @@ fn all_pages_are_fetched() {
     assert!(out.ends_with("3 of 501 services\n"), "{out}");
     assert_eq!(
         request_lines.iter().collect::<Vec<_>>(),
-        ["GET /v1/services?page=7&size=3 HTTP/1.1"]
+        ["GET /v1/services?namespace=public&page=7&size=3 HTTP/1.1"]
     );
 }
 
@@ -222,7 +222,10 @@ fn status_shows_unknown_fields_as_well() {
         orana(&["status", "--server", &script()]).1,
         "role    leader\n\ndisk\n  free  7 B\n"
     );
-    assert_eq!(json(&orana(&["status", "--json", "--server", &script()]).1), json(body));
+    assert_eq!(
+        json(&orana(&["status", "-o", "json", "--server", &script()]).1),
+        json(body)
+    );
 }
 
 #[test]

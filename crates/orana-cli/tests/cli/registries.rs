@@ -11,10 +11,10 @@ const DEAD: &str = "zookeeper://127.0.0.1:1?timeout=400";
 #[test]
 fn an_unknown_scheme_is_rejected_with_the_supported_ones() {
     for command in [
-        &["providers", "com.a.B"][..],
-        &["consumers", "com.a.B"],
+        &["instance", "list", "com.a.B"][..],
+        &["service", "consumers", "com.a.B"],
         &["services"],
-        &["watch", "com.a.B"],
+        &["instance", "watch", "com.a.B"],
         &["call", "com.a.B", "m"],
         &["explain", "com.a.B", "--method", "m"],
     ] {
@@ -44,9 +44,9 @@ fn an_invalid_url_is_reported_without_its_password() {
 fn the_environment_variable_sets_the_registry_for_all_commands() {
     let variables = [("ORANA_REGISTRY", "consul://127.0.0.1:8500")];
     for command in [
-        &["providers", "com.a.B"][..],
-        &["consumers", "com.a.B"],
-        &["watch", "com.a.B"],
+        &["instance", "list", "com.a.B"][..],
+        &["service", "consumers", "com.a.B"],
+        &["instance", "watch", "com.a.B"],
         &["call", "com.a.B", "m"],
         &["explain", "com.a.B", "--method", "m"],
     ] {
@@ -66,26 +66,26 @@ fn the_environment_variable_sets_the_registry_for_all_commands() {
 #[test]
 fn all_commands_support_all_schemes() {
     let empty = |arguments: &[&str]| orana(&[arguments, &["--registry", "memory://cli"]].concat());
-    assert_eq!(empty(&["providers", "com.a.B"]).0, 3);
-    assert_eq!(empty(&["providers", "com.a.B", "--json"]).1.trim(), "[]");
-    assert_eq!(empty(&["consumers", "com.a.B"]).0, 3);
+    assert_eq!(empty(&["instance", "list", "com.a.B"]).0, 3);
+    assert_eq!(empty(&["instance", "list", "com.a.B", "-o", "json"]).1.trim(), "[]");
+    assert_eq!(empty(&["service", "consumers", "com.a.B"]).0, 3);
     assert_eq!(empty(&["call", "com.a.B", "m"]).0, 3);
     // An address without a scheme means ZooKeeper.
-    let (code, _, error) = orana(&["providers", "com.a.B", "--registry", "127.0.0.1:1"]);
+    let (code, _, error) = orana(&["instance", "list", "com.a.B", "--registry", "127.0.0.1:1"]);
     assert_eq!(code, 4, "{error}");
 }
 
 #[test]
 fn the_exit_code_is_the_same_for_tables_and_for_json() {
     for (command, expected) in [
-        (&["providers", "com.a.B"][..], 3),
-        (&["consumers", "com.a.B"], 3),
+        (&["instance", "list", "com.a.B"][..], 3),
+        (&["service", "consumers", "com.a.B"], 3),
         (&["services"], 0),
         (&["call", "com.a.B", "m"], 3),
         (&["explain", "com.a.B", "--method", "m"], 3),
     ] {
         for (registry, expected) in [("memory://cli", expected), (DEAD, 4)] {
-            for form in [&[][..], &["--json"]] {
+            for form in [&[][..], &["-o", "json"]] {
                 let arguments = [command, &["--registry", registry], form].concat();
                 let (code, _, error) = orana(&arguments);
                 assert_eq!(code, expected, "{arguments:?} {error}");
@@ -96,7 +96,7 @@ fn the_exit_code_is_the_same_for_tables_and_for_json() {
 
 #[test]
 fn call_prints_a_json_object_even_without_a_provider() {
-    let call = ["call", "com.a.B", "m", "--json"];
+    let call = ["call", "com.a.B", "m", "-o", "json"];
     for (place, expected) in [
         (["--registry", "memory://cli"], 3),
         (["--registry", DEAD], 4),
@@ -116,7 +116,7 @@ fn call_prints_a_json_object_even_without_a_provider() {
             "{out}"
         );
     }
-    // Without `--json`, only the error is printed.
+    // Without `-o json`, only the error is printed.
     assert_eq!(orana(&["call", "com.a.B", "m", "--registry", "memory://cli"]).1, "");
 }
 
@@ -124,7 +124,11 @@ fn call_prints_a_json_object_even_without_a_provider() {
 fn the_state_of_each_registry_is_shown_and_a_partial_failure_has_its_exit_code() {
     let both = ["--registry", "memory://cli-here", "--registry", DEAD];
     let ask = |arguments: &[&str]| orana(&[arguments, &both].concat());
-    for command in [&["providers", "com.a.B"][..], &["consumers", "com.a.B"], &["services"]] {
+    for command in [
+        &["instance", "list", "com.a.B"][..],
+        &["service", "consumers", "com.a.B"],
+        &["services"],
+    ] {
         let (code, out, error) = ask(command);
         assert_eq!(code, 6, "{command:?} {out} {error}");
         let lines: Vec<Vec<&str>> = out.lines().map(|line| line.split_whitespace().collect()).collect();
@@ -132,7 +136,7 @@ fn the_state_of_each_registry_is_shown_and_a_partial_failure_has_its_exit_code()
         assert_eq!(lines[1], ["memory://cli-here", "up", "0"], "{out}");
         assert_eq!(lines[2][..3], ["zookeeper://127.0.0.1:1", "down", "-"], "{out}");
         assert!(error.contains("1 of 2"), "{error}");
-        let (code, out, _) = ask(&[command, &["--json"]].concat());
+        let (code, out, _) = ask(&[command, &["-o", "json"]].concat());
         let each: Value = serde_json::from_str(&out).unwrap();
         assert_eq!(
             (code, &each["registries"][0]["state"]),
@@ -145,7 +149,8 @@ fn the_state_of_each_registry_is_shown_and_a_partial_failure_has_its_exit_code()
     }
     // All registries are up but empty; then all are down.
     let (code, out, error) = orana(&[
-        "providers",
+        "instance",
+        "list",
         "com.a.B",
         "--registry",
         "memory://a",
@@ -153,14 +158,14 @@ fn the_state_of_each_registry_is_shown_and_a_partial_failure_has_its_exit_code()
         "memory://b",
     ]);
     assert_eq!(code, 3, "{out} {error}");
-    let (code, _, error) = orana(&["providers", "com.a.B", "--registry", DEAD, "--registry", DEAD]);
+    let (code, _, error) = orana(&["instance", "list", "com.a.B", "--registry", DEAD, "--registry", DEAD]);
     assert_eq!(code, 4, "{error}");
 }
 
 #[test]
 fn a_multiple_url_stands_for_all_its_registries() {
     let both = "multiple://h?reference-registry=memory://one&service-registry=memory://two";
-    let (code, out, _) = orana(&["providers", "com.a.B", "--json", "--registry", both]);
+    let (code, out, _) = orana(&["instance", "list", "com.a.B", "-o", "json", "--registry", both]);
     let each: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(
         (code, each["registries"].as_array().map(Vec::len)),
@@ -173,7 +178,7 @@ fn a_multiple_url_stands_for_all_its_registries() {
 fn passwords_are_never_printed() {
     let secret = "zookeeper://ann:secret@127.0.0.1:1?timeout=300";
     for more in [&[][..], &["--registry", "memory://cli-secret"]] {
-        let arguments = [&["providers", "com.a.B", "--registry", secret], more].concat();
+        let arguments = [&["instance", "list", "com.a.B", "--registry", secret], more].concat();
         let (_, out, error) = orana(&arguments);
         assert!(!out.contains("secret@") && !error.contains("secret@"), "{out} {error}");
     }
@@ -187,13 +192,13 @@ fn supported_schemes_and_their_parameters_are_listed() {
         out.starts_with("SCHEME") && out.contains("zookeeper") && out.contains("memory"),
         "{out}"
     );
-    let (code, out, _) = orana(&["registries", "zookeeper"]);
+    let (code, out, _) = orana(&["registry", "get", "zookeeper"]);
     assert_eq!(code, 0);
     assert!(
         out.contains("2181") && out.contains("backup") && out.contains("retry.period"),
         "{out}"
     );
-    let (_, out, _) = orana(&["registries", "--json"]);
+    let (_, out, _) = orana(&["registries", "-o", "json"]);
     let whole: Value = serde_json::from_str(&out).unwrap();
     let schemes = whole["schemes"].as_array().unwrap();
     let zookeeper = schemes.iter().find(|scheme| scheme["scheme"] == "zookeeper").unwrap();
@@ -202,7 +207,7 @@ fn supported_schemes_and_their_parameters_are_listed() {
         zookeeper["config_center"].is_array() && whole["everywhere"][0]["name"].is_string(),
         "{out}"
     );
-    let (code, _, error) = orana(&["registries", "consul"]);
+    let (code, _, error) = orana(&["registry", "get", "consul"]);
     assert_eq!(code, 3);
     assert!(error.contains("`memory`") && error.contains("`zookeeper`"), "{error}");
 }

@@ -83,7 +83,13 @@ fn the_oldest_backups_go_and_other_files_stay() {
     assert!(matches!(backups.len(), 3 | 4) && foreign.exists(), "{backups:?}");
     let mode = fs::metadata(&backups[0]).expect("a backup").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    let (code, _, error) = orana(&["restore", text(&backups[0]), "--data", text(&rig.path("restored"))]);
+    let (code, _, error) = orana(&[
+        "backup",
+        "restore",
+        text(&backups[0]),
+        "--data",
+        text(&rig.path("restored")),
+    ]);
     assert_eq!(code, 0, "{error}");
 }
 
@@ -105,7 +111,7 @@ fn a_restart_continues_the_schedule() {
     // With an interval of a century, none is due.
     fs::remove_file(&rig.backups()[1]).expect("removed");
     let server = rig.start(&["--backup-interval", "36500d"]);
-    assert_eq!(orana(&["self-check", "--server", server.address("http")]).0, 0);
+    assert_eq!(orana(&["cluster", "check", "--server", server.address("http")]).0, 0);
     stop(server);
     assert_eq!(rig.backups(), [old]);
 }
@@ -133,6 +139,7 @@ fn a_recipient_can_restore_and_a_secret_key_is_never_shown() {
     fs::write(&key_file, secret.expose_secret()).expect("written");
     let data = rig.path("restored");
     let (code, _, error) = orana(&[
+        "backup",
         "restore",
         text(&backup),
         "--data",
@@ -148,7 +155,7 @@ fn a_failure_shows_everywhere_until_a_backup_succeeds() {
     let rig = BackupRig::new();
     fs::write(rig.path("backups"), "no directory").expect("written");
     let server = rig.start(&["--backup-interval", "1s"]);
-    let self_check = || orana(&["self-check", "--server", server.address("http")]).1;
+    let self_check = || orana(&["cluster", "check", "--server", server.address("http")]).1;
     eventually("the failure", || {
         get(&server, "/metrics").contains("\norana_scheduled_backup_failed 1\n")
     });

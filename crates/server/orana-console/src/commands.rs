@@ -16,7 +16,7 @@ fn commands_for(request: EncodedRequest, input: RequestInput, origin: &str, need
     let EncodedRequest {
         method, target, body, ..
     } = request;
-    let mut orana = format!("orana api {method} {}", shell_word(&target));
+    let mut orana = format!("orana api request {method} {}", shell_word(&target));
     let mut curl = format!("curl -X {method} {}", shell_word(&format!("{origin}{target}")));
     match input {
         RequestInput::Query => {}
@@ -62,7 +62,7 @@ mod tests {
             reason: Some("it's slow".into()),
             dry_run: true,
         };
-        let expected = r#"orana api POST '/v1/changes/7/undo' '{"dry_run":true,"reason":"it'\''s slow"}'"#;
+        let expected = r#"orana api request POST '/v1/changes/7/undo' '{"dry_run":true,"reason":"it'\''s slow"}'"#;
         assert_eq!(shell_commands(&undo, "http://h:1", false)[0], expected);
 
         let draft = PutDraft {
@@ -71,7 +71,7 @@ mod tests {
             based_on: None,
         };
         let expected = [
-            "orana api PUT '/v1/rules/a/draft' --file FILE",
+            "orana api request PUT '/v1/rules/a/draft' --file FILE",
             r#"curl -X PUT 'http://h:1/v1/rules/a/draft' --data-binary @FILE -H "Authorization: Bearer $ORANA_TOKEN""#,
         ];
         assert_eq!(shell_commands(&draft, "http://h:1", true), expected);

@@ -73,7 +73,7 @@ pub enum BackupError {
     #[error("cannot read the backup: {0}")]
     Read(#[from] io::Error),
     /// The file is something else.
-    #[error("this is not a backup that `orana backup` has written")]
+    #[error("this is not a backup that `orana backup create` has written")]
     Foreign,
     /// The file was written by a newer version.
     #[error(

@@ -69,7 +69,7 @@ impl LeaseExpiry {
                 leases = held.len(),
                 hold = ?self.hold,
                 "mass expiry held back: many clients fell silent together, and too few instances of their services would \
-                 remain; check the network between the clients and the registry, and see `orana suspects`"
+                 remain; check the network between the clients and the registry, and see `orana instance list --suspect -A`"
             );
         }
         for lease in expired {

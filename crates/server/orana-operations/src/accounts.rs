@@ -26,7 +26,7 @@ const MAX_NAME_BYTES: usize = 64;
 const SETUP_NOTICE: &str = "From now on, drains, changes of rules and configurations through the API, imports, backups and \
     changes of members need a user or a token, also on the machine of the server: `orana token create NAME --role \
     operator` (`admin` for backups and members) makes one for ORANA_TOKEN. Probes, `/metrics`, applications and `orana \
-    users reset` work as before.";
+    user reset` work as before.";
 
 fn role_of(role: api::Role) -> Role {
     match role {

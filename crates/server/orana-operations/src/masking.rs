@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use orana_access::{Caller, Role};
 pub(crate) use orana_api::MASK;
 use orana_api::{ContentBytes, Message, masked_lines, message};
+use orana_core::ServiceUrl;
 
 const SECRET_WORDS: [&str; 18] = [
     "authorization",
@@ -73,6 +74,18 @@ fn has_password(text: &str) -> bool {
 /// Whether a parameter or an entry of metadata needs the mask.
 pub(crate) fn is_secret_entry(name: &str, value: &str) -> bool {
     is_secret_name(name) || has_password(value)
+}
+
+/// Formats a Dubbo URL. Without `sees_secrets`, its credentials and secret parameters are masked.
+pub(crate) fn mask_url(url: &ServiceUrl, sees_secrets: bool) -> String {
+    if sees_secrets {
+        return url.full_text();
+    }
+    let secrets = url.parameters().filter(|(name, value)| is_secret_entry(name, value));
+    url.edit()
+        .extend(secrets.map(|(name, _)| (name, MASK)))
+        .build()
+        .to_string()
 }
 
 /// The start of a line up to its value. Properties can have a space for a separator.
@@ -166,6 +179,14 @@ mod tests {
         let content = b"a=\xe9\r\n\npassword=\xe9\n\xe9.token=s3\nb=\xd6\xd0".to_vec().into();
         let masked = super::mask_content(&content, false);
         assert_eq!(masked.as_bytes(), b"a=\xe9\r\n\npassword=******\n******\nb=\xd6\xd0");
+    }
+
+    #[test]
+    fn only_operators_see_the_secrets_of_a_url() {
+        let url = "dubbo://ada:s3@h:1/a.B?token=s3&weight=5&db=a:s3@h".parse().unwrap();
+        let masked = super::mask_url(&url, false);
+        assert!(!masked.contains("s3") && masked.contains("weight=5"), "{masked}");
+        assert_eq!(super::mask_url(&url, true).matches("s3").count(), 3);
     }
 
     #[test]

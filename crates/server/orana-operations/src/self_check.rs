@@ -196,7 +196,7 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
             ),
             message!(
                 "advice-site-link",
-                "`orana sites` shows how long its instances stay. `orana sites add` changes the link."
+                "`orana sites` shows how long its instances stay. `orana site update` changes the link."
             ),
         ),
         OpenProblemKind::BackupFailed => (

@@ -592,12 +592,12 @@ impl LoadedConfig {
         {
             format!(
                 "`peer` is `{peer}`, which other machines can reach, but `certificates` is not set; \
-                 `orana certificates` creates them"
+                 `orana certificate create` creates them"
             )
         } else if let (Some((key, ..)), None) = (encrypted_port, &config.certificates) {
             format!(
                 "`{key}-tls` needs `certificates`, the directory with the certificate that clients see; \
-                 `orana certificates` creates them"
+                 `orana certificate create` creates them"
             )
         } else if encrypted_port.is_none() && config.client_certificates == ClientAuthentication::Required {
             "`client-certificates = required` needs a port with TLS; set `zookeeper-tls`, `dubbo-tls` or `http-tls` to \

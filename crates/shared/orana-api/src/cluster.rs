@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::overview::OpenProblem;
 use crate::status::ProvisionalChanges;
 
-/// The path of the backup. The answer is a stream of bytes for `orana restore`.
+/// The path of the backup. The answer is a stream of bytes for `orana backup restore`.
 pub const BACKUP_PATH: &str = "/v1/backup";
 
 /// The role of a member.

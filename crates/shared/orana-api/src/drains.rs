@@ -189,6 +189,8 @@ endpoint!(EndDrain => EndedDrain, DELETE "/v1/drains/{address}", Query, path(add
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct EndedDrain {
+    /// The namespace that the drain was limited to; `null` if it applied to all.
+    pub namespace: Option<String>,
     /// `HOST` or `HOST:PORT`.
     pub address: String,
     /// The number of the command.

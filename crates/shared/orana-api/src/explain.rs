@@ -24,6 +24,33 @@ pub struct ExplainCall {
 }
 endpoint!(ExplainCall => CallExplanation, GET "/v1/services/{id}/explain", Query, path(id));
 
+/// Returns the URLs that a Dubbo consumer reads from the registry, so that a tool can route calls like that consumer.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetServiceUrls {
+    /// The ID or name of the service.
+    #[serde(skip)]
+    pub id: String,
+    /// The namespace, unless `id` includes it.
+    pub namespace: Option<String>,
+    /// The group, unless `id` includes it.
+    pub group: Option<String>,
+}
+endpoint!(GetServiceUrls => ServiceUrls, GET "/v1/services/{id}/urls", Query, path(id));
+
+/// The registry entries of a Dubbo interface. Secrets are masked unless the caller is at least an operator.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ServiceUrls {
+    /// The providers that consumers receive, such as `dubbo://10.0.0.5:20880/com.shop.Stock?application=stock`.
+    pub providers: Vec<String>,
+    /// The `override://` and `route://` entries.
+    pub rules: Vec<String>,
+    /// Whether some providers registered only their application. Their URLs lack the parameters of the interface.
+    pub has_application_providers: bool,
+}
+
 /// Every step from the registry's list to one provider.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

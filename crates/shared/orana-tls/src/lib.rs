@@ -54,7 +54,7 @@ pub enum TlsError {
         source: io::Error,
     },
     /// A file does not contain what its name says.
-    #[error("{} has {found}; `orana certificates` creates valid files", path.display())]
+    #[error("{} has {found}; `orana certificate create` creates valid files", path.display())]
     Invalid {
         /// The file.
         path: PathBuf,

@@ -17,7 +17,7 @@ pub(crate) fn explain(error: io::Error) -> io::Error {
 
 fn hint(error: &Error) -> Option<&'static str> {
     const OTHER_AUTHORITY: &str = "the members have certificates of different authorities; copy the files that one \
-                                   `orana certificates` has created";
+                                   `orana certificate create` has created";
     match error {
         Error::InvalidMessage(_) => Some("the other member does not use TLS; start it with `--certificates`"),
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {

@@ -19,6 +19,7 @@ spec:
       containers:
         - {{- include "orana.container" $ | nindent 10 }}
           args:
+            - backup
             - restore
             - {{ printf "/backups/%s" .file | quote }}
             - --data=/data/{{ $.Values.data.directory }}

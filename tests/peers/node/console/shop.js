@@ -18,7 +18,7 @@ async function read(response) {
 
 class Shop {
   static async start(orana) {
-    const demo = spawn(orana, ['demo', '--json'], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const demo = spawn(orana, ['demo', '-o', 'json'], { stdio: ['ignore', 'pipe', 'inherit'] });
     process.on('exit', () => demo.kill());
     const ended = once(demo, 'exit');
     const [line] = await Promise.race([once(readline.createInterface(demo.stdout), 'line'), ended]);

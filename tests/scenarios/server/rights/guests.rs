@@ -57,6 +57,8 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
         ] {
             rig.anonymous().api().expect(401, &format!("GET /v1/{path}"), "")?;
         }
+        let explained = rig.anonymous().api().command("explain a.Missing --method find");
+        ensure!(format!("{explained:?}").contains("no provider"), "{explained:?}");
         let check = rig.root.api().get("self-check")?.to_string();
         ensure!(check.contains("Other configurations, and the access lists"), "{check}");
         Ok(())

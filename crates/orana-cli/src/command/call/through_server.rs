@@ -1,4 +1,4 @@
-//! Calls in a namespace other than `public`. The server says where the consumer's call goes, and makes it as a test
+//! `orana call --via-server`. The server says where the consumer's call goes, and makes it as a test
 //! call, which needs an operator.
 
 use orana::ErrorCode;
@@ -47,7 +47,7 @@ impl CallCommand {
     }
 
     fn to_report(&self, outcome: CallOutcome) -> Result<CallReport, CommandError> {
-        let text = if self.json {
+        let text = if self.output.is_structured() {
             outcome.result.to_string()
         } else {
             format!("{:#}", outcome.result)

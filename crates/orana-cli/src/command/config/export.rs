@@ -111,7 +111,7 @@ impl ExportArgs {
         let bytes = bytes.map_err(failure)?;
         let is_zip = target.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip"));
         let written = if is_zip {
-            if !client.is_json() {
+            if !client.is_structured() {
                 print::text(&exported.configs.join("\n"))?;
             }
             if !self.dry_run {
@@ -179,7 +179,7 @@ impl ExportArgs {
             |wanted: &dyn Fn(TransferStatus) -> bool| plan.statuses.values().filter(|one| wanted(**one)).count();
         let conflicts = count(&|status| status == TransferStatus::Changed);
         let aborts = self.policy == PolicyArg::Abort && conflicts > 0;
-        if !client.is_json() {
+        if !client.is_structured() {
             let rows = plan.statuses.iter().map(|(path, &status)| {
                 let action = action_of(status, !aborts && is_written(status, self.policy), self.policy);
                 row([path, &status.to_string(), &action.to_owned()])

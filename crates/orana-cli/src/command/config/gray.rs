@@ -125,6 +125,7 @@ fn print_difference(live: &str, gray: &str) -> Result<(), CommandError> {
 impl StartArgs {
     fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
+        let name = scope.find_name(&self.name)?;
         let text = String::from_utf8(read_text(&self.file)?.into_bytes()).map_err(|_| {
             let file = self.file.display();
             let message = format!("`{file}` is not valid UTF-8, so no Nacos client could receive it; convert it first");
@@ -132,7 +133,7 @@ impl StartArgs {
         })?;
         let request = StartGrayRelease {
             text,
-            config: scope.find(&self.name)?,
+            config: name.clone().into(),
             addresses: self.address.join(","),
             label: self.label,
             force: self.change.allows_invalid_rules(),
@@ -162,15 +163,15 @@ impl StartArgs {
         for warning in &result.warnings {
             print::note(format_args!("warning: {warning}"));
         }
-        if client.is_json() {
-            return print::json(&result);
+        if client.is_structured() {
+            return client.print(&result);
         }
         print_difference(&live, &request.text)?;
         let receivers = describe_clients(&result.receivers);
         if request.dry_run {
             return print::text(&format!("this would reach {receivers}; nothing was written"));
         }
-        print::text(&format!("released to {receivers}"))
+        print::text(&format!("released to {receivers} in namespace `{}`", name.namespace))
     }
 }
 
@@ -179,8 +180,8 @@ fn show(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     if open.is_overtaken() {
         print::note("warning: the text for all clients was published again after the start of this release");
     }
-    if scope.client.is_json() {
-        return print::json(&open.stored);
+    if scope.client.is_structured() {
+        return scope.client.print(&open.stored);
     }
     let release = &open.release;
     let audience = release.label.clone().unwrap_or_else(|| release.addresses.join(", "));
@@ -240,11 +241,16 @@ impl PromoteArgs {
 
 impl StopArgs {
     fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+        let name = scope.find_name(&self.name)?;
         let result = scope.client.send(&EndGrayRelease {
-            config: scope.find(&self.name)?,
+            config: name.clone().into(),
             reason: self.reason,
         })?;
-        let message = format!("stopped; it had reached {}", describe_clients(&result.receivers));
+        let message = format!(
+            "stopped in namespace `{}`; it had reached {}",
+            name.namespace,
+            describe_clients(&result.receivers)
+        );
         scope.client.report(&result, &message)
     }
 }

@@ -5,7 +5,7 @@ use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigName, ConfigPath, ListConfigs};
 
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::{PUBLIC, namespace_id};
+use crate::namespace_args::namespace_id;
 use crate::operator_args::OperatorArgs;
 
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
@@ -53,6 +53,13 @@ fn choose_group(key: &str, groups: &[String], may_create: bool) -> Result<String
 }
 
 impl TextScope<'_> {
+    pub(super) fn namespace_or_default(&self) -> Result<String, CommandError> {
+        match &self.namespace {
+            Some(id) => Ok(id.clone()),
+            None => self.client.as_ref().default_namespace(),
+        }
+    }
+
     /// A text that exists, or is deleted.
     pub(super) fn find(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
         self.find_name(name).map(ConfigPath::from)
@@ -85,7 +92,7 @@ impl TextScope<'_> {
                 RULE_ENDINGS.join(", ")
             )));
         }
-        let namespace = namespace.or(self.namespace.clone()).unwrap_or(PUBLIC.to_owned());
+        let namespace = namespace.map_or_else(|| self.namespace_or_default(), Ok)?;
         let group = match group.or(name.group.clone()) {
             Some(group) => group,
             None if key.ends_with(".migration") => MIGRATION_GROUP.to_owned(),

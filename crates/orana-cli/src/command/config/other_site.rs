@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::name::{NameArgs, TextScope, is_rule_key};
 use super::transfer::{failure, print_left_out};
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::{PUBLIC, namespace_id};
+use crate::namespace_args::namespace_id;
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::table_cell::row;
@@ -32,7 +32,7 @@ pub(super) struct OtherSite<'a> {
     pub(super) namespace: Option<&'a str>,
 }
 
-/// The output of `--json`.
+/// The output of `-o json`.
 #[derive(Serialize)]
 struct SiteComparison {
     configs: Vec<ComparedConfig>,
@@ -158,7 +158,7 @@ impl OtherSite<'_> {
 
     /// Compares a namespace or a group. It reads them as an export does, which needs operators.
     pub(super) fn compare_all(&self, scope: &TextScope<'_>, group: Option<&str>) -> Result<(), CommandError> {
-        let namespace = scope.namespace.as_deref().unwrap_or(PUBLIC);
+        let namespace = &scope.namespace_or_default()?;
         let (other, other_namespace) = self.connect(scope.client, namespace)?;
         let mut left_out = Vec::new();
         let mut read = |client: &OperatorArgs, namespace: &str| -> Result<Texts, CommandError> {
@@ -196,8 +196,8 @@ impl OtherSite<'_> {
             };
             row([&config.group, &config.key, &state])
         });
-        client.print_rows(comparison, ["GROUP", "KEY", "STATE"], rows, None)?;
-        if client.is_json() {
+        client.print_rows(comparison, ["GROUP", "DATA_ID", "STATE"], rows, None)?;
+        if client.is_structured() {
             return Ok(());
         }
         for ComparedConfig { group, key, diff, .. } in &comparison.configs {

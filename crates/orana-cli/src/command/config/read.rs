@@ -68,14 +68,14 @@ impl GetArgs {
         let config = scope.find(&self.name)?;
         if let Some(number) = self.version {
             let version = client.send(&GetVersion { config, number })?;
-            if client.is_json() {
-                return print::json(&version);
+            if client.is_structured() {
+                return client.print(&version);
             }
             return print_text(&version.text);
         }
         let stored = client.send(&GetConfig { config })?;
         match &stored.gray_text {
-            _ if client.is_json() => print::json(&stored),
+            _ if client.is_structured() => client.print(&stored),
             Some(text) if self.canary => print_text(&text.as_str().into()),
             None if self.canary => {
                 let message = format!("`{}` has no gray release", self.name.key());
@@ -113,8 +113,8 @@ impl DiffArgs {
             let text = read_text(file)?;
             let stored = client.send(&GetConfig { config })?;
             let diff = orana_diff::patch(&stored.text.display(), &text.display(), None);
-            if client.is_json() {
-                return print::json(&serde_json::json!({"diff": diff}));
+            if client.is_structured() {
+                return client.print(&serde_json::json!({"diff": diff}));
             }
             return print::diff(&diff);
         }
@@ -127,8 +127,8 @@ impl DiffArgs {
             }
         };
         let difference = client.send(&DiffVersions { config, number, with })?;
-        if client.is_json() {
-            return print::json(&difference);
+        if client.is_structured() {
+            return client.print(&difference);
         }
         print::diff(&format!(
             "--- version {}\n+++ version {}\n{}",
@@ -191,6 +191,6 @@ pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), Co
             &listener.labels,
         ])
     });
-    let headings = ["ADDRESS", "STATE", "FRONTEND", "APPLICATION", "LABELS"];
+    let headings = ["ADDRESS", "STATE", "PROTOCOL", "APPLICATION", "LABELS"];
     scope.client.print_rows(&list, headings, rows, None)
 }

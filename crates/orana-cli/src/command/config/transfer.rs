@@ -15,6 +15,7 @@ use orana_server::{read_config_directory, read_flat_directory, read_import_file}
 use orana_wire::nacos::archive;
 
 use super::other_site::{check_complete, in_group};
+use crate::command::change::changed_namespaces;
 use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::namespace_args::{PUBLIC, namespace_id};
@@ -271,7 +272,7 @@ impl PlanArgs {
             let _planning = progress::count("planning", None);
             client.send(&request(None))?
         };
-        if !client.is_json() {
+        if !client.is_structured() {
             self.print_plan(&plan)?;
         }
         let count = plan.configs.iter().filter(|config| config.written).count();
@@ -301,7 +302,11 @@ impl PlanArgs {
             Some(id) => {
                 let context = client.as_ref().context().map(|name| format!(" --context {name}"));
                 let undo = format!("orana undo {id}{}", context.unwrap_or_default());
-                client.report(&done, &format!("wrote {written}; undo it with `{undo}`"))?;
+                let namespaces = changed_namespaces(&done.change);
+                client.report(
+                    &done,
+                    &format!("wrote {written} in {namespaces}; undo it with `{undo}`"),
+                )?;
             }
             None => client.report(&done, "nothing was written")?,
         }
@@ -322,7 +327,7 @@ impl PlanArgs {
             ])
         });
         let rows: Vec<_> = rows.collect();
-        print::table(&["NAMESPACE", "GROUP", "KEY", "STATUS", "ACTION", "LISTENERS"], &rows)?;
+        print::table(&["NAMESPACE", "GROUP", "DATA_ID", "STATUS", "ACTION", "LISTENERS"], &rows)?;
         for config in &plan.configs {
             print_warnings(config);
             if self.diff && !config.diff.is_empty() {

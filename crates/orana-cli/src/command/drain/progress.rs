@@ -3,6 +3,7 @@
 use orana_api::drains::{Drain, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 
+use crate::namespace_args::describe_namespaces;
 use crate::table_cell::{TableCell, Time};
 
 /// The address, or the site.
@@ -34,7 +35,12 @@ pub(super) fn describe(status: &DrainStatus) -> String {
     let silent = status.silent_members.iter();
     parts.extend(silent.map(|member| format!("member {member} does not answer")));
     parts.push(verdict(status));
-    format!("{} is drained: {}", subject(&status.drain), parts.join("; "))
+    let namespaces = describe_namespaces(&status.drain.namespace);
+    format!(
+        "{} is drained in {namespaces}: {}",
+        subject(&status.drain),
+        parts.join("; ")
+    )
 }
 
 fn describe_follower(follower: &FollowerDrain) -> String {

@@ -68,6 +68,7 @@ impl ImportCommand {
             known: BTreeMap::new(),
             clients: OldClients::default(),
         };
+        import.report.paths_have_namespaces = self.from.starts_with("nacos://");
         if self.undo {
             return import.undo(&mut registry).await;
         }

@@ -1,11 +1,13 @@
 //! Counts what an import does, and prints what an operator must know: problems at once, the rest as a
 //! summary.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
 use crate::failure::{CommandError, FailureKind};
+use crate::namespace_args::{PUBLIC, describe_namespaces};
 use crate::{print, progress};
 
 /// Maximum number of problems of one kind that are printed. The summary counts all.
@@ -39,6 +41,9 @@ pub(super) struct ImportReport {
     failed: usize,
     /// The failures in the previous summary.
     failed_before: usize,
+    /// Whether paths start with a namespace, as they do for Nacos. Everything else is imported into `public`.
+    pub(super) paths_have_namespaces: bool,
+    changed_namespaces: BTreeSet<String>,
 }
 
 impl ImportReport {
@@ -65,6 +70,8 @@ impl ImportReport {
             differing: 0,
             failed: 0,
             failed_before: 0,
+            paths_have_namespaces: false,
+            changed_namespaces: BTreeSet::new(),
         }
     }
 
@@ -80,8 +87,20 @@ impl ImportReport {
         if self.is_dry_run {
             print::text(&format!("{name:8}  {path}"))
         } else {
+            let namespace = path.split('/').nth(1).filter(|_| self.paths_have_namespaces);
+            self.changed_namespaces.insert(namespace.unwrap_or(PUBLIC).to_owned());
             Ok(())
         }
+    }
+
+    fn print_summary(&self, summary: &str) -> Result<(), CommandError> {
+        if self.changed_namespaces.is_empty() {
+            return print::text(summary);
+        }
+        print::text(&format!(
+            "{summary} ({})",
+            describe_namespaces(&self.changed_namespaces)
+        ))
     }
 
     pub(super) fn count_unchanged(&mut self) {
@@ -135,7 +154,7 @@ impl ImportReport {
                 "; {kept} stay, because they or nodes below them were changed since"
             ));
         }
-        print::text(&text)?;
+        self.print_summary(&text)?;
         match self.failed {
             0 => Ok(()),
             failed => {
@@ -158,6 +177,7 @@ impl ImportReport {
     pub(super) fn finish(&mut self) -> Result<(), CommandError> {
         let report = std::mem::replace(self, ImportReport::without_bar(self.is_dry_run));
         self.failed_before = report.failed;
+        self.paths_have_namespaces = report.paths_have_namespaces;
         report.bar.finish_and_clear();
         let mut parts = vec![
             format!("{} created", report.created),
@@ -181,7 +201,7 @@ impl ImportReport {
                 format!(" in {:.1} s", report.started.elapsed().as_secs_f64()),
             )
         };
-        print::text(&format!("{what}{took}: {}", parts.join(", ")))?;
+        report.print_summary(&format!("{what}{took}: {}", parts.join(", ")))?;
         match report.failed {
             0 => Ok(()),
             failed => {

@@ -1,5 +1,4 @@
-//! Watches what the SDK cannot subscribe to: plain services, and all in other namespaces than `public`. It reads the
-//! lists of the server again and again.
+//! Watches a service on the server by polling the list that `orana instance list` shows.
 
 use std::time::Duration;
 
@@ -9,30 +8,22 @@ use orana_core::{Category, ServiceUrl};
 use super::{KnownInstances, ListingEvent, WatchCommand};
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::ServiceInstance;
-use crate::namespace_args::PUBLIC;
+use crate::namespace_args::describe_namespaces;
 use crate::print;
 use crate::server_service::ServerServices;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl WatchCommand {
-    /// Whether the server knows the name in `public`, but not as a Dubbo interface.
-    pub(super) fn is_plain_service(&self) -> Result<bool, CommandError> {
-        if self.source.other_products().is_some() {
-            return Ok(false);
-        }
-        let found = ServerServices::find(&self.source.server, &self.service, Some(PUBLIC.to_owned()))?;
-        Ok(found.services.iter().any(|service| !service.id.contains(':')))
-    }
-
-    pub(super) fn poll(&self, namespace: &str) -> Result<(), CommandError> {
+    pub(super) fn poll(&self, namespace: Option<&str>) -> Result<(), CommandError> {
         let categories = [Category::Providers.name(), Category::Consumers.name()];
         let mut known = KnownInstances::default();
         let first = self.read(namespace)?;
         if first.is_empty() {
-            let service = &self.service.key;
+            let service = &self.about.service.key;
             print::note(format_args!(
-                "no providers of `{service}` yet; waiting for changes, press Ctrl-C to stop"
+                "no instances of `{service}` in {} yet; waiting for changes, press Ctrl-C to stop",
+                describe_namespaces(namespace)
             ));
         }
         self.print_events(&None, known.replace(&categories, first))?;
@@ -59,8 +50,12 @@ impl WatchCommand {
     }
 
     /// The instances that clients get, by category.
-    fn read(&self, namespace: &str) -> Result<Vec<(&'static str, ServiceInstance)>, CommandError> {
-        let found = ServerServices::find(&self.source.server, &self.service, Some(namespace.to_owned()))?;
+    fn read(&self, namespace: Option<&str>) -> Result<Vec<(&'static str, ServiceInstance)>, CommandError> {
+        let found = ServerServices::find(
+            &self.about.listing.source.server,
+            &self.about.service,
+            namespace.map(str::to_owned),
+        )?;
         let mut entries = Vec::new();
         for service in &found.services {
             for instance in found.instances(service)? {
@@ -98,5 +93,8 @@ fn to_entry(
     for (name, value) in parameters {
         url = url.set(name.as_str(), value);
     }
-    Some(ServiceInstance::from_url(&url.build()))
+    Some(ServiceInstance {
+        service_id: Some(service.id.clone()),
+        ..ServiceInstance::from_url(&url.build())
+    })
 }

@@ -91,7 +91,7 @@ impl Catalog {
         let state = self.member.clone_state();
         if state.site_policy(directory, service.key()) != SitePolicy::default() {
             return Err(CatalogError::Conflict(format!(
-                "`{service}` has a policy for other sites; set it to `fallback` with `orana sites policy` first"
+                "`{service}` has a policy for other sites; set it to `fallback` with `orana site policy update` first"
             )));
         }
         let (_, settings_changed) = ServiceSettings::read(&state, service)?;

@@ -151,4 +151,4 @@ message-check-imported-sessions = { $count ->
   }
 message-advice-imported-sessions = Restart their applications when it suits you. New sessions have secret passwords.
 message-check-site-link = The link to this site is down: { $reason }.
-message-advice-site-link = <code>orana sites</code> shows how long its instances stay. <code>orana sites add</code> changes the link.
+message-advice-site-link = <code>orana sites</code> shows how long its instances stay. <code>orana site update</code> changes the link.

@@ -99,7 +99,7 @@ cluster-storage-of = <b>{ $used } of the limit of { $limit }</b> <span class="mu
 cluster-storage-unlimited = <b>{ $used }</b>, without a limit
 cluster-back-up = Back up now
 cluster-last-backup = The last backup began { $age } ago, at { $time }.
-cluster-no-backup = There is no backup yet. <code>orana backup FILE</code> takes one.
+cluster-no-backup = There is no backup yet. <code>orana backup create FILE</code> takes one.
 cluster-warnings = { $count ->
     [one] 1 warning
    *[other] { $count } warnings

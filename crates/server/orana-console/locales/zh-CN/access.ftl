@@ -142,4 +142,4 @@ message-drainer-without-patterns = 摘流专用角色须以应用名作为授权
 message-check-imported-sessions = { $count } 个会话来自 ZooKeeper，可能被其他客户端接管。
 message-advice-imported-sessions = 请择机重启这些应用，新会话的密码无法推算。
 message-check-site-link = 与该站点的连接已中断：{ $reason }。
-message-advice-site-link = <code>orana sites</code> 会显示其实例还能保留多久；<code>orana sites add</code> 可修改连接。
+message-advice-site-link = <code>orana sites</code> 会显示其实例还能保留多久；<code>orana site update</code> 可修改连接。

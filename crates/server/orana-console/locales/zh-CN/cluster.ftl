@@ -90,7 +90,7 @@ cluster-storage-of = <b>已用 { $used }，上限 { $limit }</b> <span class="mu
 cluster-storage-unlimited = <b>已用 { $used }</b>，没有上限
 cluster-back-up = 立即备份
 cluster-last-backup = 最近一次备份开始于 { $age }前（{ $time }）。
-cluster-no-backup = 尚无备份。可运行 <code>orana backup FILE</code> 进行备份。
+cluster-no-backup = 尚无备份。可运行 <code>orana backup create FILE</code> 进行备份。
 cluster-warnings = { $count } 项警告
 cluster-all-checks = 全部检查项
 cluster-check-elsewhere = 打开全部检查项，可查看端口、登录和令牌的检查结果。

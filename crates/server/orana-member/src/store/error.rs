@@ -31,7 +31,7 @@ pub enum StoreError {
         owner: String,
     },
     /// A backup was not restored completely.
-    #[error("`{directory}` contains the rest of an interrupted `orana restore`; delete its content and restore the backup again", directory = directory.display())]
+    #[error("`{directory}` contains the rest of an interrupted `orana backup restore`; delete its content and restore the backup again", directory = directory.display())]
     HalfRestored {
         /// The data directory.
         directory: PathBuf,

@@ -198,6 +198,7 @@ impl Operations {
         let note = audit_note("end drain", &address, request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, change).await??;
         Ok(EndedDrain {
+            namespace: address.split_once('@').map(|(_, namespace)| namespace.to_owned()),
             address: target.address.to_string(),
             revision,
         })

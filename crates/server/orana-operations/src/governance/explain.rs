@@ -6,14 +6,17 @@ use std::sync::Arc;
 use orana::explain::Explanation;
 use orana_access::Caller;
 use orana_api::explain::{
-    CallCandidate, CallExplanation, ExplainCall, NumberSetting, RoutingStage, SettingSource, TextSetting,
+    CallCandidate, CallExplanation, ExplainCall, GetServiceUrls, NumberSetting, RoutingStage, ServiceUrls,
+    SettingSource, TextSetting,
 };
 use orana_api::message;
 use orana_catalog::Instance;
+use orana_member::unix_ms;
 
 use super::routed_service::{RoutedConsumer, RoutedService};
 use super::{ServiceClauses, dry_run};
 use crate::inventory::{ServiceRef, find_service};
+use crate::masking::{mask_url, sees_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 /// The registered consumer with this name or application, or else one that stands in.
@@ -33,6 +36,11 @@ fn source_of(origin: &str) -> SettingSource {
         Some("consumer") => SettingSource::Consumer,
         _ => SettingSource::Default,
     }
+}
+
+fn not_a_dubbo_interface() -> OperationError {
+    let cause = message!("no-dubbo-interface", "rules apply to Dubbo interfaces only");
+    OperationError::invalid("id", cause)
 }
 
 /// The call that was explained.
@@ -93,6 +101,29 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
 }
 
 impl Operations {
+    /// Returns the provider and rule URLs of a Dubbo interface.
+    pub async fn service_urls(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetServiceUrls,
+    ) -> OperationResult<ServiceUrls> {
+        let snapshot = self.catalog.snapshot().await?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
+        let service = find_service(&snapshot, caller, wanted)?;
+        let book = self.rule_book(&snapshot).await?;
+        let sees_secrets = sees_secrets(caller);
+        self.blocking(move |_| {
+            let routed = book.routed(&service, unix_ms()).ok_or_else(not_a_dubbo_interface)?;
+            let listed = routed.providers.iter().filter(|provider| provider.is_listed);
+            Ok(ServiceUrls {
+                providers: listed.map(|provider| mask_url(&provider.url, sees_secrets)).collect(),
+                rules: routed.rule_urls.iter().map(|url| mask_url(url, sees_secrets)).collect(),
+                has_application_providers: !service.mapped_providers.is_empty(),
+            })
+        })
+        .await
+    }
+
     /// Shows the providers that a consumer reaches, and why.
     pub async fn explain_call(
         self: &Arc<Self>,
@@ -107,8 +138,7 @@ impl Operations {
         )?;
         let book = self.rule_book(&snapshot).await?;
         let Some(routed) = self.routed_with_subscribers(&book, &service).await else {
-            let cause = message!("no-dubbo-interface", "rules apply to Dubbo interfaces only");
-            return Err(OperationError::invalid("id", cause));
+            return Err(not_a_dubbo_interface());
         };
         let sites = self.service_sites(caller, &snapshot, &service).await?;
         let consumer = find_consumer(&routed, request.consumer.as_deref());

@@ -320,7 +320,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "certificates",
-        doc: "Directory with the certificates of this member, see `orana certificates`",
+        doc: "Directory with the certificates of this member, see `orana certificate create`",
         field: SettingField::OptionalDirectory(|c| &mut c.certificates),
     },
     SettingKey {

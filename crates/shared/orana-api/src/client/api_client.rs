@@ -217,8 +217,13 @@ mod tests {
     struct Revision(i64);
 
     fn client() -> ApiClient {
-        let end =
-            async |Path(address): Path<String>, Extension(Revision(revision))| Json(EndedDrain { address, revision });
+        let end = async |Path(address): Path<String>, Extension(Revision(revision))| {
+            Json(EndedDrain {
+                namespace: None,
+                address,
+                revision,
+            })
+        };
         let problem = async || {
             (
                 StatusCode::NOT_FOUND,

@@ -1,4 +1,4 @@
-//! `/v1/backup`: streams a copy of the state, as a file for `orana restore`. It contains the data of all
+//! `/v1/backup`: streams a copy of the state, as a file for `orana backup restore`. It contains the data of all
 //! nodes, whatever their access control lists say, and the secrets of all sessions. So only
 //! administrators get it.
 
@@ -45,7 +45,7 @@ impl BackupSource {
 }
 
 /// Sends a backup of all data.
-#[utoipa::path(get, path = "/v1/backup", responses((status = 200, description = "A file for `orana restore`.", body = BinaryBody, content_type = "application/octet-stream")))]
+#[utoipa::path(get, path = "/v1/backup", responses((status = 200, description = "A file for `orana backup restore`.", body = BinaryBody, content_type = "application/octet-stream")))]
 pub(super) async fn get_backup(
     State(source): State<BackupSource>,
     Extension(caller): Extension<Caller>,

@@ -62,6 +62,7 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
         )
         .add(on, route(Viewer, Operations::explain_call))
+        .add(on, route(Viewer, Operations::service_urls))
         .add(on, route(Viewer, Operations::get_service_sites))
         .add(on, route(Operator, Operations::set_site_policy))
         .add(on, route(Viewer, Operations::list_site_policies))

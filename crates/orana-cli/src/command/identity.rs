@@ -1,0 +1,75 @@
+//! `orana whoami` and `orana logout`.
+
+use orana_api::accounts::{GetSession, Role};
+use serde::Serialize;
+
+use super::context::end_session;
+use crate::contexts::SavedContexts;
+use crate::failure::{CommandError, FailureKind};
+use crate::operator_args::OperatorArgs;
+use crate::print;
+use crate::server_args::ServerArgs;
+use crate::server_target::Credentials;
+use crate::table_cell::row;
+
+/// The output of `whoami`. The server's response is not printed, because it contains the session token.
+#[derive(Serialize)]
+struct Identity {
+    /// `None` for anonymous access.
+    name: Option<String>,
+    role: Role,
+    /// Empty if the role applies everywhere.
+    scopes: Vec<String>,
+    server: String,
+    context: Option<String>,
+    namespace: String,
+}
+
+pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {
+    let server = client.as_ref();
+    let target = server.target()?;
+    let session = client.send(&GetSession { ticket: None })?;
+    let is_accepted = session.name.is_some() || matches!(target.credentials, Credentials::Anonymous);
+    let Some(role) = session.role.filter(|_| is_accepted) else {
+        let message = format!("not logged in to {}; run `orana login`", target.origin());
+        return Err(CommandError::new(FailureKind::Forbidden, message));
+    };
+    let identity = Identity {
+        name: session.name,
+        role,
+        scopes: session.patterns,
+        server: target.origin(),
+        context: server.saved_context()?.map(|context| context.name),
+        namespace: server.default_namespace()?,
+    };
+    let cells = row([
+        &identity.name.clone().unwrap_or_else(|| "(anonymous)".to_owned()),
+        &identity.role.to_string(),
+        &identity.scopes,
+        &identity.server,
+        &identity.context,
+        &identity.namespace,
+    ]);
+    let headings = ["NAME", "ROLE", "SCOPES", "SERVER", "CONTEXT", "NAMESPACE"];
+    client.print_rows(&identity, headings, std::iter::once(cells), None)
+}
+
+/// Keeps the rest of the context, so that later commands cannot silently go to a different server.
+pub(super) fn logout(server: ServerArgs) -> Result<(), CommandError> {
+    let Some(mut context) = server.saved_context()?.filter(|context| context.token.is_some()) else {
+        let message = "not logged in; `orana contexts` lists the saved logins";
+        return Err(CommandError::new(FailureKind::NotFound, message));
+    };
+    end_session(&context).inspect_err(|_| {
+        print::note("the session was not revoked; try again, or discard it with `orana context delete`");
+    })?;
+    if context.user.take().is_none() {
+        print::note("the API token itself stays valid; revoke it with `orana token delete`");
+    }
+    context.token = None;
+    let result = format!("logged out of {}", context.server);
+    let mut saved = SavedContexts::load()?;
+    saved.contexts.insert(context.name.clone(), context);
+    saved.save()?;
+    print::text(&result)
+}

@@ -1,0 +1,202 @@
+//! `orana instance register`, `renew` and `deregister`: a client of the HTTP registration API.
+
+use std::time::Duration;
+
+use clap::Args;
+use orana_api::TimeSpan;
+use orana_api::client::{ApiClient, ClientError, Deregistration};
+use orana_api::instances::InstanceRequest;
+use serde::Serialize;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::parse_entry;
+use crate::failure::{CommandError, FailureKind};
+use crate::grammar::{parse_address, parse_duration};
+use crate::namespace_args::{NamespaceArgs, PUBLIC};
+use crate::operator_args::OperatorArgs;
+use crate::output_args::OutputArgs;
+use crate::print;
+use crate::registry::block_on;
+use crate::server_args::{CHANGE_TIMEOUT, unless_silent};
+
+/// Time to wait after a failed request.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+#[derive(Args)]
+pub(crate) struct RegisterArgs {
+    /// The service
+    service: String,
+    /// Address of the instance
+    #[arg(value_name = "HOST:PORT", value_parser = parse_address)]
+    address: String,
+    /// Id within the service [default: the address]
+    #[arg(long)]
+    id: Option<String>,
+    /// Metadata for clients; can be repeated
+    #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = parse_entry)]
+    metadata: Vec<(String, String)>,
+    /// Share of the traffic [default: 100]
+    #[arg(long)]
+    weight: Option<f64>,
+    /// Time after which the instance is removed if it is not renewed, from 1s to 1h [default: 15s]
+    #[arg(long, value_name = "TIME")]
+    ttl: Option<TimeSpan>,
+    /// Exit after the registration; another process renews it
+    #[arg(long)]
+    once: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct RegistrationArgs {
+    /// The service
+    service: String,
+    /// Id of the instance
+    id: String,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+#[derive(Args)]
+struct TargetArgs {
+    #[command(flatten)]
+    namespace: NamespaceArgs,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+/// The registration that a command changed.
+#[derive(Serialize)]
+struct ChangedRegistration<'a> {
+    namespace: &'a str,
+    service: &'a str,
+    id: &'a str,
+}
+
+fn report(output: OutputArgs, verb: &str, service: &str, id: &str) -> Result<(), CommandError> {
+    let namespace = PUBLIC;
+    let message = format!("{verb} `{id}` of service `{service}` in namespace `{namespace}`");
+    output.report(&ChangedRegistration { namespace, service, id }, &message)
+}
+
+impl TargetArgs {
+    /// Fails rather than write to a different namespace than the selected one.
+    fn api(&self) -> Result<ApiClient, CommandError> {
+        let namespace = self.namespace.or_default(&self.client)?;
+        if namespace != PUBLIC {
+            let message = format!(
+                "HTTP registrations are not supported in namespace `{namespace}`; use `-n {PUBLIC}` or a Nacos client"
+            );
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        self.client.as_ref().api(CHANGE_TIMEOUT)
+    }
+}
+
+impl RegisterArgs {
+    pub(super) fn run(self) -> Result<(), CommandError> {
+        let api = self.target.api()?;
+        let client = &self.target.client;
+        let request = InstanceRequest {
+            service: self.service,
+            id: self.id,
+            address: Some(self.address),
+            metadata: self.metadata.into_iter().collect(),
+            ttl: self.ttl.map(String::from),
+            weight: self.weight,
+            ..InstanceRequest::default()
+        };
+        if !self.once {
+            return block_on(HeldRegistration { api, request }.hold(client.output()));
+        }
+        let registered = client.wait(async { Ok(api.register(&request).await?) })?;
+        report(client.output(), "registered", &request.service, &registered.id)
+    }
+}
+
+impl RegistrationArgs {
+    pub(super) fn renew(self) -> Result<(), CommandError> {
+        let api = self.target.api()?;
+        let client = &self.target.client;
+        client.wait(async { Ok(api.renew_instance(&self.service, &self.id).await?) })?;
+        report(client.output(), "renewed", &self.service, &self.id)
+    }
+
+    pub(super) fn deregister(self) -> Result<(), CommandError> {
+        let api = self.target.api()?;
+        let client = &self.target.client;
+        client.wait(async { Ok(deregister(&api, &self.service, &self.id).await?) })?;
+        report(client.output(), "deregistered", &self.service, &self.id)
+    }
+}
+
+async fn deregister(api: &ApiClient, service: &str, id: &str) -> Result<(), ClientError> {
+    let request = Deregistration {
+        service,
+        id,
+        lease: None,
+        keeps_lease: false,
+    };
+    api.deregister(request).await
+}
+
+/// An instance that exists as long as this command runs.
+struct HeldRegistration {
+    api: ApiClient,
+    request: InstanceRequest,
+}
+
+impl HeldRegistration {
+    /// Registers the instance, renews it until the process gets a signal, then removes it.
+    async fn hold(&self, output: OutputArgs) -> Result<(), CommandError> {
+        let failed = |error: String| CommandError::new(FailureKind::Failed, error);
+        let signal = |kind| signal(kind).map_err(|error| failed(format!("cannot install a signal handler: {error}")));
+        let mut terminate = signal(SignalKind::terminate())?;
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let registration = async { Ok(self.api.register(&self.request).await?) };
+        let registered = unless_silent(&self.api, registration).await?;
+        let (Some(lease), Some(ttl)) = (&registered.lease, &registered.ttl) else {
+            return Err(failed("the server has not answered with a lease".to_owned()));
+        };
+        let ttl = parse_duration(ttl).map_err(|error| failed(error.to_string()))?;
+        let service = &self.request.service;
+        report(output, "registered", service, &registered.id)?;
+        print::note("press Ctrl-C to deregister it");
+        tokio::select! {
+            () = self.renew(lease, ttl / 3) => {}
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+        match deregister(&self.api, service, &registered.id).await {
+            // It has expired.
+            Err(error) if error.is_not_found() => Ok(()),
+            removed => Ok(removed?),
+        }
+    }
+
+    /// Never returns. Failures are reported once, because the instance may exist longer than they last.
+    async fn renew(&self, lease: &str, interval: Duration) {
+        let renewals = self.api.clone().with_timeout(interval);
+        let mut is_failing = false;
+        loop {
+            tokio::time::sleep(if is_failing { RETRY_DELAY } else { interval }).await;
+            let renewed = match renewals.renew_lease(lease).await {
+                Err(error) if error.is_not_found() => {
+                    let registered = self.api.register(&self.request).await;
+                    registered.map(|_| print::note("the registration had expired and was made again"))
+                }
+                renewed => renewed.map(drop),
+            };
+            let renewed = renewed.map_err(CommandError::from);
+            match &renewed {
+                Ok(()) if is_failing => print::note("the registration is renewed again"),
+                Err(error) if !is_failing => {
+                    print::note(format_args!("cannot renew the registration: {}", error.message()));
+                }
+                _ => {}
+            }
+            is_failing = renewed.is_err();
+        }
+    }
+}

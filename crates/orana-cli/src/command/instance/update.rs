@@ -1,0 +1,52 @@
+//! `orana instance update`: the weight, the metadata and the switch that an operator gives one instance.
+
+use clap::{ArgGroup, Args};
+use orana_api::services::ChangeInstance;
+
+use super::{InstanceArgs, parse_entry};
+use crate::failure::CommandError;
+use crate::server_service::health;
+
+#[derive(Args)]
+#[command(group = ArgGroup::new("setting").required(true).multiple(true))]
+pub(crate) struct UpdateArgs {
+    #[command(flatten)]
+    instance: InstanceArgs,
+    /// Share of the traffic, in the unit of its client: 1 is usual for Nacos, and 100 for the others
+    #[arg(long, group = "setting")]
+    weight: Option<f64>,
+    /// Metadata that override the registered ones; can be repeated
+    #[arg(long, group = "setting", value_name = "KEY=VALUE", value_parser = parse_entry)]
+    metadata: Vec<(String, String)>,
+    /// Whether the instance may take calls
+    #[arg(long, group = "setting", value_name = "true|false")]
+    enabled: Option<bool>,
+    /// Reason for the audit log
+    #[arg(long)]
+    reason: Option<String>,
+}
+
+impl UpdateArgs {
+    pub(super) fn run(self) -> Result<(), CommandError> {
+        let (_, service) = self.instance.find_service()?;
+        let InstanceArgs { address, client, .. } = &self.instance;
+        let has_metadata = !self.metadata.is_empty();
+        let metadata = self.metadata.into_iter().map(|(key, value)| (key, Some(value)));
+        let changed = client.send(&ChangeInstance {
+            id: service.id,
+            address: address.clone(),
+            namespace: Some(service.namespace),
+            enabled: self.enabled,
+            weight: self.weight,
+            metadata: has_metadata.then(|| metadata.collect()),
+            reason: self.reason,
+            ..ChangeInstance::default()
+        })?;
+        let result = format!(
+            "updated {address} in namespace `{}`: {}",
+            changed.namespace,
+            health(&changed.process)
+        );
+        client.report(&changed, &result)
+    }
+}
