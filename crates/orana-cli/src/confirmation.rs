@@ -23,7 +23,7 @@ const RISKY_FINDINGS: &[&str] = &[
 /// The option `--yes`. Subcommands inherit it.
 #[derive(Args, Default)]
 pub(crate) struct ConfirmationArgs {
-    /// Do not ask before a risky change
+    /// Skip the confirmation prompt for risky changes
     #[arg(short = 'y', long, global = true)]
     yes: bool,
 }

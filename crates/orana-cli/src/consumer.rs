@@ -37,20 +37,19 @@ pub(crate) struct ConsumerArgs {
     /// Version of the service; overrides the version in SERVICE
     #[arg(long)]
     version: Option<String>,
-    /// Attachment of the call, for example dubbo.tag=gray. Repeat the option for several attachments
+    /// Call attachment, such as dubbo.tag=canary; can be repeated
     #[arg(long, value_name = "NAME=TEXT", value_parser = parse_pair)]
     attachment: Vec<(String, String)>,
-    /// The calling application, also as NAME@HOST
+    /// Calling application, as NAME or NAME@HOST
     #[arg(long, value_name = "NAME", default_value = "orana-cli")]
     application: String,
     /// Address of the calling host [default: the local address used to reach the registry]
     #[arg(long, value_name = "ADDRESS")]
     host: Option<String>,
-    /// Parameter of the consumer, for example region=hangzhou. Repeat the option for several parameters
+    /// Consumer parameter, such as region=hangzhou; can be repeated
     #[arg(long, value_name = "NAME=TEXT", value_parser = parse_pair)]
     parameter: Vec<(String, String)>,
-    /// Configuration centre with the governance rules, for example zookeeper://127.0.0.1:2181 [default:
-    /// the registry]
+    /// Config center that holds the rules, such as zookeeper://127.0.0.1:2181 [default: the registry]
     #[arg(long, value_name = "URL", env = "ORANA_CONFIG_CENTER", value_parser = ConfigCenterParser)]
     config_center: Option<ServiceUrl>,
     #[command(flatten)]

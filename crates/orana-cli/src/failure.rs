@@ -15,7 +15,7 @@ Exit codes:
   3  service, node or provider not found
   4  connection failed
   5  access denied
-  6  incomplete result: some registries failed, or some services or configurations are left out";
+  6  incomplete result: some registries failed, or some services or configs were skipped";
 
 /// The kind of an error. The number is the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,16 +15,16 @@ pub(crate) struct ProviderTlsArgs {
     /// Connect to providers with TLS
     #[arg(help_heading = HEADING, long)]
     provider_tls: bool,
-    /// File with the authority of the providers [default: the authorities of the system]
+    /// CA certificate for verifying providers [default: the system CAs]
     #[arg(help_heading = HEADING, long, value_name = "FILE")]
     provider_ca: Option<PathBuf>,
-    /// Name that the certificate of a provider must have [default: its host]
+    /// Name to expect in a provider's certificate [default: the provider's host]
     #[arg(help_heading = HEADING, long, value_name = "NAME")]
     provider_name: Option<String>,
-    /// File with a client certificate, for providers that require one
+    /// Client certificate, for providers that require mutual TLS
     #[arg(help_heading = HEADING, long, value_name = "FILE")]
     provider_certificate: Option<PathBuf>,
-    /// File with the private key of that certificate [default: the file of the certificate]
+    /// Private key of the client certificate [default: read from the certificate file]
     #[arg(help_heading = HEADING, long, value_name = "FILE", requires = "provider_certificate")]
     provider_key: Option<PathBuf>,
 }

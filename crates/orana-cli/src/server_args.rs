@@ -50,20 +50,19 @@ const HEADING: &str = "Server";
 /// Arguments that select the server.
 #[derive(Args)]
 pub(crate) struct ServerArgs {
-    /// The HTTP port of the server: HOST[:PORT] or https://HOST:PORT [default: ORANA_SERVER, the current context, or
-    /// 127.0.0.1:7710]
+    /// Server address: HOST[:PORT] or https://HOST:PORT [default: ORANA_SERVER, the current context, or 127.0.0.1:7710]
     #[arg(long, global = true, help_heading = HEADING, value_name = "ADDRESS")]
     server: Option<String>,
-    /// A server that `orana login` has saved [default: ORANA_CONTEXT, or the current one]
+    /// Context saved by `orana login` [default: ORANA_CONTEXT, or the current context]
     #[arg(long, global = true, help_heading = HEADING, value_name = "NAME", conflicts_with = "server")]
     context: Option<String>,
-    /// Token for a server that requires users
+    /// API token to authenticate with
     #[arg(long, global = true, help_heading = HEADING, env = "ORANA_TOKEN", hide_env_values = true)]
     token: Option<String>,
-    /// User for a server that requires users. The password comes from ORANA_PASSWORD or from the terminal
+    /// User to authenticate as. The password is read from ORANA_PASSWORD or prompted for
     #[arg(long, global = true, help_heading = HEADING, value_name = "NAME", env = "ORANA_USER")]
     user: Option<String>,
-    /// Send the password or token without TLS, to a server with `http` in its setting `plain-logins`
+    /// Allow sending credentials without TLS. The server's `plain-logins` setting must include `http`
     #[arg(long, global = true, help_heading = HEADING)]
     #[arg(env = "ORANA_ALLOW_PLAIN", value_parser = BoolishValueParser::new())]
     allow_plain: bool,

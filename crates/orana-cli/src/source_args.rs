@@ -16,8 +16,8 @@ pub(crate) const REGISTRY_VARIABLE: &str = "ORANA_REGISTRY";
 /// Arguments that select the server with a namespace, or other registries.
 #[derive(Args)]
 pub(crate) struct SourceArgs {
-    /// Use another product instead of the server, such as zookeeper://10.0.0.1:2181 [default: ORANA_REGISTRY]. Repeat
-    /// the option for several; `orana registries` lists the products
+    /// Query another registry instead of the server, such as zookeeper://10.0.0.1:2181; can be repeated. See `orana
+    /// registries` [default: ORANA_REGISTRY]
     #[arg(long, value_name = "URL", conflicts_with_all = ["server", "context", "namespace"])]
     registry: Vec<String>,
     #[command(flatten)]

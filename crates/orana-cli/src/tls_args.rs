@@ -16,13 +16,13 @@ pub(crate) struct TlsArgs {
     /// Connect with TLS
     #[arg(long, global = true, help_heading = "Server")]
     tls: bool,
-    /// File with the authority of the server, for TLS [default: the authorities of the system]
+    /// CA certificate for verifying the server [default: the system CAs]
     #[arg(long, global = true, help_heading = "Server", value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// File with a client certificate, for TLS with servers that require one
+    /// Client certificate, for servers that require mutual TLS
     #[arg(long, global = true, help_heading = "Server", value_name = "FILE")]
     certificate: Option<PathBuf>,
-    /// File with the private key of the client certificate [default: the file of the certificate]
+    /// Private key of the client certificate [default: read from the certificate file]
     #[arg(
         id = "tls_key",
         long = "key",

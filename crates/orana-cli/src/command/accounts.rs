@@ -41,14 +41,14 @@ enum UserAction {
     List,
     /// Show a user
     Get {
-        /// The name of the user
+        /// User name
         name: String,
     },
-    /// Create the first administrator with the one-time secret of the server
+    /// Create the first administrator, using the server's one-time setup secret
     Setup {
-        /// The name of the administrator
+        /// Administrator's user name
         name: String,
-        /// The content of the file `setup-secret`. By default it is read from the data directory
+        /// Setup secret [default: read from `setup-secret` in the data directory]
         #[arg(long)]
         secret: Option<String>,
         #[command(flatten)]
@@ -58,53 +58,52 @@ enum UserAction {
     Create {
         #[command(flatten)]
         account: AccountArgs,
-        /// Allow SASL DIGEST-MD5 for ZooKeeper clients. The server then stores a hash as good as the password
+        /// Allow SASL DIGEST-MD5 for ZooKeeper clients. The server then stores a password-equivalent hash
         #[arg(long)]
         digest_md5: bool,
-        /// The user has no password, and logs in with a client certificate that has its name
+        /// Authenticate with a client certificate issued to this name instead of a password
         #[arg(long, conflicts_with = "digest_md5")]
         by_certificate: bool,
     },
-    /// Change the role, the patterns or the password of a user
+    /// Change a user's role, scopes or password
     Update {
         #[command(flatten)]
         account: AccountArgs,
-        /// Ask for a new password
+        /// Prompt for a new password
         #[arg(long)]
         password: bool,
-        /// Whether a client certificate with its name logs in as this user
+        /// Whether a client certificate issued to this name can log in as the user
         #[arg(long, value_name = "true|false")]
         by_certificate: Option<bool>,
     },
     /// Change your own password
     ChangePassword,
-    /// Remove a user
+    /// Delete a user
     Delete {
-        /// The name of the user
+        /// User name
         name: String,
     },
-    /// Make a new setup secret on the machine of a server, if all administrators have lost their passwords
+    /// Generate a new setup secret when all administrator passwords are lost. Run this on a member's host
     Reset(DataDirectory),
 }
 
 #[derive(Args)]
 struct DataDirectory {
-    /// The data directory of the server [default: that of the member with TLS on this machine, ./orana-data, or
-    /// /var/lib/orana/data]
+    /// Server data directory [default: the one reported by a local TLS member, ./orana-data, or /var/lib/orana/data]
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: Option<PathBuf>,
 }
 
 #[derive(Args)]
 struct AccountArgs {
-    /// The name of the account
+    /// Account name
     name: String,
-    /// Its rights; client is for applications, and a token with drainer only drains the instances of its
-    /// pattern [default for a new account: viewer]
+    /// Role to grant. Use client for applications; a drainer token can only drain instances in its scope [default for a
+    /// new account: viewer]
     #[arg(long, value_parser = one_of::<Role>(&["viewer", "client", "operator", "admin", "drainer"]))]
     role: Option<Role>,
-    /// Limit the rights to service:NAME, group:NAME, namespace:NAME or path:/PATH, with * and ?; read: before
-    /// a pattern allows only reading there
+    /// Limit the role to service:NAME, group:NAME, namespace:NAME or path:/PATH. Supports the wildcards * and ?; the
+    /// prefix read: makes a scope read-only
     #[arg(long, value_delimiter = ',')]
     scope: Option<Vec<String>>,
 }
@@ -123,20 +122,20 @@ enum TokenAction {
     List,
     /// Show a token
     Get {
-        /// The name of the token
+        /// Token name
         name: String,
     },
-    /// Create a token, and print it once
+    /// Create a token and print it; it cannot be shown again
     Create {
         #[command(flatten)]
         account: AccountArgs,
-        /// Let it expire after this time, such as 90d
+        /// Lifetime of the token, such as 90d
         #[arg(long = "for", value_name = "TIME")]
         duration: Option<TimeSpan>,
     },
     /// Revoke a token
     Delete {
-        /// The name of the token
+        /// Token name
         name: String,
     },
 }

@@ -28,9 +28,9 @@ impl ApiCommand {
 pub(crate) struct RequestArgs {
     /// GET, POST, PUT or DELETE
     method: Method,
-    /// For example /v1/services?state=no_provider; /v1/openapi.json lists all
+    /// Request path, such as /v1/services?state=no_provider; /v1/openapi.json describes all endpoints
     path: String,
-    /// The body
+    /// Request body
     body: Option<String>,
     /// Read the body from this file
     #[arg(long, conflicts_with = "body")]

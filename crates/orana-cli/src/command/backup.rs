@@ -35,9 +35,9 @@ impl BackupCommand {
 /// The arguments of `orana backup create`.
 #[derive(Args)]
 pub(crate) struct CreateArgs {
-    /// The file, or `-` for standard output. An existing file is replaced once the backup is complete
+    /// Output file, or `-` for standard output. An existing file is replaced once the backup is complete
     file: PathBuf,
-    /// Encrypt the backup for this public key of age (age1…); several keys can each decrypt it
+    /// Encrypt the backup to this age public key (age1…); can be repeated
     #[arg(long, value_name = "KEY")]
     recipient: Vec<String>,
     #[command(flatten)]

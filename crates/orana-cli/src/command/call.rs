@@ -49,7 +49,7 @@ pub(crate) struct CallCommand {
     /// Have the server make the call, for providers that this host cannot reach. Requires the operator role
     #[arg(long, conflicts_with_all = ["registry", "address"])]
     via_server: bool,
-    /// Time-out of a call, for example 300ms or 2s; as in Dubbo, a number without a unit means milliseconds
+    /// Call timeout, such as 300ms or 2s; as in Dubbo, a number without a unit means milliseconds
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_call_timeout)]
     timeout: Duration,
     /// Number of retries with other providers after a network error

@@ -27,7 +27,7 @@ impl CertificateCommand {
 /// The arguments of `orana certificate create`.
 #[derive(Args)]
 pub(crate) struct CreateArgs {
-    /// Host names or IP addresses of the machines. Each gets a certificate
+    /// Host names or IP addresses of the members; each gets its own certificate
     #[arg(
         long = "for",
         value_name = "NAME,IP…",
@@ -35,15 +35,13 @@ pub(crate) struct CreateArgs {
         value_delimiter = ','
     )]
     names: Vec<String>,
-    /// Further names or IP addresses under which clients reach these machines, for example that of a load
-    /// balancer
+    /// Additional names or IP addresses that clients connect to, such as a load balancer's
     #[arg(long = "also", value_name = "NAME,IP…", requires = "names", value_delimiter = ',')]
     aliases: Vec<String>,
     /// Names of clients that need a certificate
     #[arg(long, value_name = "NAME…", value_delimiter = ',')]
     clients: Vec<String>,
-    /// Directory for the authority and the certificates. If it contains an authority already, that one signs
-    /// the new certificates
+    /// Output directory. If it already contains a CA, that CA signs the new certificates
     #[arg(long, value_name = "DIR", default_value = "orana-certificates")]
     out: PathBuf,
 }

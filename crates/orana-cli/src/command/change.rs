@@ -26,12 +26,13 @@ Examples:
   orana rule set share 10 --application shop --where revision=1.5
   orana rule set route region=east --when application=web --service org.example.Greeter --dry-run
 
-Rules are for Dubbo. `orana instance update` changes the weight of other instances.")]
+Rules apply only to Dubbo. To change the weight of any other instance, use `orana instance update`.")]
 pub(super) struct IntentCommand {
-    /// The setting
+    /// Rule template
     #[arg(value_name = "TEMPLATE", value_parser = one_of::<IntentKind>(INTENTS))]
     intent: IntentKind,
-    /// Duration, retries, load balancer, weight, percent, allowed hosts, tag, or the providers of a route
+    /// Value for the template: a duration, retry count, load balancer, weight, percentage, host list, tag or provider
+    /// condition
     value: Option<String>,
     #[command(flatten)]
     fields: IntentFields,
@@ -41,25 +42,25 @@ pub(super) struct IntentCommand {
 
 #[derive(Args)]
 struct IntentFields {
-    /// The service: its id, or INTERFACE
+    /// Service ID or interface; can be repeated
     #[arg(long, required_unless_present = "application")]
     service: Vec<String>,
-    /// All services of this application
+    /// Apply to all services of this application
     #[arg(long, conflicts_with = "service")]
     application: Option<String>,
-    /// The instances at this host or address
+    /// Apply to the instances at this host or address
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = parse_address)]
     address: Vec<String>,
-    /// The instances with this parameter
+    /// Apply to the instances with this parameter
     #[arg(long = "where", value_name = "NAME=VALUE")]
     condition: Option<String>,
-    /// Only this method
+    /// Apply to this method only
     #[arg(long)]
     method: Option<String>,
-    /// The consumers to which a route applies
+    /// Condition that selects the consumers of a route
     #[arg(long, value_name = "CONDITION")]
     when: Option<String>,
-    /// The hosts that an access list refuses
+    /// Hosts that an access rule denies
     #[arg(long, value_name = "HOST,…")]
     deny: Option<String>,
     /// Let calls fail if no provider matches the route or tag
@@ -68,7 +69,7 @@ struct IntentFields {
     /// Remove the setting
     #[arg(long)]
     remove: bool,
-    /// Only show the effect on the live instances
+    /// Preview the effect on live instances without changing anything
     #[arg(long)]
     dry_run: bool,
     /// Undo the change automatically after this time, such as 30m
@@ -81,9 +82,9 @@ struct IntentFields {
 
 #[derive(Args)]
 pub(crate) struct UndoCommand {
-    /// The id that a change or `orana audit` has printed
+    /// Change ID, as printed by the original command or by `orana audit`
     id: String,
-    /// Only show the effect on the live instances
+    /// Preview the effect on live instances without changing anything
     #[arg(long)]
     dry_run: bool,
     /// Reason for the audit log

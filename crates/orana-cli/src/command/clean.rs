@@ -13,10 +13,10 @@ use crate::registry::{block_on, parse_registry};
 
 #[derive(Args, Debug)]
 pub(crate) struct CleanCommand {
-    /// The registry, for example redis://127.0.0.1:6379
+    /// Registry URL, such as redis://127.0.0.1:6379
     #[arg(value_name = "URL")]
     registry: String,
-    /// Keep running, and clean at this interval, for example 30s
+    /// Keep running and repeat at this interval, such as 30s
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     every: Option<Duration>,
 }

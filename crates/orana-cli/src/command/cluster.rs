@@ -21,9 +21,7 @@ use crate::print;
 
 /// The arguments of `orana cluster`.
 #[derive(Args)]
-#[command(
-    after_help = "MEMBER is its address, its host if no other member has it, or its id or the beginning of that."
-)]
+#[command(after_help = "Identify a member by its address, its ID, or a unique host name or ID prefix.")]
 pub(crate) struct ClusterCommand {
     #[command(flatten)]
     client: OperatorArgs,
@@ -37,37 +35,37 @@ enum ClusterAction {
     List,
     /// Check for open ports, unsafe defaults and failed backups; fails if anonymous remote clients can write rules
     Check,
-    /// Add a member. If no member has the address yet, print the command line that starts it
+    /// Add a member, or print the command that starts it if it is not running yet
     AddMember {
-        /// Address under which the other members will reach the new one
+        /// Peer address of the new member
         #[arg(value_name = "HOST:PORT", value_parser = parse_address)]
         address: String,
     },
-    /// Remove a member, which may be lost
+    /// Remove a member, even if it is unreachable
     RemoveMember {
         /// The member to remove
         member: String,
     },
-    /// Remove a member and give its vote to another one, in one step
+    /// Replace one voting member with another in a single step
     ReplaceMember {
         /// The member to remove
         old: String,
-        /// The member that takes its place. It was started with `--join` before
+        /// The replacement, which must already be running with `--join`
         new: String,
     },
-    /// Make another member the leader
+    /// Transfer leadership to another member
     TransferLeader {
-        /// The next leader
+        /// The new leader
         member: String,
     },
-    /// Give a member a vote. New members get theirs without this command, once they have received the log
+    /// Promote a learner to a voting member. New members are promoted automatically once they catch up
     PromoteMember {
-        /// The member
+        /// The member to promote
         member: String,
     },
-    /// Start a new cluster from the data of one member, after the majority was lost for good
+    /// Start a new cluster from one member's data after quorum is permanently lost
     Recover(recover::RecoverCommand),
-    /// Find the command of the log that stops the members, and make a stopped member skip it
+    /// Find a command in the Raft log that crashes or hangs members, and make a stopped member skip it
     Skip(skip::SkipCommand),
 }
 

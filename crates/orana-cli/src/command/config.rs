@@ -32,59 +32,59 @@ pub(crate) struct ConfigCommand {
 
 #[derive(Subcommand)]
 enum ConfigAction {
-    /// List the configurations, or find some by name or content (the default)
+    /// List configs, or search them by name or content (the default)
     List(ListArgs),
     #[command(flatten)]
     Text(Box<TextAction>),
-    /// Give a text to some clients first, and then to all or to none
+    /// Try new content on some clients first with a canary release (gray or beta release in Nacos)
     #[command(subcommand, visible_alias = "canaries")]
     Canary(Box<gray::GrayAction>),
-    /// Write the configurations of a Nacos MySQL dump, a ZIP file or a directory as one change
+    /// Import a Nacos MySQL dump, a ZIP file or a directory as a single change that can be undone
     Import(transfer::ImportArgs),
-    /// Save configurations in a ZIP file, or in a directory for Git
+    /// Export configs to a ZIP file or a directory
     Export(export::ExportArgs),
-    /// Copy configurations to another namespace, group or site as one change
+    /// Copy configs to another namespace, group or site as a single change
     Clone(transfer::CloneArgs),
 }
 
 /// What can be done with one configuration or rule.
 #[derive(Subcommand)]
 pub(super) enum TextAction {
-    /// Print a text exactly as it is stored
+    /// Print the content exactly as it is stored
     Get(read::GetArgs),
-    /// Publish the text of a file
+    /// Publish the content of a file, creating or updating the data ID
     Put(write::PutArgs),
-    /// Change a text in the editor of $VISUAL or $EDITOR, and publish it
+    /// Edit the content in $VISUAL or $EDITOR and publish it
     Edit(write::EditArgs),
-    /// Show what a version has changed, or how a file or another site differs from the present text
+    /// Compare versions, or compare the current content with a file or another site
     Diff(read::DiffArgs),
-    /// List the versions of a text
+    /// Show the version history
     History(name::NameArgs),
-    /// List the clients that follow a text, and whether they have it
+    /// List the listening clients and whether they are up to date
     Listeners(name::NameArgs),
-    /// Publish an earlier version again, also of a deleted text
+    /// Republish an earlier version, even after a deletion
     Rollback(write::RollbackArgs),
-    /// Delete a text
+    /// Delete a data ID; `rollback` can restore it
     Delete(write::DeleteArgs),
 }
 
 #[derive(Args)]
 struct ListArgs {
-    /// Only those with these words in their name or text
+    /// Filter by words in the data ID or content
     words: Option<String>,
-    /// Only this group
+    /// Filter by group
     #[arg(short, long)]
     group: Option<String>,
-    /// Only this type, such as yaml
+    /// Filter by type, such as yaml
     #[arg(long = "type", value_name = "TYPE")]
     config_type: Option<String>,
-    /// Only those of this application
+    /// Filter by application
     #[arg(long)]
     application: Option<String>,
-    /// Only those with this tag
+    /// Filter by tag
     #[arg(long)]
     tag: Option<String>,
-    /// List the deleted ones, which `rollback` restores
+    /// List deleted configs, which `rollback` can restore
     #[arg(long)]
     deleted: bool,
     #[command(flatten)]

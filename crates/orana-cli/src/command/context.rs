@@ -39,16 +39,16 @@ enum ContextAction {
         #[arg(short, long)]
         namespace: String,
     },
-    /// Send the next commands to the server of this context
+    /// Switch to a context
     Use {
-        /// The context
+        /// Context name
         name: String,
     },
-    /// Send the next commands to the server on this machine again
+    /// Clear the current context, so that commands use the local server
     Unset,
-    /// Forget a context, and end its session
+    /// Delete a context and revoke its session
     Delete {
-        /// The context
+        /// Context name
         name: String,
     },
 }

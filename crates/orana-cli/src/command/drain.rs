@@ -26,34 +26,34 @@ const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 #[command(after_help = "Without -n, the address is drained in all namespaces, regardless of the context's namespace.")]
 #[command(group(ArgGroup::new("drained").args(["address", "site"])))]
 pub(crate) struct DrainCommand {
-    /// The host or instance. Without it, the drains are listed
+    /// Host or instance to drain. If omitted, list the active drains
     #[arg(value_name = "HOST[:PORT]", value_parser = parse_drain)]
     address: Option<String>,
-    /// Drain all instances of this site, for maintenance. It must be the site of the server
+    /// Drain the whole site for maintenance. The server must belong to this site
     #[arg(long, value_name = "NAME", conflicts_with = "until_exit")]
     site: Option<String>,
     /// End the drain after this time, such as 30m
     #[arg(long = "for", value_name = "TIME", requires = "drained")]
     duration: Option<TimeSpan>,
-    /// End the drain when the process has ended, so that its successor takes calls
+    /// End the drain when the process exits, so that its replacement receives traffic
     #[arg(long, requires = "address")]
     until_exit: bool,
     /// Reason for the audit log
     #[arg(long)]
     reason: Option<String>,
-    /// Return when it is safe to stop the instance
+    /// Wait until it is safe to stop the instance
     #[arg(long, requires = "drained")]
     wait: bool,
-    /// Fail if it is not safe after this time
+    /// Maximum time to wait
     #[arg(long, value_name = "TIME", default_value = "300s", value_parser = parse_duration)]
     timeout: Duration,
-    /// Also drain the last instance of a service, or an address without instances
+    /// Allow draining the last instance of a service, or an address without instances
     #[arg(long)]
     force: bool,
-    /// Only show what the drain would leave of each service, and which site would take over
+    /// Preview how many instances each service would keep, and which site would take over
     #[arg(long, requires = "drained", conflicts_with_all = ["end", "wait"])]
     dry_run: bool,
-    /// Bring the address or the site back
+    /// End the drain and put the address or site back in service
     #[arg(long, requires = "drained", conflicts_with_all = ["duration", "wait", "until_exit"])]
     end: bool,
     #[command(flatten)]

@@ -23,7 +23,7 @@ use crate::source_args::SourceArgs;
 pub(crate) struct ExplainCommand {
     #[command(flatten)]
     consumer: ConsumerArgs,
-    /// Name of the method. Without it, the command says only why calls leave this site or stay, for any kind of service
+    /// Method name. If omitted, explain only whether calls go to another site, which works for any service
     #[arg(long)]
     method: Option<String>,
     /// Arguments as a JSON array, for rules that depend on them

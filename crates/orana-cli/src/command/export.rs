@@ -14,11 +14,11 @@ use crate::zookeeper_move;
 /// The arguments of `orana export`.
 #[derive(Args)]
 pub(crate) struct ExportCommand {
-    /// The destination: zookeeper-data:DIR writes the data directory of a ZooKeeper, and
-    /// nacos://HOST:PORT copies to a running Nacos. Its user and password belong in the address
+    /// Destination: zookeeper-data:DIR writes a ZooKeeper data directory, and nacos://[USER:PASSWORD@]HOST:PORT copies
+    /// to a running Nacos
     #[arg(long, value_name = "URL")]
     to: String,
-    /// Print what would be exported, and change nothing
+    /// Show what would be exported without changing anything
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]

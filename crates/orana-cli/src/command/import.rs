@@ -30,19 +30,19 @@ use crate::zookeeper_move;
 /// The arguments of `orana import`.
 #[derive(Args)]
 pub(crate) struct ImportCommand {
-    /// Registry to copy from: zookeeper://HOST:PORT, nacos://HOST:PORT or eureka://HOST:PORT. Its user and password, if
-    /// it has any, belong in the address. FILE.zip is an export of Nacos.
-    /// zookeeper-data:DIR converts the `dataDir` of a stopped ZooKeeper, with its sessions
+    /// Source: zookeeper://HOST:PORT, nacos://HOST:PORT or eureka://HOST:PORT, with any credentials in the URL;
+    /// FILE.zip exported from Nacos; or zookeeper-data:DIR, the `dataDir` of a stopped ZooKeeper, including its
+    /// sessions
     #[arg(long, value_name = "URL")]
     from: String,
-    /// Keep copying changes until interrupted, and tell which clients are still on the other registry
+    /// Keep syncing until interrupted, and report which clients still use the old registry
     #[arg(long, conflicts_with_all = ["dry_run", "undo"])]
     follow: bool,
-    /// Print what would be changed, and change nothing
+    /// Show what would be imported without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Copy only this and everything below it; can be repeated. The path is that of a node in ZooKeeper,
-    /// /NAMESPACE/GROUP/NAME in Nacos, and /APPLICATION in Eureka
+    /// Import only this subtree: a znode path for ZooKeeper, /NAMESPACE/GROUP/NAME for Nacos, or /APPLICATION for
+    /// Eureka; can be repeated
     #[arg(long, value_name = "PATH")]
     only: Vec<String>,
     /// Remove what was imported from this registry and not changed since
@@ -54,7 +54,7 @@ pub(crate) struct ImportCommand {
     archive: archive::ArchiveArgs,
     #[command(flatten)]
     server: ServerArgs,
-    /// The port of the server for ZooKeeper clients, if it is not the one that the server names
+    /// Address of Orana's ZooKeeper port, if it differs from the one that the server reports
     #[arg(long, value_name = "HOST:PORT", env = "ORANA_ZOOKEEPER", value_parser = crate::grammar::parse_address)]
     zookeeper: Option<String>,
 }

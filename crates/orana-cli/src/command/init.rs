@@ -23,27 +23,27 @@ const SETTINGS_FILE: &str = "orana.toml";
 /// The arguments of `orana init`.
 #[derive(Args)]
 #[command(after_help = "\
-To add a member, run the command again in the same place with all members. It keeps the authority, the options of the
-first run and the files of the other machines.
+To add a member, rerun the command in the same directory with the full member list. The CA, the options of the first
+run and the files of existing members are kept.
 
 Examples:
   orana init --members a,b,c
   orana init --members 10.0.0.1,10.0.0.2,10.0.0.3 --also registry.example.com --anonymous zookeeper")]
 pub(crate) struct InitCommand {
-    /// Host names or IP addresses of all machines, as members and clients reach them
+    /// Host names or IP addresses of all members, reachable by both peers and clients
     #[arg(long, required = true, value_name = "NAME,IP…", value_delimiter = ',')]
     members: Vec<String>,
-    /// Further names or IP addresses under which clients reach the machines, such as that of a load balancer
+    /// Additional names or IP addresses that clients connect to, such as a load balancer's
     #[arg(long, value_name = "NAME,IP…", value_delimiter = ',')]
     also: Vec<String>,
-    /// Front-ends that serve applications without a user, as during a move from ZooKeeper. dubbo also opens its port
-    #[arg(long, value_name = "FRONTEND,…", value_delimiter = ',')]
+    /// Protocols that allow anonymous clients, for example while migrating from ZooKeeper. dubbo also opens its port
+    #[arg(long, value_name = "PROTOCOL,…", value_delimiter = ',')]
     #[arg(value_parser = ["zookeeper", "nacos", "eureka", "dubbo", "http"])]
     anonymous: Vec<String>,
-    /// Refuse the passwords of applications that do not use TLS. Those of operators always need TLS
+    /// Require TLS for application logins. Operator logins always require TLS
     #[arg(long)]
     tls_logins: bool,
-    /// Directory for the authority, and for one directory for each machine
+    /// Output directory for the CA and one subdirectory per host
     #[arg(long, value_name = "DIR", default_value = "orana-cluster")]
     out: PathBuf,
 }

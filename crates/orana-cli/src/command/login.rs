@@ -20,16 +20,16 @@ use crate::{password, print};
 
 #[derive(Args)]
 #[command(after_help = "\
-The password is not saved, but the ticket of a session, which lasts 12 hours. A token lasts until it is revoked.
+The password is never saved. The context stores your API token, or a session token that is valid for 12 hours.
 
 Examples:
   orana login registry.example.com --ca ca.pem --user ada --name production
   ORANA_TOKEN=… orana login https://test.example.com:7710")]
 pub(crate) struct LoginCommand {
-    /// The server, as for --server [default: that of the current context]
+    /// Server address, as for --server [default: the current context's server]
     #[arg(conflicts_with_all = ["server", "context"])]
     address: Option<String>,
-    /// The name of the context [default: HOST:PORT]
+    /// Context name [default: HOST:PORT]
     #[arg(long)]
     name: Option<String>,
     /// ID or name of the namespace that later commands use without -n [default: unchanged, or public]

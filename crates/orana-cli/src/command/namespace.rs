@@ -21,16 +21,16 @@ pub(crate) struct NamespaceCommand {
 
 #[derive(Subcommand)]
 enum NamespaceAction {
-    /// List the namespaces with their numbers (the default)
+    /// List namespaces with their service, instance and config counts (the default)
     List,
     /// Create a namespace
     Create {
-        /// What clients name in their settings: letters, digits, `-` and `_`
+        /// The ID that clients are configured with: letters, digits, `-` and `_`
         id: String,
-        /// The name for people [default: the id]
+        /// Display name [default: the ID]
         #[arg(long)]
         name: Option<String>,
-        /// What it is for
+        /// Description to show in lists and in the console
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
@@ -50,25 +50,25 @@ enum NamespaceAction {
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
     },
-    /// Delete a namespace that has no services and no configurations
+    /// Delete a namespace that has no services or configs
     Delete {
-        /// Its id or name
+        /// Namespace ID or name
         namespace: String,
     },
-    /// Compare the configurations and rules of two namespaces
+    /// Compare the configs and rules of two namespaces
     Compare(CompareArgs),
 }
 
 #[derive(Args)]
 struct CompareArgs {
-    /// Id or name of a namespace
+    /// ID or name of the first namespace
     first: String,
-    /// Id or name of the other one
+    /// ID or name of the second namespace
     second: String,
-    /// Only this group
+    /// Filter by group
     #[arg(long)]
     group: Option<String>,
-    /// Also print the differences of the texts
+    /// Also print content diffs
     #[arg(long)]
     diff: bool,
 }

@@ -138,7 +138,7 @@ pub(crate) struct AuditWatchArgs {
 
 #[derive(Args)]
 struct PeriodArgs {
-    /// Only the recent time, such as 30m or 2d, or from a time such as 2026-01-31T08:00:00Z
+    /// Start of the time range: a duration such as 30m or 2d, or a time such as 2026-01-31T08:00:00Z
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     since: Option<PointInTime>,
     /// Maximum number of rows, up to 1000
@@ -148,12 +148,12 @@ struct PeriodArgs {
 
 #[derive(Args)]
 pub(crate) struct MonitorArgs {
-    /// Only this service
+    /// Filter by service
     service: Option<String>,
-    /// The rows
+    /// What to group the statistics by
     #[arg(long, default_value = "service", value_parser = one_of::<Grouping>(&["service", "method", "application", "host"]))]
     by: Grouping,
-    /// The side that has reported the calls. With consumer, the applications are the callers
+    /// Which side's reports to use. With consumer, the applications shown are the callers
     #[arg(long, value_parser = one_of::<Side>(&["provider", "consumer"]))]
     side: Option<Side>,
     #[command(flatten)]

@@ -19,12 +19,12 @@ const AGE_HEADER: &[u8] = b"age-encryption.org/";
 /// The arguments of `orana backup restore`.
 #[derive(Args)]
 pub(crate) struct RestoreCommand {
-    /// A file that `orana backup create` has written
+    /// Backup file written by `orana backup create`
     file: PathBuf,
-    /// The new data directory. It must be empty or missing
+    /// Data directory to create. It must be empty or not exist yet
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: PathBuf,
-    /// The file of age with the secret key for an encrypted backup
+    /// The age identity file that decrypts the backup
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
 }

@@ -23,12 +23,12 @@ pub(crate) struct RuleCommand {
 enum RuleAction {
     /// List the rules (the default)
     List {
-        /// Only the rules with these words
+        /// Filter by words in the rule
         words: Option<String>,
         #[command(flatten)]
         all: AllNamespacesArgs,
     },
-    /// Change a time-out, weight, route or other setting, without writing the text of a rule
+    /// Set a timeout, weight, route or other rule from a template, without writing YAML
     Set(Box<IntentCommand>),
     #[command(flatten)]
     Text(Box<TextAction>),

@@ -64,7 +64,7 @@ pub(crate) struct NameArgs {
 pub(crate) struct ListArgs {
     #[command(flatten)]
     listing: ListingArgs,
-    /// Show only this page, counted from 1
+    /// Show only this page, starting at 1
     #[arg(long, value_name = "N", conflicts_with = "registry", value_parser = clap::value_parser!(u32).range(1..))]
     page: Option<u32>,
     /// Services per page

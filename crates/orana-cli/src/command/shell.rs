@@ -32,13 +32,13 @@ Examples:
   orana shell completion bash > ~/.local/share/bash-completion/completions/orana
   orana shell completion fish > ~/.config/fish/completions/orana.fish")]
 pub(crate) struct CompletionsCommand {
-    /// The shell
+    /// Shell to generate the script for
     shell: Shell,
 }
 
 #[derive(Args)]
 pub(crate) struct ManualCommand {
-    /// The directory, such as /usr/local/share/man/man1
+    /// Output directory, such as /usr/local/share/man/man1
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }

@@ -36,7 +36,7 @@ enum SitesAction {
     Create(Box<LinkArgs>),
     /// Replace the settings of a link; omitted flags return to their defaults
     Update(Box<LinkArgs>),
-    /// Stop following a site, and remove its instances from all lists
+    /// Delete a link and remove the instances that it copied
     Delete {
         /// The name of the other site
         name: String,
@@ -44,7 +44,7 @@ enum SitesAction {
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Let drains no longer wait for a site that followed this one and is gone
+    /// Stop drains from waiting for a subscribing site that no longer exists
     Forget {
         /// The name of the other site
         name: String,
@@ -52,7 +52,7 @@ enum SitesAction {
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Show or choose when the clients of a service get the instances of other sites
+    /// Control when the clients of a service receive instances from other sites
     #[command(visible_alias = "policies")]
     Policy(SitePolicyCommand),
 }
@@ -69,9 +69,9 @@ from --user, ORANA_TOKEN and SSL_CERT_FILE.")]
     .help("CA certificate of the other site [default: the system CAs of each member]")
     .help_heading(None::<&str>)))]
 struct LinkArgs {
-    /// The name of the other site, as in its setting `site`
+    /// The name of the other site, matching its `site` setting
     name: String,
-    /// The HTTP port of each of its members, or of a load balancer, such as https://west:7710
+    /// URLs of the other site's members or load balancer, such as https://west:7710
     #[arg(long, required = true, value_delimiter = ',', value_name = "URL,…")]
     url: Vec<String>,
     /// File with the token of the other site
@@ -83,13 +83,13 @@ struct LinkArgs {
     /// Copy only the applications and interfaces that match, such as 'shop*'; can be repeated [default: all]
     #[arg(long, value_delimiter = ',', value_name = "PATTERN")]
     service: Vec<String>,
-    /// How long the copies stay after the last answer of the other site [default: 10m]
+    /// How long to keep copied instances after the other site stops responding [default: 10m]
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     keep: Option<Duration>,
-    /// Copy no more instances than this [default: 200000]
+    /// Maximum number of instances to copy [default: 200000]
     #[arg(long, value_name = "N")]
     max_instances: Option<usize>,
-    /// Allow http:// for another machine. Everybody on the way can then read and change the instances
+    /// Allow http:// to a remote host. Anyone on the network path can then read and modify the instances
     #[arg(long)]
     allow_plain_link: bool,
     /// Reason for the audit log

@@ -19,8 +19,7 @@ pub(crate) struct StatusCommand {
     server: ServerArgs,
     #[command(flatten)]
     output: OutputArgs,
-    /// Only check one property. The exit code is 0 if the server has it, and the message names the reason
-    /// if not
+    /// Run one health check: exit with 0 if it passes, or print the reason and fail
     #[arg(long, value_enum, value_name = "PROPERTY", conflicts_with = "output")]
     check: Option<HealthCheck>,
 }
@@ -28,7 +27,7 @@ pub(crate) struct StatusCommand {
 /// The health checks of the server.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum HealthCheck {
-    /// The process runs, possibly without a leader
+    /// The process is running, possibly without a leader
     Live,
     /// Clients can read
     Ready,

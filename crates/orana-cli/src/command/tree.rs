@@ -36,20 +36,20 @@ pub(crate) struct TreeCommand {
 
 #[derive(Subcommand)]
 enum TreeAction {
-    /// List the names of the children of a node (the default)
+    /// List the children of a znode (the default)
     List {
-        /// Path of the node, for example /dubbo
+        /// Znode path, such as /dubbo
         #[arg(default_value = "/")]
         path: String,
     },
-    /// Print the data of a node. Binary data are written unchanged, and as Base64 in JSON
+    /// Print a znode's data. Binary data is written unchanged, or as Base64 in JSON and YAML
     Get {
-        /// Path of the node
+        /// Znode path
         path: String,
     },
-    /// Show times, versions and sizes of a node; on the server also its access list, its owner and its watchers
+    /// Show a znode's timestamps, versions and size, and on Orana also its ACL, owner and watchers
     Stat {
-        /// Path of the node
+        /// Znode path
         path: String,
     },
 }

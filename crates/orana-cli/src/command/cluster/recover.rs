@@ -17,7 +17,7 @@ pub(super) struct RecoverCommand {
     /// Data directory of the surviving member
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: PathBuf,
-    /// Do not ask for a confirmation
+    /// Skip the confirmation prompt
     #[arg(long)]
     yes: bool,
 }

@@ -13,15 +13,15 @@ use crate::print;
 /// The arguments of `orana cluster skip`.
 #[derive(Args)]
 pub(super) struct SkipCommand {
-    /// The command to skip, such as 1234.1.7322. Without it, nothing is changed and the faulty command is named
+    /// Log position to skip, such as 1234.1.7322. If omitted, only report the failing command
     position: Option<CommandPosition>,
     /// Data directory of a stopped member
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: PathBuf,
-    /// A command that takes longer is faulty
+    /// Treat a command as hung after this long
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::grammar::parse_duration)]
     timeout: Duration,
-    /// Skip the command even if it does not stop this member
+    /// Skip the command even if it succeeds on this member
     #[arg(long, requires = "position")]
     force: bool,
 }

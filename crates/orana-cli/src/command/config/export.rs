@@ -21,15 +21,15 @@ use crate::{print, progress};
 
 #[derive(Args)]
 pub(super) struct ExportArgs {
-    /// A file that ends with .zip, or a directory. Its other files stay
+    /// ZIP file or directory to write. Other files in the directory are kept
     #[arg(value_name = "FILE.zip|DIR")]
     target: PathBuf,
     #[command(flatten)]
     selection: SelectionArgs,
-    /// What happens if a file of the directory has other content
+    /// What to do when a file already exists with different content
     #[arg(long, value_enum, ignore_case = true, default_value_t = PolicyArg::Overwrite)]
     policy: PolicyArg,
-    /// Only show the plan
+    /// Show the plan without changing anything
     #[arg(long)]
     dry_run: bool,
 }

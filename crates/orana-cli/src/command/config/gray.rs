@@ -21,13 +21,13 @@ const ENDS_RELEASE: &str = "ends-gray-release";
 
 #[derive(Subcommand)]
 pub(in crate::command) enum GrayAction {
-    /// Give the text of a file to the Nacos clients with some addresses or a label; replaces an open release
+    /// Release new content to Nacos clients selected by address or label, replacing any active canary
     Start(StartArgs),
-    /// Show the clients of the open release, and how its text differs from that of the others
+    /// Show which clients receive the canary and how it differs from the stable content
     Get(NameArgs),
-    /// Publish the text of the open release to all clients
+    /// Publish the canary content to all clients
     Promote(PromoteArgs),
-    /// End the open release; its clients get the text of the others again
+    /// Stop the canary and return its clients to the stable content
     Stop(StopArgs),
 }
 
@@ -36,13 +36,13 @@ pub(in crate::command) enum GrayAction {
 pub(in crate::command) struct StartArgs {
     #[command(flatten)]
     name: NameArgs,
-    /// The file with the text; - is standard input
+    /// File with the content, or - for standard input
     #[arg(short, long)]
     file: PathBuf,
-    /// The clients with these addresses, as `listeners` shows them
+    /// Select clients by IP address, as shown by `orana config listeners`
     #[arg(long, value_name = "IP,…", value_delimiter = ',')]
     address: Vec<String>,
-    /// The clients with this label
+    /// Select clients by label
     #[arg(long, value_name = "KEY=VALUE")]
     label: Option<String>,
     #[command(flatten)]

@@ -25,9 +25,10 @@ pub(in crate::command) struct TextScope<'a> {
 
 #[derive(Args)]
 pub(in crate::command) struct NameArgs {
-    /// The data ID or the key of a rule; also GROUP/KEY or NAMESPACE/GROUP/KEY
+    /// DATA_ID, GROUP/DATA_ID or NAMESPACE/GROUP/DATA_ID
+    #[arg(value_name = "DATA_ID")]
     key: String,
-    /// Its group [default: DEFAULT_GROUP, or the only one with this key; for a rule, that of Dubbo]
+    /// Config group [default: DEFAULT_GROUP, or the only group with this data ID; for a rule, Dubbo's group]
     #[arg(short, long)]
     group: Option<String>,
 }

@@ -17,32 +17,32 @@ use crate::table_cell::{Time, row};
 pub(in crate::command) struct GetArgs {
     #[command(flatten)]
     name: NameArgs,
-    /// An earlier version
+    /// Version number [default: the current version]
     #[arg(id = "number", value_name = "VERSION")]
     version: Option<u64>,
-    /// The text of the open gray release
+    /// Print the content of the active canary release
     #[arg(long, conflicts_with = "number")]
     canary: bool,
 }
 
 #[derive(Args)]
 pub(in crate::command) struct DiffArgs {
-    /// The data ID or the key of a rule; also GROUP/KEY or NAMESPACE/GROUP/KEY [default with --with-context: all]
-    #[arg(required_unless_present = "with_context")]
+    /// DATA_ID, GROUP/DATA_ID or NAMESPACE/GROUP/DATA_ID [default with --with-context: all]
+    #[arg(value_name = "DATA_ID", required_unless_present = "with_context")]
     key: Option<String>,
-    /// Its group [default: DEFAULT_GROUP, or the only one with this key; for a rule, that of Dubbo]
+    /// Config group [default: DEFAULT_GROUP, or the only group with this data ID; for a rule, Dubbo's group]
     #[arg(short, long)]
     group: Option<String>,
-    /// One version, for what it has changed; or an old and a new one [default: the latest]
+    /// One version to compare with its predecessor, or an old and a new version [default: the latest]
     #[arg(value_name = "VERSION", num_args = 1..=2)]
     versions: Vec<u64>,
-    /// Compare the present text with this file; - is standard input
+    /// Compare the current content with this file, or - for standard input
     #[arg(short, long, conflicts_with = "versions")]
     file: Option<PathBuf>,
-    /// Compare the present texts with those of another site, which `orana login` has saved under this name
+    /// Compare the current content with the server of another context
     #[arg(long, value_name = "NAME", conflicts_with_all = ["versions", "file"])]
     with_context: Option<String>,
-    /// Id or name of the namespace at that site [default: the same id]
+    /// Namespace ID or name on that server [default: the same ID]
     #[arg(long, value_name = "NAMESPACE", requires = "with_context")]
     with_namespace: Option<String>,
 }

@@ -40,13 +40,13 @@ pub(crate) struct ImportArgs {
 pub(super) struct CloneArgs {
     #[command(flatten)]
     selection: SelectionArgs,
-    /// Id or name of the namespace that gets the copies [default: that of the originals]
+    /// Destination namespace, by ID or name [default: the source namespace]
     #[arg(long, value_name = "NAMESPACE", required_unless_present_any = ["to_group", "to_context"])]
     to: Option<String>,
-    /// The group of all copies [default: each keeps its group]
+    /// Destination group [default: each config keeps its group]
     #[arg(long, value_name = "GROUP")]
     to_group: Option<String>,
-    /// The site that gets the copies, which `orana login` has saved under this name [default: that of the originals]
+    /// Context of the destination server [default: the source server]
     #[arg(long, value_name = "NAME")]
     to_context: Option<String>,
     #[command(flatten)]
@@ -56,26 +56,26 @@ pub(super) struct CloneArgs {
 /// Selects configurations of a namespace. Without any of them, all are selected.
 #[derive(Args)]
 pub(super) struct SelectionArgs {
-    /// Only these configurations, as GROUP/KEY, or as KEY with --group [default: all, with the rules]
+    /// Configs to include, as GROUP/DATA_ID, or as DATA_ID with --group [default: all configs and rules]
     #[arg(value_name = "CONFIG")]
     configs: Vec<String>,
-    /// Only this group
+    /// Filter by group
     #[arg(long, short = 'g')]
     group: Option<String>,
 }
 
 #[derive(Args)]
 struct PlanArgs {
-    /// What happens if a configuration exists with other content
+    /// What to do when a config already exists with different content
     #[arg(long, value_enum, ignore_case = true, default_value_t = PolicyArg::Abort)]
     policy: PolicyArg,
-    /// Only show the plan
+    /// Show the plan without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Also print the differences of the changed texts
+    /// Also print content diffs
     #[arg(long)]
     diff: bool,
-    /// For the audit log
+    /// Reason for the audit log
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     #[command(flatten)]
@@ -84,11 +84,11 @@ struct PlanArgs {
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
 pub(crate) enum PolicyArg {
-    /// Write nothing at all
+    /// Fail without writing anything
     Abort,
-    /// Keep it, and create the new ones
+    /// Keep the existing content and create only what is missing
     Skip,
-    /// Replace it
+    /// Replace the existing content
     Overwrite,
 }
 

@@ -18,7 +18,7 @@ use crate::print;
 /// The options of each change.
 #[derive(Args)]
 pub(super) struct ChangeArgs {
-    /// Only show the difference and the findings
+    /// Show the diff and any warnings without changing anything
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Reason for the audit log
@@ -32,19 +32,19 @@ pub(super) struct ChangeArgs {
 pub(in crate::command) struct PutArgs {
     #[command(flatten)]
     name: NameArgs,
-    /// The file with the text; - is standard input
+    /// File with the content, or - for standard input
     #[arg(short, long)]
     file: PathBuf,
-    /// Such as yaml, json or properties [default: as before, or by the end of the key]
+    /// Content type, such as yaml, json or properties [default: unchanged, or from the data ID's extension]
     #[arg(long = "type", value_name = "TYPE")]
     config_type: Option<String>,
-    /// What it is for
+    /// Description to show in lists and in the console
     #[arg(long)]
     description: Option<String>,
-    /// Its tags, with commas between them
+    /// Comma-separated tags
     #[arg(long)]
     tags: Option<String>,
-    /// The application that it belongs to
+    /// Application that owns the config
     #[arg(long)]
     application: Option<String>,
     /// Undo the change automatically after this time, such as 30m
@@ -66,7 +66,7 @@ pub(in crate::command) struct EditArgs {
 pub(in crate::command) struct RollbackArgs {
     #[command(flatten)]
     name: NameArgs,
-    /// A number that `history` shows
+    /// Version number, as shown by `history`
     #[arg(id = "number", value_name = "VERSION")]
     version: u64,
     #[command(flatten)]

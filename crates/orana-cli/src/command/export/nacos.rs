@@ -31,16 +31,16 @@ const HEADING: &str = "For nacos://HOST";
 /// The arguments that only this destination has.
 #[derive(Args)]
 pub(super) struct NacosExportArgs {
-    /// Only this namespace, by its id or name; can be repeated [default: all]
+    /// Export only this namespace, by ID or name; can be repeated [default: all]
     #[arg(long, short = 'n', help_heading = HEADING, value_name = "NAMESPACE")]
     namespace: Vec<String>,
-    /// What happens if something exists in Nacos with other content [default: abort]
+    /// What to do when an entry already exists in Nacos with different content [default: abort]
     #[arg(long, help_heading = HEADING, value_enum, ignore_case = true)]
     policy: Option<PolicyArg>,
-    /// Delete the configurations and persistent instances that only Nacos has in the exported namespaces
+    /// In the exported namespaces, delete configs and persistent instances that exist only in Nacos
     #[arg(long, help_heading = HEADING)]
     prune: bool,
-    /// Also print the differences of the changed texts
+    /// Also print content diffs
     #[arg(long, help_heading = HEADING)]
     diff: bool,
     #[command(flatten)]

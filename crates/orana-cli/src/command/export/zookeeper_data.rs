@@ -22,7 +22,7 @@ pub(super) struct ZooKeeperDataArgs {
     /// Keep container nodes, for ZooKeeper 3.5 or later. Otherwise they become persistent
     #[arg(long, help_heading = HEADING)]
     keep_containers: bool,
-    /// Keep the time to live of nodes, for a ZooKeeper with `extendedTypesEnabled`. Otherwise they become persistent
+    /// Keep node TTLs, for a ZooKeeper with `extendedTypesEnabled`. Otherwise those nodes become persistent
     #[arg(long, help_heading = HEADING)]
     keep_ttl: bool,
 }

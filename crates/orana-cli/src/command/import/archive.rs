@@ -18,10 +18,10 @@ const HEADING: &str = "For FILE.zip";
 /// The arguments that only this source has.
 #[derive(Args)]
 pub(super) struct ArchiveArgs {
-    /// Id or name of the namespace that gets the configurations. The file names none
+    /// Destination namespace, by ID or name. Required, because the file does not name one
     #[arg(long, short = 'n', help_heading = HEADING, value_name = "NAMESPACE")]
     namespace: Option<String>,
-    /// What happens if a configuration exists with other content [default: abort]
+    /// What to do when a config already exists with different content [default: abort]
     #[arg(long, help_heading = HEADING, value_enum, ignore_case = true)]
     policy: Option<PolicyArg>,
     #[command(flatten)]

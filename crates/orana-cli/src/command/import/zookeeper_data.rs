@@ -16,7 +16,7 @@ const HEADING: &str = "For zookeeper-data:DIR";
 /// The arguments that only this source has.
 #[derive(Args)]
 pub(super) struct ZooKeeperDataArgs {
-    /// The new data directory of Orana. It must be empty or missing
+    /// Orana data directory to create. It must be empty or not exist yet
     #[arg(long, help_heading = HEADING, value_name = "DIR")]
     data: Option<PathBuf>,
     /// The `dataLogDir` of ZooKeeper, if it has one

@@ -24,24 +24,24 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Args)]
 pub(crate) struct RegisterArgs {
-    /// The service
+    /// Service name
     service: String,
     /// Address of the instance
     #[arg(value_name = "HOST:PORT", value_parser = parse_address)]
     address: String,
-    /// Id within the service [default: the address]
+    /// Instance ID, unique within the service [default: the address]
     #[arg(long)]
     id: Option<String>,
     /// Metadata for clients; can be repeated
     #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = parse_entry)]
     metadata: Vec<(String, String)>,
-    /// Share of the traffic [default: 100]
+    /// Load-balancing weight [default: 100]
     #[arg(long)]
     weight: Option<f64>,
-    /// Time after which the instance is removed if it is not renewed, from 1s to 1h [default: 15s]
+    /// Remove the instance after this long without a heartbeat, from 1s to 1h [default: 15s]
     #[arg(long, value_name = "TIME")]
     ttl: Option<TimeSpan>,
-    /// Exit after the registration; another process renews it
+    /// Exit after registering, and leave the heartbeats to another process
     #[arg(long)]
     once: bool,
     #[command(flatten)]
@@ -50,9 +50,9 @@ pub(crate) struct RegisterArgs {
 
 #[derive(Args)]
 pub(crate) struct RegistrationArgs {
-    /// The service
+    /// Service name
     service: String,
-    /// Id of the instance
+    /// Instance ID, as shown by `orana instance list -o wide`
     id: String,
     #[command(flatten)]
     target: TargetArgs,

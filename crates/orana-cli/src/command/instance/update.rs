@@ -12,13 +12,13 @@ use crate::server_service::health;
 pub(crate) struct UpdateArgs {
     #[command(flatten)]
     instance: InstanceArgs,
-    /// Share of the traffic, in the unit of its client: 1 is usual for Nacos, and 100 for the others
+    /// Load-balancing weight on the client's own scale, where the default is 1 for Nacos and 100 otherwise
     #[arg(long, group = "setting")]
     weight: Option<f64>,
-    /// Metadata that override the registered ones; can be repeated
+    /// Override a metadata entry; can be repeated
     #[arg(long, group = "setting", value_name = "KEY=VALUE", value_parser = parse_entry)]
     metadata: Vec<(String, String)>,
-    /// Whether the instance may take calls
+    /// Whether the instance receives traffic
     #[arg(long, group = "setting", value_name = "true|false")]
     enabled: Option<bool>,
     /// Reason for the audit log
