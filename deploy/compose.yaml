@@ -9,7 +9,7 @@ services:
       ORANA_ZOOKEEPER: 0.0.0.0:2181
       ORANA_NACOS: 0.0.0.0:8848
       ORANA_EUREKA: 0.0.0.0:8761
-      # Front-ends that serve clients without a user, and those that accept passwords without TLS.
+      # Protocols that serve clients without a user, and those that accept passwords without TLS.
       ORANA_ANONYMOUS: ${ORANA_ANONYMOUS:-none}
       ORANA_PLAIN_LOGINS: ${ORANA_PLAIN_LOGINS:-none}
       ORANA_ZOOKEEPER_TLS: optional
@@ -20,7 +20,7 @@ services:
       ORANA_BACKUP_DIRECTORY: /data/backups
       ORANA_BACKUP_INTERVAL: 6h
       ORANA_BACKUP_KEEP: "28"
-    # Only this machine reaches the ports, unless ORANA_PUBLISH is another address, such as 0.0.0.0.
+    # Only this host reaches the ports, unless ORANA_PUBLISH is another address, such as 0.0.0.0.
     ports:
       - ${ORANA_PUBLISH:-127.0.0.1}:2181:2181
       - ${ORANA_PUBLISH:-127.0.0.1}:7710:7710

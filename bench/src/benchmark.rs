@@ -1,6 +1,6 @@
 //! The list of benchmarks, and the one method by which each of them runs.
 //!
-//! Orana and the peer take turns, so that a change of the machine's speed affects both. A round is a fixed number
+//! Orana and the peer take turns, so that a change of the host's speed affects both. A round is a fixed number
 //! of requests and not a fixed time, so that both products do the same work and hold the same data.
 
 use std::time::{Duration, Instant};

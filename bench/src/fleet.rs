@@ -1,7 +1,7 @@
 //! `cargo xtask bench fleet`: the resident memory of a running server for each Dubbo provider, through each
-//! front-end.
+//! protocol.
 //!
-//! It has no peer and no rounds. Each front-end gets a new server and the same providers. The figure is the
+//! It has no peer and no rounds. Each protocol gets a new server and the same providers. The figure is the
 //! growth of the whole process, so it includes sessions, caches and the buffers of the log.
 
 mod frontend;
@@ -45,7 +45,7 @@ struct FrontendMemory {
     listed: f64,
 }
 
-/// Measures all front-ends, and returns the report in Markdown.
+/// Measures all protocols, and returns the report in Markdown.
 pub(crate) async fn run(size: RunSize) -> Result<String> {
     let fleet = match size {
         RunSize::Full => Fleet {

@@ -34,7 +34,7 @@ pub(crate) async fn send(callers: Vec<impl Caller>, count: usize) -> Result<Vec<
     Ok(latencies)
 }
 
-/// Sends the requests `0..count`. Returns throughput, latency, and the processor time of the servers.
+/// Sends the requests `0..count`. Returns throughput, latency, and the CPU time of the servers.
 pub(crate) async fn measure(callers: Vec<impl Caller>, count: usize, server_processes: &[u32]) -> Result<Vec<Sample>> {
     let processor_time_before = machine::processor_time(server_processes)?;
     let started_at = Instant::now();

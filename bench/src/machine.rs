@@ -1,4 +1,4 @@
-//! What Linux tells about the machine, and about the resources of a process.
+//! What Linux tells about the host, and about the resources of a process.
 
 use std::time::Duration;
 use std::{fs, thread};

@@ -18,7 +18,7 @@ pub(crate) struct RunResult {
     pub(crate) peers: Vec<String>,
     /// The number of measured rounds for each product.
     pub(crate) rounds: usize,
-    /// False after `--tiny`, and for a load generator that is not optimised.
+    /// False after `--tiny`, and for a load generator that is not optimized.
     pub(crate) is_full_size: bool,
     pub(crate) benchmarks: Vec<BenchmarkResult>,
 }
@@ -150,7 +150,7 @@ impl Metric {
 }
 
 impl RoundSummary {
-    /// Summarises the values of the rounds. There must be at least one.
+    /// Summarizes the values of the rounds. There must be at least one.
     pub(crate) fn of(values: &[f64]) -> Result<RoundSummary> {
         let mut sorted = values.to_vec();
         sorted.sort_by(f64::total_cmp);

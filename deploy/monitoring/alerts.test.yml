@@ -205,7 +205,7 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="OranaSiteLinkDown", severity="warning", job="orana", site="west"}'}
 
-  # A failure that the next attempt mends is silent.
+  # A failure that the next attempt fixes is silent.
   - name: OranaBackupFails
     interval: 1m
     input_series:
@@ -277,7 +277,7 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="OranaClientsRefused", severity="warning", job="orana", instance="a"}'}
 
-  # A few errors of a quiet front-end are silent.
+  # A few errors of a quiet protocol are silent.
   - name: OranaRequestsFail
     interval: 1m
     input_series:

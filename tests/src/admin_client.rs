@@ -96,7 +96,7 @@ impl AdminClient {
         Ok(root)
     }
 
-    /// A client of the same port with a token or a ticket.
+    /// A client of the same port with a token or a session token.
     pub fn with_bearer(&self, token: &Value) -> AdminClient {
         AdminClient::new(self.port).with(&format!("Authorization: Bearer {}", token.as_str().unwrap_or_default()))
     }

@@ -12,7 +12,7 @@ use orana_wire::zookeeper::ClientRequest;
 use crate::{raw_client::RawClient, requests, test_server::TestServer};
 
 const SESSION_MS: i32 = 10_000;
-/// A ZooKeeper client gives its connection up after two thirds of its session time-out without an answer.
+/// A ZooKeeper client gives its connection up after two thirds of its session timeout without an answer.
 const READ_TIMEOUT: Duration = Duration::from_millis(SESSION_MS as u64 * 2 / 3);
 const INTERVAL: Duration = Duration::from_millis(10);
 

@@ -1,4 +1,4 @@
-//! Class data sharing for the Java peers. An archive of parsed classes saves a third of the processor time
+//! Class data sharing for the Java peers. An archive of parsed classes saves a third of the CPU time
 //! that a Dubbo application needs to start. The first starts of a project record the classes for it.
 
 use std::{

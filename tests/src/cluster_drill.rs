@@ -18,7 +18,7 @@ use crate::{
 
 /// Sessions last from one to ten seconds.
 pub const TICK: Duration = Duration::from_millis(500);
-/// The session time-out of writers, in milliseconds.
+/// The session timeout of writers, in milliseconds.
 pub const SESSION_MS: i32 = 10_000;
 /// How long sessions write before and after a failure.
 pub const WRITE_TIME: Duration = Duration::from_millis(300);

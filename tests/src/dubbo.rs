@@ -139,8 +139,8 @@ impl<'a> DubboApplication<'a> {
         self
     }
 
-    /// Without configuration and metadata centre. Only then the given session time-out has an effect,
-    /// because a Java application uses the time-out of the client that connects first.
+    /// Without configuration and metadata center. Only then the given session timeout has an effect,
+    /// because a Java application uses the timeout of the client that connects first.
     pub fn without_centres(self, session: Duration) -> DubboApplication<'a> {
         self.argument("centres=off")
             .argument(format!("session={}", session.as_millis()))

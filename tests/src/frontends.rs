@@ -1,4 +1,4 @@
-//! Orana with the front-ends for all clients, as one server or as a cluster, and the list that each protocol
+//! Orana with the protocol adapters for all clients, as one server or as a cluster, and the list that each protocol
 //! shows.
 
 use std::time::Duration;

@@ -47,7 +47,7 @@ pub fn exchange(port: u16, request: &str) -> Result<String> {
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
     let (sent, mut response) = (stream.write_all(request.as_bytes()), Vec::new());
     let received = stream.read_to_end(&mut response);
-    // A server that refuses a request can close the connection before it has read everything.
+    // A server that rejects a request can close the connection before it has read everything.
     if response.is_empty() {
         sent.and(received)?;
     }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use crate::{JavaProgram, PeerProcess, TestScenario, scenario::eventually};
 
-/// Limit for one step on a busy machine. It is above the two minutes for which a producer retries.
+/// Limit for one step on a busy host. It is above the two minutes for which a producer retries.
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
 
 const BROKER: JavaProgram = JavaProgram {
@@ -28,7 +28,7 @@ pub struct BrokerSetup {
     pub id: u32,
     /// `zookeeper.connect`: addresses, and optionally a root such as `/kafka`.
     pub zookeeper: String,
-    /// The time-out of its ZooKeeper session. Kafka's default is 18 seconds.
+    /// The timeout of its ZooKeeper session. Kafka's default is 18 seconds.
     pub session_timeout: Duration,
 }
 

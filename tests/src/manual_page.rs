@@ -125,7 +125,7 @@ impl ManualPage {
     }
 }
 
-/// The machine and the command of a line such as `a$ orana status`.
+/// The host and the command of a line such as `a$ orana status`.
 fn split_prompt(line: &str) -> Option<(&str, &str)> {
     let (machine, command) = line.split_once("$ ")?;
     let is_name = machine

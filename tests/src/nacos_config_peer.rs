@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::{GoProgram, JavaProgram, NodeProgram, PeerProcess, PythonProgram, TestScenario, program::PeerProgram};
 
-/// Limit for the start and for each action on a busy machine.
+/// Limit for the start and for each action on a busy host.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 const fn java(project: &'static str) -> JavaProgram {

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{GoProgram, JavaProgram, PeerProcess, PythonProgram, TestScenario, program::PeerProgram};
 
-/// Limit for the start of a client on a busy machine.
+/// Limit for the start of a client on a busy host.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Limit for all other actions of a client.
@@ -59,7 +59,7 @@ impl NacosSdk {
     /// Starts a client that is connected to the server at `address`. `login` is a user and a password.
     ///
     /// # Errors
-    /// Also if the server refuses the login.
+    /// Also if the server rejects the login.
     pub fn start(
         scenario: &TestScenario,
         program: &dyn PeerProgram,

@@ -27,13 +27,13 @@ use crate::{
 /// Clients derive the gRPC port from the HTTP port.
 pub const GRPC_PORT_OFFSET: u16 = 1_000;
 
-/// Limit for its start on a busy machine.
+/// Limit for its start on a busy host.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Limit from the start until it stores data: it must elect itself first.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum number of start attempts. On a busy machine one start in three fails.
+/// Maximum number of start attempts. On a busy host one start in three fails.
 const MAX_START_ATTEMPTS: usize = 10;
 
 /// Limit for a response.
@@ -328,7 +328,7 @@ impl NacosServer {
         Ok(())
     }
 
-    /// Writes a document of the configuration centre.
+    /// Writes a document of the config center.
     pub fn publish(&self, group: &str, data_id: &str, content: &str) -> Result<()> {
         let fields = [("dataId", data_id), ("group", group), ("content", content)];
         let (status, body) = self.configs("POST", &fields)?;
@@ -339,7 +339,7 @@ impl NacosServer {
         Ok(())
     }
 
-    /// Deletes a document of the configuration centre.
+    /// Deletes a document of the config center.
     pub fn remove(&self, group: &str, data_id: &str) -> Result<()> {
         let (status, body) = self.configs("DELETE", &[("dataId", data_id), ("group", group)])?;
         ensure!(
@@ -349,7 +349,7 @@ impl NacosServer {
         Ok(())
     }
 
-    /// Reads a document of the configuration centre. `None` if it does not exist.
+    /// Reads a document of the config center. `None` if it does not exist.
     pub fn text(&self, group: &str, data_id: &str) -> Result<Option<String>> {
         match self.configs("GET", &[("dataId", data_id), ("group", group)])? {
             (200, text) => Ok(Some(text)),

@@ -19,7 +19,7 @@ use crate::{
     test_cluster::MemberPort,
 };
 
-/// Maximum time until a session is resumed, while members restart on a busy machine.
+/// Maximum time until a session is resumed, while members restart on a busy host.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
@@ -74,7 +74,7 @@ impl NodeWriter {
     }
 
     /// Resumes the session at the same member if that closes the connection. The ephemeral node may be a lock, so a
-    /// member does that when it has had no leader for a third of the session's time-out.
+    /// member does that when it has had no leader for a third of the session's timeout.
     pub fn expecting_disconnects(mut self) -> NodeWriter {
         self.expects_disconnects = true;
         self
@@ -150,7 +150,7 @@ impl NodeWriter {
         let mut is_repeated = false;
         loop {
             match self.client.call(request) {
-                // The member has no majority, and the write had no effect.
+                // The member has no quorum, and the write had no effect.
                 Ok(answer) if answer.header.err == ErrorCode::OperationTimeout as i32 => {
                     ensure!(
                         started.elapsed() < RESUME_TIMEOUT,

@@ -1,4 +1,4 @@
-//! The machines of a page with prompts such as `a$`. Each has a network of its own with a name and an address, its
+//! The hosts of a page with prompts such as `a$`. Each has a network of its own with a name and an address, its
 //! own `/etc` and `/var/lib`, and the user `orana`, so that the commands of the page run unchanged. Only `ssh`, `scp`
 //! and `systemctl` are imitations. The test must run in a [private network](crate::network).
 
@@ -100,7 +100,7 @@ esac
 pub struct PageMachines {
     directory: PathBuf,
     variables: Vec<(&'static str, String)>,
-    /// Each keeps the namespaces of a machine.
+    /// Each keeps the namespaces of a host.
     running: Vec<PeerProcess>,
 }
 
@@ -117,7 +117,7 @@ impl PageMachines {
         PageMachines::start_named(scenario, &NAMES)
     }
 
-    /// Like [`PageMachines::start`], with other machines. The first letters of their names must differ.
+    /// Like [`PageMachines::start`], with other hosts. The first letters of their names must differ.
     pub fn start_named(scenario: &TestScenario, names: &[&str]) -> Result<PageMachines> {
         let directory = scenario.dir().to_owned();
         let programs = directory.join("bin");
@@ -152,7 +152,7 @@ impl PageMachines {
         Ok(machines)
     }
 
-    /// The IP address of a machine, in a network that is reserved for documentation.
+    /// The IP address of a host, in a network that is reserved for documentation.
     pub fn address(machine: &str) -> String {
         format!("192.0.2.{}", machine.bytes().next().unwrap_or_default())
     }
@@ -241,7 +241,7 @@ impl PageMachines {
 impl Drop for PageMachines {
     fn drop(&mut self) {
         for machine in &mut self.running {
-            // The end of its input ends the server of a machine.
+            // The end of its input ends the server of a host.
             if let Err(error) = machine.stop(TIMEOUT) {
                 eprintln!("the machine {} has not stopped: {error:#}", machine.name());
             }

@@ -49,7 +49,7 @@ impl PeerNetwork {
         Ok((cluster, network))
     }
 
-    /// Like [`PeerNetwork::start`], with the front-ends for all clients.
+    /// Like [`PeerNetwork::start`], with the protocol adapters for all clients.
     pub fn start_with_frontends(scenario: &TestScenario) -> Result<(FrontendCluster, PeerNetwork)> {
         PeerNetwork::start_with_setup(scenario, |setup| setup)
     }
@@ -98,7 +98,7 @@ impl PeerNetwork {
     }
 
     /// Rejects all packets between a member and the others for good, as a firewall does: open connections fall silent,
-    /// and new ones are refused.
+    /// and new ones are rejected.
     pub fn reject_packets_of(&self, member: usize) -> Result<()> {
         // A member can tell a firewall from a stopped peer only by connections that were open before.
         eventually(CONNECT_TIMEOUT, || self.ensure_fully_connected())?;

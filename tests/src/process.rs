@@ -55,7 +55,7 @@ impl ChildProcess {
     /// Sends SIGSTOP and waits until the process has paused. Its sockets stay open.
     pub fn pause(&self) -> Result<()> {
         self.signal(Signal::STOP)?;
-        // On a busy machine, some threads run on after the signal and may answer another request.
+        // On a busy host, some threads run on after the signal and may answer another request.
         let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
         rustix::process::waitid(WaitId::Pid(Pid::from_child(&self.child)), options)
             .with_context(|| format!("cannot wait until {} has paused", self.what))?;

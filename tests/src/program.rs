@@ -73,7 +73,7 @@ const OPENED_PACKAGES: &[&str] = &[
     "util.concurrent",
 ];
 
-/// Options for a JVM that ends before the optimising compiler pays off, and runs released libraries.
+/// Options for a JVM that ends before the optimizing compiler pays off, and runs released libraries.
 const QUICK_START_OPTIONS: [&str; 4] = [
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",

@@ -32,7 +32,7 @@ pub enum RawError {
     Closed,
     /// The server sent nothing for this long.
     Silent(Duration),
-    /// The server refused the session: it replied to the handshake with a session id of 0.
+    /// The server rejected the session: it replied to the handshake with a session id of 0.
     Refused,
     /// The socket failed in another way.
     Socket(std::io::Error),
@@ -61,7 +61,7 @@ pub struct SessionKey {
 /// The contents of a connect request.
 #[derive(Debug, Clone, Copy)]
 pub struct ConnectOptions {
-    /// The requested session time-out.
+    /// The requested session timeout.
     pub timeout_ms: i32,
     /// The session to resume, or `None` for a new one.
     pub session: Option<SessionKey>,
@@ -146,7 +146,7 @@ impl From<WireError> for RawError {
 }
 
 impl ConnectOptions {
-    /// Opens a new session with this time-out, as current clients do.
+    /// Opens a new session with this timeout, as current clients do.
     pub fn new(timeout_ms: i32) -> ConnectOptions {
         ConnectOptions {
             timeout_ms,
@@ -188,7 +188,7 @@ impl RawClient {
         RawClient::open(port, &ConnectOptions::new(timeout_ms))
     }
 
-    /// Connects to 127.0.0.1. Fails if the server refuses the session.
+    /// Connects to 127.0.0.1. Fails if the server rejects the session.
     pub fn open(port: u16, opening: &ConnectOptions) -> Result<RawClient, RawError> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let stream = TcpStream::connect_timeout(&address, WAIT_TIMEOUT)?;

@@ -13,7 +13,7 @@ use crate::{
     shared_server::RestartableServer,
 };
 
-/// Limit for its start on a busy machine.
+/// Limit for its start on a busy host.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Limit for a reply.

@@ -34,7 +34,7 @@ impl NodeMode {
     }
 }
 
-/// The record of a create request with an open access list.
+/// The record of a create request with an open ACL.
 pub fn create_record<'a>(path: &'a str, data: &'a [u8], mode: NodeMode) -> CreateRequest<'a> {
     CreateRequest {
         path: Some(path.into()),

@@ -19,7 +19,7 @@ use crate::{
 /// The tick of the servers. Sessions last from 2 to 20 ticks.
 pub const TICK: Duration = Duration::from_secs(1);
 
-/// The session time-out of clients.
+/// The session timeout of clients.
 pub const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A server that can be killed and restarted.

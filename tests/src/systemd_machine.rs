@@ -1,7 +1,7 @@
 //! A freshly installed Debian that runs its own systemd, for tests of packages. Needs root and cgroup v2.
 //!
-//! The machine is a container of `systemd-nspawn` with only a loopback interface. It writes to an overlay in
-//! memory, so neither this machine nor the next test sees its changes.
+//! The host is a container of `systemd-nspawn` with only a loopback interface. It writes to an overlay in
+//! memory, so neither this host nor the next test sees its changes.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -21,15 +21,15 @@ const PACKAGES: &str = "systemd,dbus,man-db,rpm";
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
 /// Moves the shell into the control group `$1`, and makes that the root of all groups that the rest of its
-/// arguments can see. Otherwise systemd would take over those of this machine.
+/// arguments can see. Otherwise systemd would take over those of this host.
 const ISOLATE: &str = r#"echo $$ >"$1/cgroup.procs" && shift &&
     exec unshare --cgroup --pid --kill-child --mount-proc sh -c '
         mount -t cgroup2 none /sys/fs/cgroup && mount -t tmpfs none /run && exec "$@"' sh "$@""#;
 
-/// A running machine. Dropping it ends all of its processes.
+/// A running host. Dropping it ends all of its processes.
 #[derive(Debug)]
 pub struct SystemdMachine {
-    /// The process id of its systemd, as this machine sees it.
+    /// The process id of its systemd, as this host sees it.
     init: String,
     _group: ControlGroup,
     _container: ChildProcess,
@@ -40,7 +40,7 @@ pub struct SystemdMachine {
 struct ControlGroup(PathBuf);
 
 impl SystemdMachine {
-    /// Boots a machine. Its commands run in `/root`, which has a link to each file of `shared`.
+    /// Boots a host. Its commands run in `/root`, which has a link to each file of `shared`.
     pub fn boot(scenario: &TestScenario, shared: &Path) -> Result<SystemdMachine> {
         let root = debian_root()?;
         let group = ControlGroup::create()?;

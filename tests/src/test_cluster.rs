@@ -18,7 +18,7 @@ use crate::{
     test_server::{ServerProduct, ServerSetup, TestServer},
 };
 
-/// Maximum time for an election on a busy machine.
+/// Maximum time for an election on a busy host.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The members of a cluster, by number. Dropping it kills them.
@@ -38,7 +38,7 @@ pub struct MemberPort {
     product: ServerProduct,
     /// Changes with each disturbance. Odd while the member is stopped.
     era: AtomicUsize,
-    /// Whether the cluster has no majority. Then its members disconnect their clients.
+    /// Whether the cluster has no quorum. Then its members disconnect their clients.
     is_isolated: AtomicBool,
 }
 
@@ -238,7 +238,7 @@ impl TestCluster {
         Ok(())
     }
 
-    /// Tells clients whether the members may disconnect them, because there is no majority.
+    /// Tells clients whether the members may disconnect them, because there is no quorum.
     fn update_isolation(&self) {
         let is_isolated = self.running().len() * 2 <= self.members.len();
         for (_, port) in &self.members {

@@ -22,7 +22,7 @@ use crate::{
     program,
 };
 
-/// Limit for the start of a server on a busy machine.
+/// Limit for the start of a server on a busy host.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The implementation of a server.
@@ -460,7 +460,7 @@ impl TestServer {
         command.arg("-Dzookeeper.jmx.log4j.disable=true");
         // Checks containers and nodes with a time to live every second instead of every minute.
         command.arg("-Dznode.container.checkIntervalMs=1000");
-        // The manifest of the jar names all dependencies except the logging back-end.
+        // The manifest of the jar names all dependencies except the logging backend.
         let of_debian = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar";
         command.args(["-cp", self.setup.class_path.as_deref().unwrap_or(of_debian)]);
         command

@@ -35,10 +35,10 @@ use crate::scenario::eventually;
 use crate::tcp_proxy::TcpProxy;
 use crate::{TestScenario, Tier, paths};
 
-/// Limit until a change has reached another site, or a link has a new state, on a busy machine.
+/// Limit until a change has reached another site, or a link has a new state, on a busy host.
 pub const SITE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// One server or one cluster with a name, all front-ends and an administrator. Applications need no login.
+/// One server or one cluster with a name, all protocol adapters and an administrator. Applications need no login.
 pub struct TestSite {
     /// The value of `--site`.
     pub name: String,

@@ -15,7 +15,7 @@ use crate::requests::{self, NodeMode, create_record};
 use crate::scenario::eventually;
 use crate::{JavaProgram, ServerProduct, ServerSetup, paths};
 
-/// The time-out of sessions whose clients send no pings.
+/// The timeout of sessions whose clients send no pings.
 pub const LONG_TIMEOUT_MS: i32 = 600_000;
 /// The condition router in the sample.
 pub const SAMPLE_RULE: &str = "/dubbo/config/dubbo/shop.Cart::.condition-router";
@@ -92,7 +92,7 @@ fn connect_as_owner(port: u16) -> Result<RawClient> {
     Ok(client)
 }
 
-/// One line for each node at and below `top`, with data, access list and stat. `/zookeeper` is left out.
+/// One line for each node at and below `top`, with data, ACL and stat. `/zookeeper` is left out.
 pub fn list_tree(port: u16, top: &str) -> Result<Vec<String>> {
     let mut client = connect_as_owner(port)?;
     let mut lines = Vec::new();

@@ -33,7 +33,7 @@ pub(crate) fn check_features() -> Result<()> {
     Ok(())
 }
 
-/// Runs `cargo deny`. Advisories are in a database on the internet, which not every machine reaches.
+/// Runs `cargo deny`. Advisories are in a database on the internet, which not every host reaches.
 pub(crate) fn check_policy() -> Result<()> {
     install::tool("cargo-deny")?;
     let deny = |arguments: &[&str]| run(install::tool_command("cargo-deny").args(arguments));

@@ -32,7 +32,7 @@ use crate::paths;
 /// All crates of the workspace have this version.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Replaces `target/dist` by the files for `platforms`, or for all that this machine can build.
+/// Replaces `target/dist` by the files for `platforms`, or for all that this host can build.
 pub(crate) fn make(platforms: &[Platform]) -> Result<()> {
     let mut platforms = platforms.to_vec();
     if platforms.is_empty() {
@@ -83,7 +83,7 @@ fn write_archive(contents: &Path, name: &str, release: &Path) -> Result<()> {
     let path = release.join(format!("{name}.tar"));
     let file = File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
     let mut archive = tar::Builder::new(file);
-    // Without the user and the times of this machine.
+    // Without the user and the times of this host.
     archive.mode(tar::HeaderMode::Deterministic);
     archive
         .append_dir_all(name, contents)

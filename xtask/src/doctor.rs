@@ -149,7 +149,7 @@ pub(crate) fn report(tier: RequiredBy) -> Result<()> {
     require(tier)
 }
 
-/// Fails if this machine lacks something that the tier needs.
+/// Fails if this host lacks something that the tier needs.
 pub(crate) fn require(tier: RequiredBy) -> Result<()> {
     let missing: Vec<&str> = missing(tier).map(|requirement| requirement.package).collect();
     ensure!(
@@ -160,7 +160,7 @@ pub(crate) fn require(tier: RequiredBy) -> Result<()> {
     Ok(())
 }
 
-/// Installs what a tier needs and this machine lacks.
+/// Installs what a tier needs and this host lacks.
 pub(crate) fn install(tier: RequiredBy) -> Result<()> {
     let mut packages = Vec::new();
     for requirement in missing(tier) {

@@ -89,7 +89,7 @@ pub(crate) fn old_glibc() -> Result<()> {
     Ok(())
 }
 
-/// Builds r-nacos for the scenarios, without optimisation, unless `RNACOS_BIN` names one.
+/// Builds r-nacos for the scenarios, without optimization, unless `RNACOS_BIN` names one.
 pub(crate) fn rnacos() -> Result<()> {
     let unoptimised = [
         ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),

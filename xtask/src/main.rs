@@ -44,7 +44,7 @@ enum Task {
         /// Only the tests or fuzz targets with this text in their name
         topic: Option<String>,
     },
-    /// List the programs that tiers 2 and 3 need and this machine lacks
+    /// List the programs that tiers 2 and 3 need and this host lacks
     Doctor {
         /// Install them; needs root and apt
         #[arg(long)]
@@ -53,7 +53,7 @@ enum Task {
         #[arg(long)]
         quick: bool,
     },
-    /// Check the dependencies between crates and between front-ends
+    /// Check the dependencies between crates and between protocol adapters
     Arrows,
     /// Write the snapshot of the SDK's public API, which tier 1 compares with the sources
     Api,
@@ -61,11 +61,11 @@ enum Task {
     Manual,
     /// Compile the SDK with each of its features alone
     Features,
-    /// Check licences, sources and advisories of all dependencies
+    /// Check licenses, sources and advisories of all dependencies
     Deny,
     /// Make the archives, packages and checksums of a release in target/dist
     Dist {
-        /// Only for this platform; can be repeated [default: both for Linux, or on macOS that of the machine]
+        /// Only for this platform; can be repeated [default: both for Linux, or on macOS that of the host]
         #[arg(long = "target", value_name = "PLATFORM")]
         targets: Vec<Platform>,
     },

@@ -121,7 +121,7 @@ fn filter_of(tiers: &[&str]) -> String {
     format!("test(/(^|::)({})($|::)/)", tiers.join("|"))
 }
 
-/// With optimised code, a simulated cluster takes a tenth of the time.
+/// With optimized code, a simulated cluster takes a tenth of the time.
 fn run_simulation() -> Result<()> {
     let mut test = cargo_command::command();
     test.args([

@@ -1,4 +1,4 @@
-//! Registers the providers of a fleet through one front-end, and reads their lists through the same one.
+//! Registers the providers of a fleet through one protocol, and reads their lists through the same one.
 //!
 //! A process of the SDK keeps a session with its connection. The clients of HTTP ask for leases that outlast the
 //! run, so they need no heartbeats.
@@ -39,7 +39,7 @@ pub(super) enum Frontend {
     ApiWithMetadata,
 }
 
-/// The clients of one front-end of one server.
+/// The clients of one protocol of one server.
 pub(super) struct FleetClient {
     frontend: Frontend,
     address: SocketAddr,

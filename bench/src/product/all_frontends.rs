@@ -1,4 +1,4 @@
-//! Orana with the front-ends for ZooKeeper, Nacos, Eureka and its own API.
+//! Orana with the protocols for ZooKeeper, Nacos, Eureka and its own API.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use super::ports::free_address;
 use super::process::{POLL_INTERVAL, ProductProcess};
 use crate::paths;
 
-/// A running server with the address of each front-end. Dropping it kills it.
+/// A running server with the address of each protocol. Dropping it kills it.
 pub(crate) struct AllFrontends {
     pub(crate) zookeeper: SocketAddr,
     pub(crate) nacos: SocketAddr,

@@ -1,6 +1,6 @@
 //! The measured products: how they are found and started.
 //!
-//! The harness of the tests starts Java with a small heap and without its optimising compiler, and Orana with
+//! The harness of the tests starts Java with a small heap and without its optimizing compiler, and Orana with
 //! short intervals. That would distort the figures, so these modules start each product as its users do.
 
 pub(crate) mod all_frontends;

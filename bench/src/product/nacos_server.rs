@@ -16,7 +16,7 @@ use super::process::{POLL_INTERVAL, ProductProcess};
 use super::{Product, orana_command, output_of, version_in};
 use crate::nacos_client::NacosClient;
 
-/// A thread of r-nacos can panic in a race at its start. On a busy machine this happens in one start of three.
+/// A thread of r-nacos can panic in a race at its start. On a busy host this happens in one start of three.
 const START_ATTEMPTS: usize = 10;
 
 /// A server that is starting can leave a request unanswered.

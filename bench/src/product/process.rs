@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use crate::paths;
 
-/// Limit for a start on a busy machine.
+/// Limit for a start on a busy host.
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The interval between two looks at a process that starts or stops.

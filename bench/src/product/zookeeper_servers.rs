@@ -19,10 +19,10 @@ use super::ports::free_address;
 use super::process::{POLL_INTERVAL, ProductProcess};
 use super::{Product, orana_command, output_of, version_in};
 
-/// Debian's ZooKeeper. Its manifest names all dependencies except the back-end for its log.
+/// Debian's ZooKeeper. Its manifest names all dependencies except the backend for its log.
 const ZOOKEEPER_CLASS_PATH: &str = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar";
 
-/// The longest time-out that both products grant by default.
+/// The longest timeout that both products grant by default.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Running servers. Dropping them kills them.

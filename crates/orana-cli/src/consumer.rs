@@ -78,7 +78,7 @@ impl ConsumerArgs {
     }
 
     /// Asks the server where a call goes in a namespace. `unsupported` are the given options of the command that this
-    /// cannot honour.
+    /// cannot honor.
     pub(crate) fn explain_request(
         &self,
         namespace: &str,
@@ -109,11 +109,11 @@ impl ConsumerArgs {
         })
     }
 
-    /// Creates the application of the consumer, which is not registered. The properties of the configuration
-    /// centre apply to its calls.
+    /// Creates the application of the consumer, which is not registered. The properties of the config
+    /// center apply to its calls.
     ///
     /// # Errors
-    /// The configuration centre is unreachable, or has invalid properties.
+    /// The config center is unreachable, or has invalid properties.
     pub(crate) async fn application(&self, registries: &[ServiceUrl]) -> Result<Application, orana::Error> {
         let mut application = Application::new(self.caller().0);
         for url in registries {
@@ -128,7 +128,7 @@ impl ConsumerArgs {
             Ok(configured) => return Ok(configured),
             Err(error) => orana::Error::from(error),
         };
-        // Without `--config-center`, a registry is the configuration centre. If it is the only one and
+        // Without `--config-center`, a registry is the config center. If it is the only one and
         // unreachable, nothing else can work.
         let is_unreachable = failure_kind(&error) == FailureKind::Unreachable;
         if self.config_center.is_some() || error.code() != orana::ErrorCode::Registry {
@@ -175,13 +175,13 @@ impl ConsumerArgs {
     }
 }
 
-/// Waits until the reference knows its providers and rules. After the time-out, it works with those that it
+/// Waits until the reference knows its providers and rules. After the timeout, it works with those that it
 /// knows by then.
 pub(crate) async fn settle(reference: &Reference) {
     let _ = timeout(SETTLE_TIMEOUT, reference.settled()).await;
 }
 
-/// Whether a property of the configuration centre applies. Registry, configuration centre, application, service
+/// Whether a property of the config center applies. Registry, config center, application, service
 /// and the files for TLS are those of the command line.
 fn is_accepted(key: &str) -> bool {
     let key = key.to_ascii_lowercase().replace('_', "-");

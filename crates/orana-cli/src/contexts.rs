@@ -35,9 +35,9 @@ pub(crate) struct SavedContext {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) certificate: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
-    /// A token, or the ticket of a session.
+    /// A token, or a session token.
     pub(crate) token: Option<String>,
-    /// The user, if `token` is the ticket of a session.
+    /// The user, if `token` is a session token.
     pub(crate) user: Option<String>,
     /// Whether the token may travel without TLS.
     pub(crate) allow_plain: bool,

@@ -19,7 +19,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, InvalidTime> {
     text.parse().map(|TimeSpan(duration)| duration)
 }
 
-/// Reads the time-out of a call. Dubbo writes it in milliseconds, so only here the unit may be missing.
+/// Reads the timeout of a call. Dubbo writes it in milliseconds, so only here the unit may be missing.
 pub(crate) fn parse_call_timeout(text: &str) -> Result<Duration, InvalidTime> {
     Ok(match text.parse()? {
         CallTimeout::Millis(millis) => Duration::from_millis(millis.into()),

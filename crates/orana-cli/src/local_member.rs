@@ -1,4 +1,4 @@
-//! Lets commands on the machine of a member find its certificates, so that they need no options for TLS.
+//! Lets commands on the host of a member find its certificates, so that they need no options for TLS.
 //!
 //! For each port with TLS, `orana server` listens on an abstract Unix socket that is named after the address of
 //! the port. Such a socket needs no directory that server and user share, and ends with the process. It tells only
@@ -18,14 +18,14 @@ use serde::{Deserialize, Serialize};
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_ANSWER_BYTES: u64 = 16 << 10;
 
-/// A port with TLS of a member on this machine.
+/// A port with TLS of a member on this host.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LocalPort {
     certificates: PathBuf,
     needs_client_certificate: bool,
-    /// Whether the port refuses plain text.
+    /// Whether the port rejects plain text.
     needs_tls: bool,
-    /// Whether the port refuses passwords in plain text, and its certificate is valid for the default address.
+    /// Whether the port rejects passwords in plain text, and its certificate is valid for the default address.
     #[serde(default)]
     needs_tls_for_logins: bool,
     /// The data directory. A member of an earlier version does not tell it.
@@ -33,10 +33,10 @@ pub(crate) struct LocalPort {
 }
 
 impl LocalPort {
-    /// The port at `HOST:PORT`, if it has TLS and belongs to a member on this machine.
+    /// The port at `HOST:PORT`, if it has TLS and belongs to a member on this host.
     pub(crate) fn find(address: &str) -> Option<LocalPort> {
         let addresses = address.to_socket_addrs().ok()?;
-        // Only an address of this machine can be bound.
+        // Only an address of this host can be bound.
         let mut own = addresses.filter(|address| UdpSocket::bind((address.ip(), 0)).is_ok());
         own.find_map(|address| {
             let bound: [IpAddr; 3] = [address.ip(), Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
@@ -44,7 +44,7 @@ impl LocalPort {
         })
     }
 
-    /// Whether a command without options for TLS uses it. A user who cannot read the authority can still check the
+    /// Whether a command without options for TLS uses it. A user who cannot read the CA can still check the
     /// health of a port that allows plain text.
     pub(crate) fn wants_tls(&self) -> bool {
         self.needs_tls || (self.needs_tls_for_logins && File::open(self.certificates.join("ca.pem")).is_ok())

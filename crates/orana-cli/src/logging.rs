@@ -19,7 +19,7 @@ const NOISIEST_TARGET: &str = "openraft";
 /// At `debug`, it logs the query of a malformed request, where Nacos clients put their password.
 const HTTP2_TARGET: &str = "h2";
 
-/// Writes each event as one line, without colours. Values of clients can contain line breaks and escape
+/// Writes each event as one line, without colors. Values of clients can contain line breaks and escape
 /// sequences, which would forge events.
 struct EventWriter<W> {
     out: W,

@@ -8,7 +8,7 @@
 //! | the server, its TLS and its account; `-o` | [`operator_args::OperatorArgs`], [`output_args`] |
 //! | `-n`, `-A` and the default namespace | [`namespace_args`] |
 //! | a question before a risky change; `--yes` | [`confirmation::ConfirmationArgs`] |
-//! | tables, differences and notes, in colour on a terminal | [`print`], [`table_cell`] |
+//! | tables, differences and notes, in color on a terminal | [`print`], [`table_cell`] |
 //! | the HTTP API of a Nacos server | [`nacos_api`] |
 //! | progress bars | [`progress`] |
 //! | durations and addresses | [`grammar`] |

@@ -67,7 +67,7 @@ pub(crate) fn server_address(url: &ServiceUrl) -> String {
     format!("{host}:{}", url.port().unwrap_or(DEFAULT_PORT))
 }
 
-/// Refuses the parts of an address that would be ignored. The address of a Dubbo application selects a namespace, and
+/// Rejects the parts of an address that would be ignored. The address of a Dubbo application selects a namespace, and
 /// a command that passes over that would copy or delete in all of them. `selection` is the option that does it here.
 pub(crate) fn check_address(url: &ServiceUrl, selection: &str) -> Result<(), CommandError> {
     let usage = |message: String| Err(CommandError::new(FailureKind::Usage, message));
@@ -99,7 +99,7 @@ fn is_denial(error: &ClientError) -> bool {
     matches!(error.status(), Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN))
 }
 
-/// Of the refusals of one question in both versions, the one of the version that the server has.
+/// Of the rejections of one question in both versions, the one of the version that the server has.
 fn telling_refusal(v1: ClientError, v3: ClientError) -> ClientError {
     let is_gone = matches!(v1.status(), Some(StatusCode::NOT_FOUND | StatusCode::GONE));
     if is_gone || is_denial(&v3) { v3 } else { v1 }
@@ -149,7 +149,7 @@ impl NacosApi {
         Ok(api)
     }
 
-    /// Nacos 3 refuses most paths of version 1, with a status that depends on the path and on its release.
+    /// Nacos 3 rejects most paths of version 1, with a status that depends on the path and on its release.
     async fn ask_both(
         &self,
         method: Method,

@@ -1,5 +1,5 @@
 //! Writes to standard output: text, JSON, YAML and tables. Control characters are escaped, because values of a
-//! registry can contain any character. A terminal gets colours, unless `NO_COLOR` is set.
+//! registry can contain any character. A terminal gets colors, unless `NO_COLOR` is set.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
 
-/// The columns whose words are coloured.
+/// The columns whose words are colored.
 const VERDICT_HEADINGS: [&str; 4] = ["STATE", "LEVEL", "RESULT", "REACHABLE"];
 
-/// Writes a note for the user to standard error, as one line. A leading `error:` or `warning:` is coloured.
+/// Writes a note for the user to standard error, as one line. A leading `error:` or `warning:` is colored.
 pub(crate) fn note(text: impl Display) {
     let text = text.to_string();
     let text = escape_control(&text);
@@ -162,7 +162,7 @@ fn align_columns<R: AsRef<[String]>>(headings: Option<&[&str]>, rows: &[R]) -> S
     text
 }
 
-/// The colour of a state, by its first word.
+/// The color of a state, by its first word.
 fn verdict_style(verdict: &str) -> Style {
     match verdict.split(' ').next().unwrap_or_default() {
         "ok" | "up" | "in_force" | "done" | "yes" => Style::new().green(),

@@ -1,5 +1,5 @@
 //! Command-line arguments for providers with TLS. They are apart from those for the server, because providers
-//! usually have another authority.
+//! usually have another CA.
 
 use std::path::PathBuf;
 

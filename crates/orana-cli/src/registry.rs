@@ -209,7 +209,7 @@ async fn suggest_from(registry: &Registry, service: &ServiceKey, category: Categ
     let all_services = query_url(&ServiceKey::new("*", None, None), category.name());
     let query = ServiceQuery::from_url(&all_services).ok()?;
     let lookup = registry.lookup(&query);
-    // The suggestion is optional, so errors and time-outs are ignored.
+    // The suggestion is optional, so errors and timeouts are ignored.
     let found = timeout(SUGGESTION_TIMEOUT, lookup).await.ok()?.ok()?;
     let mut same_interface = found.iter().filter(|url| url.interface() == Some(service.interface()));
     if let Some(note) = same_interface.find_map(|url| empty_parameter_note(url, service)) {
@@ -231,7 +231,7 @@ impl Registries {
         self.0.iter().map(String::as_str)
     }
 
-    /// The URLs for the SDK, with a short time-out and without a cache file. Contains at least one URL.
+    /// The URLs for the SDK, with a short timeout and without a cache file. Contains at least one URL.
     pub(crate) fn to_urls(&self) -> Result<Vec<ServiceUrl>, CommandError> {
         let mut urls = Vec::new();
         for text in self.texts() {
@@ -272,7 +272,7 @@ impl Registries {
     }
 }
 
-/// Parses the URL of a registry or configuration centre. An address without a scheme means ZooKeeper.
+/// Parses the URL of a registry or config center. An address without a scheme means ZooKeeper.
 pub(crate) fn parse_registry(text: &str) -> Result<ServiceUrl, UrlError> {
     let url = ServiceUrl::parse(text)?;
     Ok(match url.protocol() {
@@ -295,7 +295,7 @@ pub(crate) fn credentials(url: &ServiceUrl) -> Option<(String, String)> {
     Some((user, part(url.password(), "password").unwrap_or_default()))
 }
 
-/// Adds a short time-out, and turns the cache file off.
+/// Adds a short timeout, and turns the cache file off.
 pub(crate) fn for_one_command(url: &ServiceUrl) -> ServiceUrl {
     let url = url.edit().set("file-cache", "false");
     url.set_if_absent("timeout", SILENCE_TIMEOUT.as_millis()).build()
@@ -368,7 +368,7 @@ pub(crate) fn failure_kind(error: &orana::Error) -> FailureKind {
     let of_registry = std::error::Error::source(error).and_then(|source| source.downcast_ref::<RegistryError>());
     match error.code() {
         ErrorCode::Registry if of_registry.is_some() => of_registry.map_or(FailureKind::Failed, registry_failure_kind),
-        // The provider was reached but refused the call.
+        // The provider was reached but rejected the call.
         _ if refused_by_provider(error) => FailureKind::Failed,
         ErrorCode::Network | ErrorCode::Registry => FailureKind::Unreachable,
         ErrorCode::Forbidden | ErrorCode::NoInvokerAfterFilter | ErrorCode::MethodNotFound => FailureKind::NotFound,

@@ -33,13 +33,13 @@ pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The part of [`SILENCE_TIMEOUT`] after which a waiting command asks whether the server lives.
 const PROBE_DELAY: Duration = Duration::from_secs(1);
 
-/// Time-out for the answer of a server that lives. It is longer than the server lets a request wait.
+/// Timeout for the answer of a server that lives. It is longer than the server lets a request wait.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(150);
 
-/// Time-out for a change that is repeated. The server reports earlier that no majority has confirmed it.
+/// Timeout for a change that is repeated. The server reports earlier that no quorum has confirmed it.
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time-out for each part of a download.
+/// Timeout for each part of a download.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum size of a response.
@@ -119,7 +119,7 @@ impl ServerArgs {
         Ok((address, tls))
     }
 
-    /// The data directory of the server, if it has TLS and runs on this machine. Asks for no password.
+    /// The data directory of the server, if it has TLS and runs on this host. Asks for no password.
     pub(crate) fn local_data(&self) -> Result<Option<PathBuf>, CommandError> {
         let (server, _) = self.find_server(&SavedContexts::load()?)?;
         Ok(LocalPort::find(&server.address.to_string()).and_then(|port| port.data))
@@ -173,7 +173,7 @@ impl ServerArgs {
         Ok(self.target.get_or_init(|| target))
     }
 
-    /// A client with this time-out for each request. Use it within [`ServerArgs::wait`].
+    /// A client with this timeout for each request. Use it within [`ServerArgs::wait`].
     pub(crate) fn api(&self, timeout: Duration) -> Result<ApiClient, CommandError> {
         let client = match self.client.get() {
             Some(client) => client,
@@ -219,7 +219,7 @@ impl ServerArgs {
         })
     }
 
-    /// Fails unless the server serves clients. Keeps no decision about TLS, because a member on this machine tells
+    /// Fails unless the server serves clients. Keeps no decision about TLS, because a member on this host tells
     /// its certificates only when it is ready.
     pub(crate) fn check_ready(&self) -> Result<(), CommandError> {
         let (server, context) = self.find_server(&SavedContexts::load()?)?;
@@ -314,7 +314,7 @@ impl ServerArgs {
     }
 }
 
-/// Fails if other machines could read credentials, unless the user has allowed that.
+/// Fails if other hosts could read credentials, unless the user has allowed that.
 pub(crate) fn check_privacy(target: &ServerTarget) -> Result<(), CommandError> {
     if target.is_private() || target.allows_plain {
         return Ok(());
@@ -343,7 +343,7 @@ fn send_encoded(api: &ApiClient, request: EncodedRequest) -> Result<EncodedRespo
     block_on(unless_silent(api, async { Ok(api.send_encoded(request).await?) }))
 }
 
-/// An answer may take long, as that of a drain does. So the time-out applies to a second request, which a server
+/// An answer may take long, as that of a drain does. So the timeout applies to a second request, which a server
 /// that lives answers at once.
 pub(crate) async fn unless_silent<T>(
     api: &ApiClient,

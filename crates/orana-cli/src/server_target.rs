@@ -1,5 +1,5 @@
 //! Decides how a command reaches its server: address, TLS and account. The command line wins against a saved
-//! context, and that against what a member on this machine tells.
+//! context, and that against what a member on this host tells.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -81,7 +81,7 @@ impl ServerTarget {
         format!("{scheme}://{}{}", self.server.address, self.server.prefix)
     }
 
-    /// Whether no other machine can read what is sent to the server.
+    /// Whether no other host can read what is sent to the server.
     pub(crate) fn is_private(&self) -> bool {
         let host = &self.server.address.host;
         self.tls.is_some() || host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())

@@ -53,7 +53,7 @@ impl TlsArgs {
         }
     }
 
-    /// The client for the port at `HOST:PORT`; `None` for plain text. A member on this machine needs no arguments.
+    /// The client for the port at `HOST:PORT`; `None` for plain text. A member on this host needs no arguments.
     pub(crate) fn client_for(&self, address: &str) -> Result<Option<TlsClient>, CommandError> {
         if self.is_on() {
             return load_client(&self.files()).map(Some);

@@ -8,17 +8,17 @@ imagePullSecrets: []
 
 # 1, 3 or 5. Three survive the loss of one, five the loss of two.
 members: 3
-# An upgrade to fewer members is refused, because the others would lose their majority. Set this after
+# An upgrade to fewer members is rejected, because the others would lose quorum. Set this after
 # `orana cluster remove-member` has removed the members with the highest numbers.
 membersWereRemoved: false
 
 # Settings of the server, by the names in `orana server --help`. The chart sets the addresses and the directories.
 settings:
-  # Front-ends that serve clients without a user, such as [zookeeper, eureka].
+  # Protocols that serve clients without a user, such as [zookeeper, eureka].
   anonymous: none
-  # Front-ends that accept passwords without TLS, such as [nacos].
+  # Protocols that accept passwords without TLS, such as [nacos].
   plain-logins: none
-  # With `optional`, one port serves clients with and without TLS. `required` refuses plain text.
+  # With `optional`, one port serves clients with and without TLS. `required` rejects plain text.
   zookeeper-tls: optional
   http-tls: optional
   backup-interval: 6h
@@ -33,7 +33,7 @@ administrator:
   existingSecret: ""
 
 tls:
-  # A Secret with `tls.crt`, `tls.key` and `ca.crt`. If empty, the chart generates an authority and a certificate.
+  # A Secret with `tls.crt`, `tls.key` and `ca.crt`. If empty, the chart generates a CA and a certificate.
   existingSecret: ""
   # Further names and IP addresses for the generated certificate, such as those of a load balancer.
   extraNames: []

@@ -158,7 +158,7 @@ fn sasl_works_only_for_users_with_its_hash() {
             )?;
             let mut shell = program::java(scenario.dir());
             shell.arg(format!("-Djava.security.auth.login.config={}", file.display()));
-            // Newer clients refuse DIGEST-MD5 in this mode.
+            // Newer clients reject DIGEST-MD5 in this mode.
             shell.args([
                 "-Dzookeeper.fips-mode=false",
                 "-cp",

@@ -1,5 +1,5 @@
 //! Dubbo Java 3.3.6 with application-level registration (`register-mode` `instance` and `all`). The
-//! registry is also the configuration centre and the metadata centre.
+//! registry is also the config center and the metadata center.
 
 use std::{
     thread,
@@ -22,7 +22,7 @@ use tokio::runtime::Runtime;
 
 const SESSION: Duration = Duration::from_secs(6);
 
-/// Tolerance for the expiry of a session: the server has a tick of two seconds, and the machine may be
+/// Tolerance for the expiry of a session: the server has a tick of two seconds, and the host may be
 /// busy.
 const EXPIRY_TOLERANCE: Duration = Duration::from_secs(5);
 
@@ -284,7 +284,7 @@ fn check_remote_metadata(tree: &TreeClient, port: u16) -> Result<()> {
 fn check_instances(scenario: &TestScenario, mode: &str) -> Result<()> {
     let server = scenario.start_default_server()?;
     let tree = TreeClient::new(server.address())?;
-    // The discovery client uses the given time-out, even if another client has connected first.
+    // The discovery client uses the given timeout, even if another client has connected first.
     let application = DubboApplication::new(scenario, DubboRelease::Java33, server.address())
         .argument(format!("mode={mode}"))
         .argument(format!("session={}", SESSION.as_millis()));
@@ -329,7 +329,7 @@ fn expect_instances(tree: &TreeClient, ports: &[u16]) -> Result<()> {
     Ok(())
 }
 
-/// The metadata centre has the mapping from the service to the application, and the definition of the
+/// The metadata center has the mapping from the service to the application, and the definition of the
 /// methods.
 fn check_metadata(tree: &TreeClient) -> Result<()> {
     eventually(VISIBLE_TIMEOUT, || {

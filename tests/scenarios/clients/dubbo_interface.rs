@@ -12,7 +12,7 @@ use orana_tests::{
 
 const SESSION: Duration = Duration::from_secs(6);
 
-/// Tolerance for the expiry of a session: the server has a tick of two seconds, and the machine may be
+/// Tolerance for the expiry of a session: the server has a tick of two seconds, and the host may be
 /// busy.
 const EXPIRY_TOLERANCE: Duration = Duration::from_secs(5);
 

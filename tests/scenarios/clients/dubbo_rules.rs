@@ -1,4 +1,4 @@
-//! Rules that an operator stores in the configuration centre affect running Dubbo 3.3.6 and 2.7.23
+//! Rules that an operator stores in the config center affect running Dubbo 3.3.6 and 2.7.23
 //! applications until they are deleted.
 
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! The original Go and Python clients of Nacos and our registry client use one r-nacos server. Each
-//! sees registrations and deregistrations of the others, and a wrong password is refused.
+//! sees registrations and deregistrations of the others, and a wrong password is rejected.
 
 use std::{
     thread,

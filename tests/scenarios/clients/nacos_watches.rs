@@ -152,7 +152,7 @@ fn check_clients(own: u16, other: u16) -> Result<()> {
 fn check_configurations(port: u16) -> Result<()> {
     eventually(TIMEOUT, || {
         let listeners = send(port, "GET", "v1/cs/configs/listener?dataId=watcher&group=G")?;
-        // The keys are the addresses that the clients declare, which depend on the machine.
+        // The keys are the addresses that the clients declare, which depend on the host.
         let checksums = listeners["lisentersGroupkeyStatus"].as_object().context("listeners")?;
         ensure!(checksums.values().eq([&json!(content_md5("c"))]), "{listeners}");
         Ok(())

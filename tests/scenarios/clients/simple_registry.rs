@@ -32,9 +32,9 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Dubbo 2.7 delays a list that closely follows another one.
 const LIST_DELAY: Duration = Duration::from_secs(5);
 
-/// The session time-out of applications that use the ZooKeeper port.
+/// The session timeout of applications that use the ZooKeeper port.
 const SESSION: Duration = Duration::from_secs(6);
-/// The session time-out of silent clients. Applications must reconnect within it after a restart of the
+/// The session timeout of silent clients. Applications must reconnect within it after a restart of the
 /// server.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -33,13 +33,13 @@ const JAVA_SCENARIOS: usize = 56;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Renewed certificates are used after at most ten seconds.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(20);
-/// The handshake time-out of the server for hostile clients.
+/// The handshake timeout of the server for hostile clients.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 const HOSTILE_CLIENTS: usize = 1000;
 /// Maximum additional memory of the server in MiB while they are connected.
 const MAX_HOSTILE_MEMORY_MIB: u64 = 48;
 
-/// Certificates of `orana certificate create` for this machine and for one client.
+/// Certificates of `orana certificate create` for this host and for one client.
 struct Certificates(PathBuf);
 
 impl Certificates {
@@ -180,7 +180,7 @@ fn clients_with_and_without_tls_share_a_port_while_certificates_are_renewed() {
         ensure!((code, &*text) == (Some(0), "two\n"), "{text}");
         ensure!(curl("http", &server, &[])? == ready());
         ensure!(curl("https", &server, &["--cacert", &first_ca])? == ready());
-        // The authority of the system does not know the certificate.
+        // The CA of the system does not know the certificate.
         ensure!(curl("https", &server, &[])?.0 != Some(0));
 
         for file in ["ca.pem", "certificate.pem", "key.pem"] {

@@ -179,7 +179,7 @@ impl Outage {
     }
 }
 
-/// Each service with providers that take calls, and their number.
+/// Each service with providers that are serving, and their number.
 fn taking_calls(ports: FrontendPorts) -> Result<Vec<(String, u64)>> {
     let list = AdminClient::new(ports.http).get("services")?;
     let mut services = Vec::new();
@@ -204,7 +204,7 @@ fn dubbo_on_nacos<'a>(scenario: &'a TestScenario, cluster: &FrontendCluster) -> 
 }
 
 fn start_caller(application: &DubboApplication<'_>, name: &str, provider: &ProviderProcess) -> Result<ConsumerProcess> {
-    // The time-out of calls is no setting of the registry, and a busy machine needs a longer one.
+    // The timeout of calls is no setting of the registry, and a busy host needs a longer one.
     let application = application.clone().argument("rate=20").argument("timeout=20000");
     let mut consumer = application.start_consumer(name)?.ready()?;
     wait_for_answer(&mut consumer, provider)?;

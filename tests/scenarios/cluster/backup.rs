@@ -133,7 +133,7 @@ fn one_member_continues_after_the_others_are_lost_for_good() {
         cluster.restart(&[survivor])?;
         let writing = WriterGroup::start(sessions);
 
-        // A member of the earlier cluster is refused and told what to do. It serves no client.
+        // A member of the earlier cluster is rejected and told what to do. It serves no client.
         let start = cluster.server(lost[0]).log().length();
         cluster.server(lost[0]).start_and_kill(RETURN_TIME)?;
         let log = cluster.server(lost[0]).log();

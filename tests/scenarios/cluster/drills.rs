@@ -203,7 +203,7 @@ fn without_a_majority_reads_continue_and_no_session_ends() {
             let mut reader = NodeWriter::start(cluster.ports(), survivor, &format!("/{name}-reader"), SESSION_MS)?;
             let writing = WriterGroup::start(writers(cluster, &name, &[survivor], 2)?);
             thread::sleep(WRITE_TIME);
-            // This session is silent for longer than its time-out.
+            // This session is silent for longer than its timeout.
             let silent = NodeWriter::start(cluster.ports(), survivor, &format!("/{name}-silent"), SHORT_SESSION_MS)?;
             cluster.ports()[survivor].allow_disconnects();
             cluster.kill(&lost)?;

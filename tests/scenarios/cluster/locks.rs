@@ -1,4 +1,4 @@
-//! A lock never has two holders. A member answers a session that may hold one only while a majority confirms
+//! A lock never has two holders. A member answers a session that may hold one only while a quorum confirms
 //! it; other sessions keep reading.
 
 use std::time::Duration;

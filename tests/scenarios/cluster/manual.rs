@@ -1,4 +1,4 @@
-//! Follows the pages about operating a cluster word for word, on machines with their own names and addresses.
+//! Follows the pages about operating a cluster word for word, on hosts with their own names and addresses.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const EUREKA: PythonProgram = PythonProgram {
     script: "application.py",
 };
 
-/// Runs a scenario in a private network. `peers` are built before, because that needs the network of the machine.
+/// Runs a scenario in a private network. `peers` are built before, because that needs the network of the host.
 fn on_machines(
     name: &str,
     peers: &[&dyn PeerProgram],

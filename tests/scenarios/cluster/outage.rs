@@ -23,7 +23,7 @@ use orana_wire::dubbo::url::JavaPackage;
 use orana_wire::nacos::setup::HealthCheckRequest;
 use orana_wire::zookeeper::ErrorCode;
 
-/// The setting `write-timeout`. A reader that waits as long has waited for a majority.
+/// The setting `write-timeout`. A reader that waits as long has waited for a quorum.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum time until members have changed their roles.
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
@@ -70,7 +70,7 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
             ensure!(text.contains("Mode: read-only"), "{text}");
             ensure!(cluster.server(survivor).status()?["cluster"]["majority"] == false);
 
-            // A write whose outcome is unknown ends the connection. Later ones are refused.
+            // A write whose outcome is unknown ends the connection. Later ones are rejected.
             let session = client.session();
             let resume = || RawClient::open(port, &ConnectOptions::resume(SESSION_MS, session));
             let mut client = eventually(REACTION_TIMEOUT, || {
@@ -158,7 +158,7 @@ fn new_consumers_start_without_a_majority_and_register_after_it() {
 
 #[tier(basic)]
 fn clients_are_not_sent_to_members_that_are_just_returning() {
-    /// The time for which a client without a lease stays at a member whose peers may have a majority.
+    /// The time for which a client without a lease stays at a member whose peers may have quorum.
     const PATIENCE: Duration = Duration::from_secs(5);
     run_scenario("outage-return", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
@@ -211,7 +211,7 @@ fn a_resumed_session_belongs_to_its_latest_connection() {
 fn new_clients_read_while_the_majority_is_frozen() {
     run_cluster("outage-frozen", |_, cluster| {
         let mut waits = Vec::new();
-        // The median, because the limit leaves little room for a pause of the machine.
+        // The median, because the limit leaves little room for a pause of the host.
         for _ in 0..3 {
             let (followers, leader) = cluster.roles()?;
             let frozen = [leader, followers[1]];

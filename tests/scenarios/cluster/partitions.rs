@@ -25,7 +25,7 @@ use serde_json::json;
 use tokio::runtime::Runtime;
 
 const PATIENCE: Duration = Duration::from_secs(45);
-/// Longer than a member without a majority keeps any client that has not come back.
+/// Longer than a member without quorum keeps any client that has not come back.
 const STAY: Duration = Duration::from_secs(12);
 const SESSION_MS: i32 = 20_000;
 

@@ -75,7 +75,7 @@ fn the_page_about_kubernetes_works() -> Result<()> {
         shell.run("helm install orana deploy/helm/orana -n orana -f values.yaml")?;
         ensure!(generated_secrets(&api)? == generated, "a Secret has changed");
 
-        // The old authority signs the new name, so the reader's `ca.pem` stays valid.
+        // The old CA signs the new name, so the reader's `ca.pem` stays valid.
         shell.run(&format!(
             "{UPGRADE} --set 'tls.extraNames={{lb.example.com}},settings.log-format=json'"
         ))?;

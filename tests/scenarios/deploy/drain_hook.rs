@@ -71,7 +71,7 @@ fn the_guide_about_deployments_works() -> Result<()> {
         let of_bank = "ORANA_TOKEN=$(cat shop-drain.token) sh restart.sh 10.0.0.8:80";
         shell.expect_refusal(of_bank, "outside the patterns")?;
         shell.run("test ! -e restarted")?;
-        // The successor takes calls without a further step.
+        // The successor is serving without a further step.
         call(shell, "DELETE /v1/instances/shop/10.0.0.9:20880", "")?;
         register(shell, "shop", "10.0.0.9:20880")?;
         eventually(TIMEOUT, || {
@@ -113,7 +113,7 @@ fn check_hook(api: &ApiServer, kubelet: &Kubelet<'_>) -> Result<()> {
     pod.run(&hook)?;
     check_is_safe(20880)?;
 
-    // A refused port fails the hook, but only after the other ports are safe.
+    // A rejected port fails the hook, but only after the other ports are safe.
     pod.variables.push(("DRAIN_PORTS".to_owned(), "9090 8080".to_owned()));
     let refusal = pod.run(&hook).err().context("the hook has drained a neighbour")?;
     ensure!(refusal.to_string().contains("outside the patterns"), "{refusal}");

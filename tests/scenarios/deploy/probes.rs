@@ -1,4 +1,4 @@
-//! What a client on another machine gets from a deployed server.
+//! What a client on another host gets from a deployed server.
 
 use std::net::Ipv4Addr;
 
@@ -7,7 +7,7 @@ use orana_tests::admin_client::PASSWORD;
 
 use super::page::ReaderShell;
 
-/// The members create the administrator when they have a majority, a moment after they are ready.
+/// The members create the administrator when they have quorum, a moment after they are ready.
 pub(super) fn wait_for_administrator(shell: &ReaderShell, address: Ipv4Addr) -> Result<()> {
     shell.wait_for(&format!(
         "curl -fsSk https://{address}:7710/v1/session | grep '\"needs_setup\":false'"

@@ -11,7 +11,7 @@ use orana_tests::page_shell::PageShell;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, process::LogFile};
 
-/// Limit for a reaction of the server or of an application on a busy machine.
+/// Limit for a reaction of the server or of an application on a busy host.
 pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The members of the cluster on the pages.
@@ -44,7 +44,7 @@ fn replace_ports(shell: &mut PageShell, host: &str, ports: FrontendPorts) {
 }
 
 impl<'s> GuideReader<'s> {
-    /// With `orana server` on the reader's machine.
+    /// With `orana server` on the reader's host.
     pub(super) fn with_server(scenario: &'s TestScenario) -> Result<GuideReader<'s>> {
         GuideReader::with_settings(scenario, &[])
     }

@@ -1,4 +1,4 @@
-//! Follows `docs/start/install.md` on a new machine with systemd, once for each way to install: the server
+//! Follows `docs/start/install.md` on a new host with systemd, once for each way to install: the server
 //! starts, keeps running through an upgrade, and leaves its data when it is removed.
 
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! The files of `cargo xtask dist`, as a user gets them. These scenarios need an x86-64 machine.
+//! The files of `cargo xtask dist`, as a user gets them. These scenarios need an x86-64 host.
 
 mod archives;
 mod installations;

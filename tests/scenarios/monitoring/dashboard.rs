@@ -175,7 +175,7 @@ fn prometheus_reads_secured_clusters_and_answers_each_query() {
                 ensure!(items(&choices).count() == members, "{choices}");
                 check_panels(&dashboard, &prometheus, job, instance)?;
             }
-            // The machine of the test may have a slow or a full disk.
+            // The host of the test may have a slow or a full disk.
             let mut active = active_alerts(&prometheus)?;
             active.retain(|alert| !alert.starts_with("OranaDisk"));
             ensure!(active.is_empty(), "{active:?}");

@@ -27,7 +27,7 @@ fn register_in_nacos(ports: FrontendPorts, fields: &[(&str, &str)], mut metadata
     Ok(())
 }
 
-/// Metadata with names that Prometheus refuses or obeys, and a secret.
+/// Metadata with names that Prometheus rejects or obeys, and a secret.
 fn hostile_metadata() -> Value {
     json!({"a.b": "1", "a-b": "2", "9 区": "3", "__address__": "192.0.2.1:1", "..scheme..": "ftp", "password": "x"})
 }
@@ -77,7 +77,7 @@ fn register_applications(server: &SecuredCluster) -> Result<RawClient> {
         .map(|interface| registration_path(interface, "127.0.0.2:20880", "application=stock&release=3.3.6&warmup=0"));
     register_all(&mut session, &providers)?;
 
-    // An access list hides this one from all but administrators.
+    // An ACL hides this one from all but administrators.
     session.call(&requests::create("/services", b"", NodeMode::Persistent))?;
     session.call(&requests::create("/services/vault", b"", NodeMode::Persistent))?;
     let data = json!({"name": "vault", "id": "1", "address": HOST, "port": 8085, "registrationTimeUTC": 1}).to_string();
@@ -169,7 +169,7 @@ fn the_paths_of_nacos_have_its_addresses_and_labels() {
     });
 }
 
-/// Starts an application that has one metric at `path`, and refuses requests with credentials. Returns its port. Its
+/// Starts an application that has one metric at `path`, and rejects requests with credentials. Returns its port. Its
 /// thread ends with the process of the tests.
 fn serve_metric(path: &'static str) -> Result<String> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;

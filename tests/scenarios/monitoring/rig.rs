@@ -29,7 +29,7 @@ pub(super) fn shipped_file(name: &str) -> Result<String> {
     fs::read_to_string(shipped_files().join(name)).with_context(|| format!("cannot read `{name}`"))
 }
 
-/// Members with TLS and scheduled backups. Their HTTP port needs a login; the other front-ends are open.
+/// Members with TLS and scheduled backups. Their HTTP port needs a login; the other protocol adapters are open.
 pub(super) struct SecuredCluster {
     pub(super) cluster: FrontendCluster,
     /// The administrator, at the first member.

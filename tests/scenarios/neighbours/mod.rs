@@ -20,7 +20,7 @@ use anyhow::{Result, ensure};
 use orana_tests::PeerProcess;
 use orana_tests::scenario::eventually;
 
-/// Limit for one step on a busy machine.
+/// Limit for one step on a busy host.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 /// Repeats a command until the peer answers it with `OK` and `expected`.

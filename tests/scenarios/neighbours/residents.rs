@@ -1,4 +1,4 @@
-//! What the registry holds before a neighbour arrives: the web service `shop` with an instance of each protocol,
+//! What the registry holds before a neighbor arrives: the web service `shop` with an instance of each protocol,
 //! and a Dubbo application with its interface.
 
 use std::net::{Ipv4Addr, TcpListener};
@@ -36,7 +36,7 @@ pub(super) struct Residents {
     web_servers: Runtime,
 }
 
-/// One server for a neighbour that speaks ZooKeeper's protocol: Orana with its residents, or the original.
+/// One server for a neighbor that speaks ZooKeeper's protocol: Orana with its residents, or the original.
 pub(super) struct SharedServer {
     members: TestCluster,
     residents: Option<Residents>,

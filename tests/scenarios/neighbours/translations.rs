@@ -1,4 +1,4 @@
-//! What the neighbours need of the translation between protocols, checked without them.
+//! What the neighbors need of the translation between protocols, checked without them.
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_tests::raw_client::RawClient;

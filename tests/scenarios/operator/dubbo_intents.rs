@@ -28,7 +28,7 @@ struct RunningSystem {
 #[tier(peers, endurance)]
 fn both_lines_obey_intents_and_drains() -> Result<()> {
     if !network::is_isolated() {
-        // Their builds need the network of the machine.
+        // Their builds need the network of the host.
         for release in RELEASES {
             release.program().command(&paths::target())?;
         }

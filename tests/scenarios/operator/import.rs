@@ -158,7 +158,7 @@ fn ensure_contains(text: &str, expected: &str) -> Result<()> {
     Ok(())
 }
 
-/// The access list of a node, as Ann sees it.
+/// The ACL of a node, as Ann sees it.
 fn access_list(server: &TestServer, path: &str) -> Result<Vec<String>> {
     let mut client = RawClient::connect(server.port(), SESSION_TIMEOUT_MS)?;
     client.call(&ClientRequest::Auth(AuthRequest {

@@ -43,7 +43,8 @@ fn schemathesis_finds_no_failure_and_no_answer_outside_its_schema() {
     run_scenario("openapi-schemathesis", 0, |scenario| run_script(scenario, "fuzz.py"));
 }
 
-/// Fills a server with something of each kind, and runs a script with its URL and the ticket of an administrator.
+/// Fills a server with something of each kind, and runs a script with its URL and the session token of an
+/// administrator.
 fn run_script(scenario: &TestScenario, script: &'static str) -> Result<()> {
     let mut cluster = FrontendCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
     let ports = cluster.ports[0];

@@ -1,4 +1,4 @@
-//! What operators see at a member without a majority: API, metrics, console and journal.
+//! What operators see at a member without quorum: API, metrics, console and event log.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -34,7 +34,7 @@ fn operators_see_what_is_provisional_until_the_majority_returns() {
             ensure_fields(&api.get("status")?, json!({"provisional": {"registrations": 0}}))
         })?;
 
-        // A member without a majority must stay behind its load balancer, and must let operators in.
+        // A member without quorum must stay behind its load balancer, and must let operators in.
         anonymous.expect(200, "GET /health/ready", "")?;
         let (_, login) = anonymous.request("POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
         let api = anonymous.with_bearer(&login["ticket"]);
@@ -205,7 +205,7 @@ impl RevisionStream {
 
     fn next_id(&mut self) -> Result<i64> {
         self.0.get_ref().set_read_timeout(Some(PATIENCE))?;
-        // The stream sends a comment every 15 s, so the time-out alone would never end the wait.
+        // The stream sends a comment every 15 s, so the timeout alone would never end the wait.
         for line in (&mut self.0).lines().take(30) {
             if let Some(id) = line?.strip_prefix("id:") {
                 return Ok(id.trim().parse()?);

@@ -1,4 +1,4 @@
-//! Our configuration centre with real servers: the contract suite for all its back-ends, on the server
+//! Our config center with real servers: the contract suite for all its backends, on the server
 //! under test and on a server without persistent watches; and features that only a tree has.
 
 use std::{

@@ -15,7 +15,7 @@ use orana_tests::{
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The time-out of the Java consumer in milliseconds, and the delay of the first provider before it
+/// The timeout of the Java consumer in milliseconds, and the delay of the first provider before it
 /// calls the next one.
 const TIMEOUT: u64 = 4_000;
 const DELAY: Duration = Duration::from_millis(300);
@@ -79,7 +79,7 @@ async fn start_chain() -> Result<[Provider; 2]> {
         .export(Export::new(GreeterService::new(DeadlineGreeter)).group("back"))
         .start()
         .await?;
-    // The time-out of this reference is longer than the remaining time of the Java consumer.
+    // The timeout of this reference is longer than the remaining time of the Java consumer.
     let behind = application
         .consumer()
         .refer::<GreeterClient>()

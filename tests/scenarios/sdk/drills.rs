@@ -24,7 +24,7 @@ use orana_tests::{
     tier,
 };
 
-/// The time-out of calls in drills with unresponsive providers.
+/// The timeout of calls in drills with unresponsive providers.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// After this time the first call to an unresponsive provider has timed out, and so have all calls
@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const DETECTION_TIME: Duration = Duration::from_millis(2_500);
 
 /// Maximum number of failed calls if one of two providers becomes unresponsive: its calls until the
-/// first time-out, with a tolerance for a busy machine.
+/// first timeout, with a tolerance for a busy host.
 const MAX_FAILED_CALLS: u64 = CALLS_PER_SECOND as u64 / 2 * 8 / 5;
 
 #[tier(peers, originals, endurance)]

@@ -13,7 +13,7 @@ use orana_tests::{
 };
 
 /// Curator declares a session expired by its own clock, and then the registration may be missing for
-/// seconds: long enough for the start of a server on a busy machine.
+/// seconds: long enough for the start of a server on a busy host.
 const JAVA_SESSION: Duration = Duration::from_secs(12);
 
 #[tier(peers, originals)]
@@ -93,7 +93,7 @@ fn a_stopped_rust_provider_fails_no_call_of_java_consumers() {
             wait_answered_by(&mut consumers, &ports)?;
         }
         for consumer in &mut consumers {
-            // Java has four calling threads that wait for replies, so a busy machine may reduce the
+            // Java has four calling threads that wait for replies, so a busy host may reduce the
             // rate.
             let calls = consumer.take_totals()?;
             outage::check_calls(

@@ -1,5 +1,5 @@
 //! Calls between Rust and Dubbo Java 3.3.6, Dubbo Java 2.7.23 and dubbo-go in both directions: all types,
-//! outcomes, attachments, one-way calls, time-outs and generic calls. The consumer checks every result.
+//! outcomes, attachments, one-way calls, timeouts and generic calls. The consumer checks every result.
 
 use std::path::PathBuf;
 

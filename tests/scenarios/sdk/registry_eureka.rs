@@ -1,4 +1,4 @@
-//! The contract suite for our Eureka back-end with the Eureka server of Spring Cloud, and with Orana.
+//! The contract suite for our Eureka backend with the Eureka server of Spring Cloud, and with Orana.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,7 +24,7 @@ use orana_tests::{
 const FETCH_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The default lease of Eureka, for scenarios without failures. With a short lease, two thousand
-/// instances would need five hundred renewals per second, and would expire on a busy machine.
+/// instances would need five hundred renewals per second, and would expire on a busy host.
 const DEFAULT_LEASE: LeaseTimes = LeaseTimes {
     renewal: Duration::from_secs(30),
     duration: Duration::from_secs(90),
@@ -76,7 +76,7 @@ fn run_suite(server: EurekaServer, scenarios: impl IntoIterator<Item = &'static 
         match outcome {
             ScenarioResult::Passed(_) => {}
             // Eureka has no persistent registrations. It has leases instead of sessions, and the
-            // back-end registers again after an expiry, invisibly for its users.
+            // backend registers again after an expiry, invisibly for its users.
             ScenarioResult::Unsupported(TestCapability::PersistentUrls | TestCapability::SessionExpiry) => {}
             // Orana has no users yet.
             ScenarioResult::Unsupported(TestCapability::Credentials) if is_orana => {}

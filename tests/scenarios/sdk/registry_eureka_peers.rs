@@ -1,4 +1,4 @@
-//! Our Eureka back-end with other applications: a Spring Cloud and a Python application see our
+//! Our Eureka backend with other applications: a Spring Cloud and a Python application see our
 //! registrations, all follow the status that an operator sets, and two processes of the SDK call each
 //! other.
 
@@ -203,7 +203,7 @@ fn wait_for_instance(start_spring: &mut PeerProcess, application: &str, start: &
     })
 }
 
-/// Waits until our back-end has providers with these ports.
+/// Waits until our backend has providers with these ports.
 fn wait_for_providers(runtime: &Runtime, backend: &Arc<dyn RegistryBackend>, wanted: &[u16]) -> Result<()> {
     let query = ServiceQuery::from_url(&ServiceUrl::parse(&format!("consumer://h/{SERVICE}"))?)?;
     eventually(REACTION_TIMEOUT, || {

@@ -1,5 +1,5 @@
-//! Our multicast back-end: the contract suite, malformed datagrams, and Dubbo Java 3.3.6 and 2.7.23 in
-//! the same group. Each test runs in a private network, because multicast would leave the machine
+//! Our multicast backend: the contract suite, malformed datagrams, and Dubbo Java 3.3.6 and 2.7.23 in
+//! the same group. Each test runs in a private network, because multicast would leave the host
 //! otherwise.
 
 use std::{
@@ -356,7 +356,7 @@ fn two_hosts(scenario: &TestScenario) -> Result<()> {
         let question = format!(
             "subscribe consumer://10.91.0.1/{SERVICE}?category=providers&interface={SERVICE}&unicast={unicast}\n"
         );
-        // A missing message needs a shorter time-out.
+        // A missing message needs a shorter timeout.
         let timeout = if heard {
             WAIT_TIMEOUT
         } else {
@@ -432,7 +432,7 @@ fn two_hosts(scenario: &TestScenario) -> Result<()> {
 }
 
 /// Opens a registry whose first list has this provider. A subscription waits half a second for
-/// responses. Dubbo may take longer on a busy machine, so that another attempt is necessary.
+/// responses. Dubbo may take longer on a busy host, so that another attempt is necessary.
 fn subscribe_with_first_list(runtime: &Runtime, text: &str, port: u16) -> Result<(Registry, Subscription)> {
     eventually(WAIT_TIMEOUT, || {
         let registry = registry(text)?;

@@ -1,5 +1,5 @@
-//! Our Nacos back-ends with r-nacos, an implementation of the protocols of Nacos: the contract suites
-//! for registries and for configuration centres, and further situations.
+//! Our Nacos backends with r-nacos, an implementation of the protocols of Nacos: the contract suites
+//! for registries and for config centers, and further situations.
 
 use std::{
     io::{Read, Write},
@@ -51,7 +51,7 @@ fn the_registry_passes_the_contract_suite() {
         };
         // Scenarios mostly wait for the server, so they run concurrently. Scenarios that restart the
         // server run alone at the end. Scenarios with many clients as well, because they delay all
-        // other requests on a busy machine.
+        // other requests on a busy host.
         let alone = |scenario: &&suite::RegistryScenario| {
             let needs = scenario.needs;
             let is_crowd = ["thousand", "hundred"].iter().any(|word| scenario.name.contains(word));

@@ -1,4 +1,4 @@
-//! Features of our ZooKeeper back-end that depend on the tree: foreign nodes, nodes of dead sessions,
+//! Features of our ZooKeeper backend that depend on the tree: foreign nodes, nodes of dead sessions,
 //! unreadable nodes, thousands of directories, and the time until a registration is visible.
 
 use std::{
@@ -144,7 +144,7 @@ fn a_chroot_and_a_dead_server_are_supported() {
     });
 }
 
-/// Another client registers with an access list of its own, in directories that are open to all. The
+/// Another client registers with an ACL of its own, in directories that are open to all. The
 /// node is listed, but newer servers only notify a persistent watch if its owner may read the node.
 #[tier(basic, originals)]
 fn unreadable_nodes_are_noticed() {

@@ -1,4 +1,4 @@
-//! The SDK with `orana://`: the contract suites of registries and configuration centres, members of a
+//! The SDK with `orana://`: the contract suites of registries and config centers, members of a
 //! cluster, and instances of plain services through all protocols.
 
 use std::path::PathBuf;
@@ -164,7 +164,7 @@ fn a_client_that_knows_one_member_continues_at_the_others() {
         let _second = runtime.block_on(last.register_instance(&ServiceInstance::new("shop", "::1", 2)))?;
         wait_for_ports(&watch, &[1, 2])?;
 
-        // A new client reads without a majority.
+        // A new client reads without quorum.
         cluster.members.kill(&[1])?;
         wait_for_ports(&runtime.block_on(last.instances("shop"))?, &[1, 2])
     });

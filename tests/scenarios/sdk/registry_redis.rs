@@ -1,4 +1,4 @@
-//! Our Redis back-end with a real server: the contract suite, and situations that only Redis has.
+//! Our Redis backend with a real server: the contract suite, and situations that only Redis has.
 
 use std::{
     sync::Arc,
@@ -29,7 +29,7 @@ use tokio::runtime::Runtime;
 /// Lifetime of a registration that is not renewed.
 const SESSION: Duration = Duration::from_secs(4);
 
-/// Tolerance for a busy machine.
+/// Tolerance for a busy host.
 const SLACK: Duration = Duration::from_secs(2);
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -320,7 +320,7 @@ fn a_change_that_a_new_subscription_reads_also_reaches_older_ones() {
 }
 
 /// If the server returns without data, or another one replaces it, everything is registered again
-/// before the back-end reports a connection.
+/// before the backend reports a connection.
 #[tier(peers)]
 fn a_server_that_comes_back_empty_is_a_new_session() {
     run_scenario("redis-empty", 0, |scenario| {

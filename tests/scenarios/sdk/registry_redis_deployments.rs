@@ -1,4 +1,4 @@
-//! Our Redis back-end with real servers as they run in production: with TLS, with sentinels, and as a cluster.
+//! Our Redis backend with real servers as they run in production: with TLS, with sentinels, and as a cluster.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use super::registry_redis::{
     parse_url, provider, run_suite, runtime, session,
 };
 
-/// A sentinel on a busy machine pauses for 30 s.
+/// A sentinel on a busy host pauses for 30 s.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(150);
 
 /// The settings of a master or replica with a password.
@@ -27,7 +27,7 @@ const REPLICATED: &str = "save \"\"\nrequirepass secret\nmasterauth secret\nrepl
 /// An expiry that no test reaches.
 const DISTANT_EXPIRY: &str = "99999999999999";
 
-/// An authority, with certificates for this machine and for one client.
+/// A CA, with certificates for this host and for one client.
 struct Certificates(PathBuf);
 
 impl Certificates {
@@ -52,7 +52,7 @@ impl Certificates {
         )
     }
 
-    /// The parameters of a client that trusts the authority.
+    /// The parameters of a client that trusts the CA.
     fn trust(&self) -> String {
         format!("&ssl-enabled=true&ssl-ca={}/clients/shop/ca.pem", self.0.display())
     }

@@ -1,4 +1,4 @@
-//! Our Redis back-end with Dubbo Java 2.7.23 and Jedis 3.10 on one redis-server: each sees and calls
+//! Our Redis backend with Dubbo Java 2.7.23 and Jedis 3.10 on one redis-server: each sees and calls
 //! the providers of the other, and notices killed ones in time.
 
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use tokio::runtime::Runtime;
 /// Lifetime of a registration that is not renewed.
 const SESSION: Duration = Duration::from_secs(6);
 
-/// Tolerance for a busy machine.
+/// Tolerance for a busy host.
 const SLACK: Duration = Duration::from_secs(2);
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);

@@ -181,7 +181,7 @@ fn the_log_says_why_an_instance_cannot_return() {
     });
 }
 
-/// The server refuses a session that has seen a later transaction than its own last one.
+/// The server rejects a session that has seen a later transaction than its own last one.
 #[tier(basic, originals)]
 fn everything_returns_when_the_server_restarts_without_its_data() {
     run_scenario("restore-empty", 0, |scenario| {

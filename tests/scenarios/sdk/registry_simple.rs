@@ -1,4 +1,4 @@
-//! Our back-end for registries that are Dubbo services: the contract suite with registries on Dubbo
+//! Our backend for registries that are Dubbo services: the contract suite with registries on Dubbo
 //! 2.7.23 and 2.6.12 and with our server, and invalid notifications. Also callback arguments between
 //! Rust and Dubbo in both directions.
 
@@ -47,7 +47,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(90);
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The registry closes a silent connection after three heartbeats, and checks once per heartbeat.
 const EXPIRY_TIMEOUT: Duration = Duration::from_secs(12);
-/// The session time-out of our server for silent clients and after its own restart.
+/// The session timeout of our server for silent clients and after its own restart.
 const SESSION: Duration = Duration::from_secs(6);
 
 #[tier(releases, endurance)]

@@ -1,4 +1,4 @@
-//! The back-ends for ZooKeeper, Nacos and Eureka over TLS with a private authority: against Orana, Apache ZooKeeper,
+//! The backends for ZooKeeper, Nacos and Eureka over TLS with a private CA: against Orana, Apache ZooKeeper,
 //! the Eureka server of Spring Cloud, and r-nacos behind HAProxy. A wrong address gets an error that says what to change.
 
 use std::fs;
@@ -26,7 +26,7 @@ use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A private authority, with certificates for this machine and for one client.
+/// A private CA, with certificates for this host and for one client.
 struct Certificates(PathBuf);
 
 impl Certificates {
@@ -45,7 +45,7 @@ impl Certificates {
         self.0.join(name).display().to_string()
     }
 
-    /// The parameters of a client that trusts the authority.
+    /// The parameters of a client that trusts the CA.
     fn trust(&self) -> String {
         format!("ssl-enabled=true&ssl-ca={}", self.path("clients/shop/ca.pem"))
     }
@@ -104,7 +104,7 @@ async fn ensure_config_center_works(address: &str) -> Result<()> {
     Ok(())
 }
 
-/// A look-up at this address fails. Its error names the server and contains `advice`.
+/// A lookup at this address fails. Its error names the server and contains `advice`.
 async fn ensure_advice(address: &str, advice: &str) -> Result<()> {
     let backend = connect(address)?;
     let error = backend.lookup(&query()?).await.err();

@@ -1,4 +1,4 @@
-//! The contract suite for our ZooKeeper back-end, with the server under test and with a server without
+//! The contract suite for our ZooKeeper backend, with the server under test and with a server without
 //! persistent watches.
 
 use std::{sync::Arc, time::Duration};

@@ -1,4 +1,4 @@
-//! A disk that fills up. The server refuses writes while there is still space, continues to serve reads, and
+//! A disk that fills up. The server rejects writes while there is still space, continues to serve reads, and
 //! accepts writes again without a restart once there is space. The same holds if a write really fails. In a
 //! cluster, another member becomes the leader. No acknowledged write is lost.
 
@@ -44,7 +44,7 @@ fn data(number: usize) -> Vec<u8> {
 }
 
 impl AcknowledgedWrites {
-    /// Creates nodes until the server refuses one or closes the connection. Returns the reason.
+    /// Creates nodes until the server rejects one or closes the connection. Returns the reason.
     fn fill(&mut self, client: &mut RawClient, max: usize) -> Result<Result<ErrorCode, RawError>> {
         let first = self.0.last().map_or(0, |last| last + 1);
         for number in first..first + max {

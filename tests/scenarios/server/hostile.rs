@@ -23,9 +23,9 @@ use orana_wire::zookeeper::{ConnectResponse, ErrorCode, OpCode};
 
 /// Limit until the server closes a connection.
 const REACTION_TIMEOUT: Duration = Duration::from_secs(5);
-/// The handshake time-out of the server.
+/// The handshake timeout of the server.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The time-out of the server for incomplete requests.
+/// The timeout of the server for incomplete requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum resident memory of the server in MiB.
 const MAX_MEMORY_MIB: u64 = 96;

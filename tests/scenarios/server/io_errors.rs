@@ -1,4 +1,4 @@
-//! The disk fails during writes. The server goes on answering reads, refuses writes and names the reason.
+//! The disk fails during writes. The server goes on answering reads, rejects writes and names the reason.
 //! After the repair it accepts writes without a restart, and all acknowledged writes exist.
 //!
 //! `SEED` repeats the operations, but not the moment of the failure.

@@ -1,5 +1,5 @@
-//! Lifetime of sessions: at least the time-out and at most a tick longer, with the full time-out after
-//! a restart, and not shortened by a pause of the server. Also resuming, refusing and closing sessions.
+//! Lifetime of sessions: at least the timeout and at most a tick longer, with the full timeout after
+//! a restart, and not shortened by a pause of the server. Also resuming, rejecting and closing sessions.
 
 use std::{
     thread,
@@ -21,7 +21,7 @@ use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ConnectResponse, Erro
 const TICK: Duration = Duration::from_millis(500);
 /// Tolerance below the promised time, for differences between two clocks.
 const SLACK: Duration = Duration::from_millis(400);
-/// Tolerance above the promised time on a busy machine. The tests of `LeaseDeadlines` check the exact times.
+/// Tolerance above the promised time on a busy host. The tests of `LeaseDeadlines` check the exact times.
 const MAX_DELAY: Duration = Duration::from_secs(5);
 const SHORT_MS: i32 = 1_500;
 const SHORT: Duration = Duration::from_millis(SHORT_MS as u64);
@@ -43,7 +43,7 @@ fn is_there(client: &mut RawClient, path: &str) -> Result<bool> {
     Ok(client.call(&requests::exists(path))?.is_ok())
 }
 
-/// Whether the server refuses the session as unknown.
+/// Whether the server rejects the session as unknown.
 fn is_unknown(port: u16, key: SessionKey) -> Result<bool> {
     match RawClient::open(port, &ConnectOptions::resume(LONG_MS, key)) {
         Ok(_) => Ok(false),
@@ -59,7 +59,7 @@ fn a_session_expires_after_its_timeout_and_at_most_a_tick_later() {
         let port = server.port();
         let mut watcher = RawClient::connect(port, LONG_MS)?;
         let mut times = Vec::new();
-        // With an open and with a closed connection. The time-out starts at the last request.
+        // With an open and with a closed connection. The timeout starts at the last request.
         for round in 0..3 {
             let path = format!("/mortal-{round}");
             let mut session_owner = owner(port, SHORT_MS, &path)?;
@@ -132,7 +132,7 @@ fn after_a_restart_each_session_has_its_full_timeout() {
                 Err(error) => return Err(error.into()),
             }
         }
-        // The server may have started the time-out shortly before it was ready.
+        // The server may have started the timeout shortly before it was ready.
         let (since_kill, since_start) = (died.elapsed(), served.elapsed());
         ensure!(
             since_kill >= SHORT,
@@ -172,7 +172,7 @@ fn a_paused_server_keeps_the_sessions_of_clients_that_ping_afterwards() {
         thread::sleep(pause);
         server.process()?.resume()?;
         let woke = Instant::now();
-        // Half of the clients ping at once, the others later but within the rest of their time-out.
+        // Half of the clients ping at once, the others later but within the rest of their timeout.
         let ping = |clients: &mut [(String, RawClient)]| -> Result<()> {
             for (name, client) in clients {
                 let answer = client.call(&ClientRequest::Ping);
@@ -372,7 +372,7 @@ fn a_session_lives_while_its_client_pings_and_survives_gaps_between_connections(
     run_scenario("leases-alive", 0, |scenario| {
         let server = server(scenario, ServerProduct::under_test())?;
         let port = server.port();
-        // A longer time-out than in other tests, as a tolerance for a busy machine.
+        // A longer timeout than in other tests, as a tolerance for a busy host.
         let mut client = owner(port, 2 * SHORT_MS, "/mine")?;
         let start = Instant::now();
         while start.elapsed() < 5 * SHORT {

@@ -1,4 +1,4 @@
-//! Start, refused start and end of the server.
+//! Start, rejected start and end of the server.
 
 use std::{
     fs::{self, OpenOptions},
@@ -366,7 +366,7 @@ fn remote_access_needs_a_setting_and_logs_a_warning() {
                 ensure!(printed.contains("clients need a user"), "{key} {address}: {printed}");
             }
         }
-        // No machine has this address: the server fails to bind it, and no other host can connect to
+        // No host has this address: the server fails to bind it, and no other host can connect to
         // this test.
         let (code, printed) = run(&[
             "--zookeeper",

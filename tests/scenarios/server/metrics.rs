@@ -1,4 +1,4 @@
-//! `/metrics` and the page Cluster: each front-end is counted, and the troubles of a member raise a signal.
+//! `/metrics` and the page Cluster: each protocol adapter is counted, and the troubles of a member raise a signal.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -87,7 +87,7 @@ fn each_front_end_counts_its_connections_requests_errors_and_pushes() {
             anyhow::Ok(total(scrape)? - total(&before)?)
         };
 
-        // One subscriber for each front-end. What does not exist is no error.
+        // One subscriber for each protocol adapter. What does not exist is no error.
         let mut session = RawClient::connect(ports.zookeeper, 600_000)?;
         session.call(&ClientRequest::Exists(requests::with_watch("/flag")))?;
         let service = NacosServiceKey {

@@ -306,14 +306,14 @@ fn a_stop_or_a_pause_of_the_server_removes_no_active_client() {
         let status = registry.server.terminate()?;
         eprintln!("the server ended after {:?}", start.elapsed());
         ensure!(status.success(), "the server ended with {status}");
-        // The server starts the time-out during its start.
+        // The server starts the timeout during its start.
         let start = Instant::now();
         registry.server.restart()?;
         ensure!(names(&registry)?.len() == 3, "a registration was lost in the restart");
         let mut owner = registry.client(Apache)?;
         owner.register(&provider(1, ""))?;
         owner.register(&provider(3, ""))?;
-        // The registration of a client that does not return is kept until the time-out.
+        // The registration of a client that does not return is kept until the timeout.
         while names(&registry)?.len() == 3 {
             ensure!(start.elapsed() < Duration::from_secs(15), "the URL is still registered");
             let _ = owner.next_notification(Duration::from_millis(100));
@@ -422,7 +422,7 @@ fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
             "dubbo://h:1/a/b",
         ] {
             let mut fresh = registry.client(Alibaba)?;
-            // The request may be refused, but there must be a response.
+            // The request may be rejected, but there must be a response.
             let taken = refusal(fresh.register(odd));
             let found = fresh.lookup(&odd.replace("dubbo://", "consumer://"))?.len();
             ensure!(

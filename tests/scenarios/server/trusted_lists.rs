@@ -124,7 +124,7 @@ fn a_client_whose_connection_was_lost_is_hidden_until_it_returns() {
         let moving = register_session(near, 4, 20_000)?;
         // A script closes its connection after each request.
         (5..=6).try_for_each(|port| register(near, "shop", port, "60s"))?;
-        // A member trusts closed connections once it has had a majority for some seconds.
+        // A member trusts closed connections once it has had quorum for some seconds.
         sleep(Duration::from_secs(6));
         wait_for_ports(far, &[1, 2, 3, 4, 5, 6])?;
 

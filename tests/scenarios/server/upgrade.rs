@@ -1,4 +1,4 @@
-//! A data directory of an earlier release opens with the data of every front-end.
+//! A data directory of an earlier release opens with the data of every protocol adapter.
 //!
 //! `tests/golden/make-directory.py` has written the same data twice: under the name `old` into a snapshot, and
 //! under the name `new` into the log after it.

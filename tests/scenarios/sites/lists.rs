@@ -24,7 +24,7 @@ use super::clients::{
 /// The mode of a watch that reports each change below its path.
 const PERSISTENT_RECURSIVE: i32 = 1;
 
-/// Why a local instance takes no calls.
+/// Why a local instance is not serving.
 #[derive(Clone, Copy, Debug)]
 enum Absence {
     Expired,
@@ -402,7 +402,7 @@ fn no_client_and_no_operator_changes_a_remote_instance() {
         }
         let update = local.nacos_instance("PUT", &shop, REMOTE, &[("enabled", "false")]);
         ensure!(format!("{update:?}").contains("the site `west`"), "{update:?}");
-        // Nacos does not refuse the removal of an instance that it does not know.
+        // Nacos does not reject the removal of an instance that it does not know.
         local.deregister(&shop, Channel::NacosHttp, REMOTE)?;
         local.deregister(&shop, Channel::NacosGrpc, REMOTE)?;
         let removal = local.deregister(&shop, Channel::Http, REMOTE);

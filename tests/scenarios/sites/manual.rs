@@ -1,4 +1,4 @@
-//! Follows `docs/operate/sites.md` word for word, on two machines with TLS and users.
+//! Follows `docs/operate/sites.md` word for word, on two hosts with TLS and users.
 
 use anyhow::Result;
 use orana_tests::manual_page::ManualPage;

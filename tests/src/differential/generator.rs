@@ -15,9 +15,9 @@ use super::{
     script::{RequestForm, SLOTS, ScriptRequest, ScriptStep, SessionStart},
 };
 
-/// The longest session time-out that a server with a tick of one second grants.
+/// The longest session timeout that a server with a tick of one second grants.
 const LONG_TIMEOUT_MS: i32 = 20_000;
-/// Requests the shortest session time-out.
+/// Requests the shortest session timeout.
 const SHORT_TIMEOUT_MS: i32 = 1;
 /// In one of this many episodes a session expires by itself. Waiting for it takes seconds.
 const EXPIRY_EVERY: u64 = 6;
@@ -131,7 +131,7 @@ impl ScriptGenerator {
     }
 
     fn resume(&mut self, slot: usize, session: usize, password: bool, ahead: bool) {
-        // Only the session of the last slot may expire, so its time-out stays short.
+        // Only the session of the last slot may expire, so its timeout stays short.
         let timeout_ms = if slot == SLOTS - 1 {
             SHORT_TIMEOUT_MS
         } else {

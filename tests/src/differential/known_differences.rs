@@ -59,7 +59,7 @@ pub const NOT_SENT: &[(&str, &str)] = &[
 pub struct KnownDifference {
     /// The difference.
     pub what: &'static str,
-    /// Why our behaviour is right.
+    /// Why our behavior is right.
     pub why: &'static str,
     /// Whether the two servers have different state afterwards, so that the episode ends there.
     pub diverges: bool,

@@ -11,14 +11,14 @@ use super::script::ScriptRequest;
 pub enum Observation {
     /// The server accepted the session.
     Connected {
-        /// The granted time-out.
+        /// The granted timeout.
         timeout_ms: i32,
         /// The `readOnly` byte.
         read_only: Option<bool>,
         /// The number of the session in the script.
         session: Option<usize>,
     },
-    /// The server refused the session with a reply of zeros.
+    /// The server rejected the session with a reply of zeros.
     Refused,
     /// A reply to a request.
     Reply {

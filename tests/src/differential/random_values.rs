@@ -1,10 +1,10 @@
-//! Random values for scripts: paths, data, access lists, versions and flags, valid and invalid ones.
+//! Random values for scripts: paths, data, ACLs, versions and flags, valid and invalid ones.
 
 use orana_wire::zookeeper::{Acl, NullableString, acl, record::NullableBytes};
 
 use super::{rng::SeededRng, script::ROOT};
 
-/// An access list in a request.
+/// An ACL in a request.
 pub type AclList = Option<Vec<Acl<'static>>>;
 
 /// `bob:secret` in the digest scheme.
@@ -114,7 +114,7 @@ pub fn locked_acl() -> AclList {
     Some(vec![Acl::new(acl::ALL, "digest", UNKNOWN_IDENTITY)])
 }
 
-/// A valid access list.
+/// A valid ACL.
 pub fn good_acl(rng: &mut SeededRng) -> AclList {
     let entry = |perms, scheme, id| Acl::new(perms, scheme, id);
     Some(match rng.below(16) {
@@ -138,7 +138,7 @@ pub fn good_acl(rng: &mut SeededRng) -> AclList {
     })
 }
 
-/// An invalid access list.
+/// An invalid ACL.
 pub fn bad_acl(rng: &mut SeededRng) -> AclList {
     let entry = |scheme, id| Some(vec![Acl::new(acl::ALL, scheme, id)]);
     match rng.below(9) {
@@ -154,7 +154,7 @@ pub fn bad_acl(rng: &mut SeededRng) -> AclList {
     }
 }
 
-/// A mostly valid access list. `auth` is valid for authenticated clients.
+/// A mostly valid ACL. `auth` is valid for authenticated clients.
 pub fn random_acl(rng: &mut SeededRng) -> AclList {
     match rng.below(12) {
         0 => bad_acl(rng),

@@ -51,7 +51,7 @@ pub enum SessionStart {
     New {
         /// Its number in the script.
         session: usize,
-        /// The requested time-out.
+        /// The requested timeout.
         timeout_ms: i32,
         /// The `readOnly` byte, or `None` to omit it.
         read_only: Option<bool>,
@@ -64,7 +64,7 @@ pub enum SessionStart {
         password: bool,
         /// Whether the client claims to have seen a later transaction than the server.
         ahead: bool,
-        /// The requested time-out.
+        /// The requested timeout.
         timeout_ms: i32,
     },
 }

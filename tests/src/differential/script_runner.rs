@@ -21,7 +21,7 @@ use super::{
 };
 use crate::raw_client::{ConnectOptions, RawClient, RawError, RawReply, ReceivedFrame, SessionKey};
 
-/// Limit for a reply, an event or the end of a session on a busy machine.
+/// Limit for a reply, an event or the end of a session on a busy host.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Parent of ephemeral nodes that show the end of a session.

@@ -42,7 +42,7 @@ const IMAGES_MIB: [u64; 2] = [240, 192];
 /// The kind of failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskFailure {
-    /// The device refuses writes. Data that was written to a file is refused when it is flushed. Reads
+    /// The device rejects writes. Data that was written to a file is rejected when it is flushed. Reads
     /// succeed.
     Device,
     /// Every call fails and unflushed data is lost, as when a cable is pulled.

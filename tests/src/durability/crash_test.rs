@@ -27,11 +27,11 @@ use crate::{
 
 /// Number of sessions that are always resumed.
 const RESUMED_SESSIONS: usize = 4;
-/// Their time-out, longer than a restart takes.
+/// Their timeout, longer than a restart takes.
 const LONG_TIMEOUT_MS: i32 = 20_000;
-/// The time-out of the session that expires now and then.
+/// The timeout of the session that expires now and then.
 const SHORT_TIMEOUT_MS: i32 = 1_500;
-/// Tolerance beyond time-out and tick for a busy machine.
+/// Tolerance beyond timeout and tick for a busy host.
 const SLACK: Duration = Duration::from_secs(2);
 
 /// A server under test and its expected state.
@@ -300,7 +300,7 @@ impl<'a> CrashTest<'a> {
     }
 }
 
-/// Waits until the time-out and a tick have passed. Then the session must be gone with all its nodes.
+/// Waits until the timeout and a tick have passed. Then the session must be gone with all its nodes.
 fn wait_for_expiry(worker: &mut SessionWorker, port: u16, served: Instant, tick: Duration) -> Result<()> {
     let latest = Duration::from_millis(SHORT_TIMEOUT_MS as u64) + tick + SLACK;
     let left = || latest.saturating_sub(served.elapsed());

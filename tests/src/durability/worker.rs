@@ -25,7 +25,7 @@ use crate::{
 const MAX_IN_FLIGHT: usize = 24;
 /// A write waits for a disk that does not work, but not longer than `write-timeout`.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
-/// Delay after a refused write.
+/// Delay after a rejected write.
 const REFUSAL_DELAY: Duration = Duration::from_millis(5);
 /// Above this number of nodes, the worker deletes more than it creates.
 const MAX_NODES: usize = 120;

@@ -21,7 +21,7 @@
 //! such difference. A line of `=` starts the next step of the operator, which keeps the documents of
 //! the steps before. In documents, `{1}` is the address of provider 1, `{port1}` is the first port, and
 //! text between `«` and `»` is encoded as a URL parameter. In keys, `{service}` and `{blue}` are the
-//! service keys of the configuration centre.
+//! service keys of the config center.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Stores rules as documents in the configuration centre, or as URLs in the registry, as consoles did
+//! Stores rules as documents in the config center, or as URLs in the registry, as consoles did
 //! for Dubbo 2.6.
 
 use anyhow::{Result, ensure};
@@ -20,7 +20,7 @@ pub struct StoredRule {
 /// The location of a rule.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RuleStorage {
-    /// A key in the group `dubbo` of the configuration centre.
+    /// A key in the group `dubbo` of the config center.
     Config(String),
     /// `routers` or `configurators` of the service. The content has one URL per line.
     Category(&'static str),

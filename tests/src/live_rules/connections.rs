@@ -1,4 +1,4 @@
-//! Reads the open TCP connections of this machine from the kernel.
+//! Reads the open TCP connections of this host from the kernel.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -28,7 +28,7 @@ pub struct AllowedProviders {
 /// The location of a rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RuleNode {
-    /// A document with this key in the configuration centre.
+    /// A document with this key in the config center.
     Document(String),
     /// A URL in the category `routers` or `configurators` of the service.
     Url(&'static str, String),

@@ -1,4 +1,4 @@
-//! Cases for the outcome of calls: overloads, exceptions, futures, time-outs, attachments.
+//! Cases for the outcome of calls: overloads, exceptions, futures, timeouts, attachments.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -13,7 +13,7 @@ use super::contract::{Corpus, CorpusClient};
 use super::flags::PeerFlags;
 use super::samples;
 
-/// Long enough for a trivial call on a busy machine.
+/// Long enough for a trivial call on a busy host.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 

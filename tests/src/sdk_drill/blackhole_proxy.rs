@@ -1,5 +1,5 @@
 //! A proxy to a local server that can drop every packet. Neither end is notified and no connection is
-//! refused. As with TCP, data that was sent arrives once packets pass again. (`tcp_proxy` closes
+//! rejected. As with TCP, data that was sent arrives once packets pass again. (`tcp_proxy` closes
 //! connections instead.)
 
 use std::io::{self, Read, Write};

@@ -16,7 +16,7 @@ use crate::{
 /// Calls of a consumer per second.
 pub const CALLS_PER_SECOND: u32 = 500;
 
-/// The session time-out of every application.
+/// The session timeout of every application.
 pub const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Limit until the registration of a ready application is visible to others.

@@ -1,4 +1,4 @@
-//! Checks that no front-end of the server imports another one, or `app`, which assembles them.
+//! Checks that no protocol adapter of the server imports another one, or `app`, which assembles them.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -54,7 +54,8 @@ fn rust_files(root: &Path, directory: &str) -> Result<Vec<String>> {
     Ok(files)
 }
 
-/// The other front-ends that a file names, and `app`. `file` is relative to the directory of the front-ends.
+/// The other protocol adapters that a file names, and `app`. `file` is relative to the directory of the protocol
+/// adapters.
 fn forbidden_imports(file: &str, source: &str, frontends: &[String]) -> Result<BTreeSet<String>> {
     let tokens: TokenStream = source.parse().map_err(|error| anyhow::anyhow!("{file}: {error}"))?;
     let mut paths = Vec::new();

@@ -1,4 +1,4 @@
-//! Lists the crates that are compiled into the program, with the texts of their licences. Most of these licences ask
+//! Lists the crates that are compiled into the program, with the texts of their licenses. Most of these licenses ask
 //! for that.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use crate::paths;
 
 pub(super) const FILE_NAME: &str = "THIRD-PARTY-LICENSES.txt";
 
-/// How the names of files with licences start, in upper case.
+/// How the names of files with licenses start, in upper case.
 const LICENSE_FILES: [&str; 5] = ["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE"];
 
 /// The content of the file. A text that several crates share is printed once.

@@ -1,6 +1,6 @@
-//! Compiles `orana` for a platform, and runs the result on this machine.
+//! Compiles `orana` for a platform, and runs the result on this host.
 //!
-//! For Linux, zig is the C compiler and the linker. It knows the symbols of each version of glibc, so a new machine
+//! For Linux, zig is the C compiler and the linker. It knows the symbols of each version of glibc, so a new host
 //! can build for an old one.
 
 use std::env;
@@ -47,7 +47,7 @@ impl Emulator {
     }
 }
 
-/// Fails if this machine cannot run the programs of `platform`.
+/// Fails if this host cannot run the programs of `platform`.
 pub(super) fn require_emulator(platform: Platform) -> Result<()> {
     let Some(emulator) = Emulator::of(platform) else {
         return Ok(());

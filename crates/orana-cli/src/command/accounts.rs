@@ -22,7 +22,7 @@ use crate::{password, print};
 const DEFAULT_DATA: &str = "./orana-data";
 /// The data directory of `orana.service`.
 const SERVICE_DATA: &str = "/var/lib/orana/data";
-/// How long the set-up waits for servers that have just been started.
+/// How long the setup waits for servers that have just been started.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(250);
 

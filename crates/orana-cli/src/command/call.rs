@@ -296,7 +296,7 @@ impl CallCommand {
     }
 }
 
-/// Converts the error of a call. If the provider refused the method, its registration tells which methods
+/// Converts the error of a call. If the provider rejected the method, its registration tells which methods
 /// exist.
 fn explain_failure(error: orana::Error, reference: &Reference, method: &str) -> CallFailure {
     let refused = refused_by_provider(&error) || error.exception().is_some();

@@ -1,4 +1,4 @@
-//! `orana capacity`: estimates the size of the machines for a fleet. `docs/operate/capacity.md` lists the costs
+//! `orana capacity`: estimates the size of the hosts for a fleet. `docs/operate/capacity.md` lists the costs
 //! that it assumes.
 
 use clap::Args;

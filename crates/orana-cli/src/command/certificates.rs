@@ -1,4 +1,4 @@
-//! `orana certificate create`: creates an authority and the certificates of the members of a cluster and of its
+//! `orana certificate create`: creates a CA and the certificates of the members of a cluster and of its
 //! clients.
 
 use std::path::PathBuf;

@@ -221,7 +221,7 @@ fn has_disk_failed(cluster: &Cluster) -> bool {
     own.and_then(|own| own.disk.as_ref()).is_some_and(|disk| disk.failed)
 }
 
-/// The number of reachable voters and of all voters, if there is no majority. The last leader keeps its
+/// The number of reachable voters and of all voters, if there is no quorum. The last leader keeps its
 /// role.
 fn lost_majority(cluster: &Cluster) -> Option<(usize, usize)> {
     let voters = || {

@@ -162,7 +162,7 @@ Ctrl-C ends the demo and removes its data."
     }
 }
 
-/// Starts a client again if it fails, as its supervisor would. On a busy machine, its first requests can time out.
+/// Starts a client again if it fails, as its supervisor would. On a busy host, its first requests can time out.
 async fn with_restarts<T, E, F: Future<Output = Result<T, E>>>(start: impl Fn() -> F) -> Result<T, E> {
     let mut attempts = 1;
     loop {
@@ -211,7 +211,7 @@ fn free_nacos_port() -> Result<u16, CommandError> {
     port.ok_or_else(|| failure("no pair of ports for Nacos clients is free"))
 }
 
-/// Completes at Ctrl-C, at SIGTERM, and when the terminal closes. Further signals do not interrupt the clean-up.
+/// Completes at Ctrl-C, at SIGTERM, and when the terminal closes. Further signals do not interrupt the cleanup.
 fn ending_signal() -> std::io::Result<impl Future<Output = ()>> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;

@@ -1,5 +1,5 @@
-//! `orana init`: writes certificates and settings for each machine of a secure cluster. It changes no file of a
-//! machine that exists, so a second run adds members.
+//! `orana init`: writes certificates and settings for each host of a secure cluster. It changes no file of a
+//! host that exists, so a second run adds members.
 
 mod plan;
 mod settings;

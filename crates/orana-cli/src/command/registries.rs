@@ -1,4 +1,4 @@
-//! `orana registry`: lists the supported registries and configuration centres with their
+//! `orana registry`: lists the supported registries and config centers with their
 //! default ports and URL parameters. The information comes from the SDK; no registry is accessed.
 
 use clap::Subcommand;
@@ -37,9 +37,9 @@ struct SchemeDescription {
     port: Option<u16>,
     /// Parameters besides those of all registries.
     parameters: Vec<ParameterDescription>,
-    /// Parameters for use as a configuration centre. `None` if the product is none.
+    /// Parameters for use as a config center. `None` if the product is none.
     config_center: Option<Vec<ParameterDescription>>,
-    /// Whether it is a registry. If false, it is only a configuration centre.
+    /// Whether it is a registry. If false, it is only a config center.
     registry: bool,
 }
 

@@ -88,7 +88,7 @@ impl ServerCommand {
     }
 }
 
-/// The address of a front-end in the line `ready …`, if it is switched on.
+/// The address of a protocol in the line `ready …`, if it is enabled.
 pub(super) fn ready_address(line: &str, frontend: &str) -> Option<SocketAddr> {
     let mut ports = line.split(' ').filter_map(|word| word.split_once('='));
     let (_, address) = ports.find(|(name, _)| *name == frontend)?;

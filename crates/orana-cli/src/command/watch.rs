@@ -130,7 +130,7 @@ impl WatchCommand {
             "providers"
         };
         let mut query = query_url(&watch.about.service.key, categories);
-        // Reports an unreachable registry immediately instead of after the subscription's time-out. If
+        // Reports an unreachable registry immediately instead of after the subscription's timeout. If
         // several registries are watched, this one may come later.
         let first = registry
             .lookup(&ServiceQuery::from_url(&query_url(

@@ -27,7 +27,7 @@ impl<T> Envelope<T> {
     }
 }
 
-/// Checks the answer to a change. Version 1 refuses some changes with the status 200 and `false`.
+/// Checks the answer to a change. Version 1 rejects some changes with the status 200 and `false`.
 pub(super) fn check_change(answer: &[u8]) -> Result<(), String> {
     let is_done = match serde_json::from_slice::<Value>(answer) {
         Ok(Value::Bool(is_done)) => is_done,
@@ -116,7 +116,7 @@ pub(super) struct ConfigurationDetails {
 }
 
 impl ConfigurationDetails {
-    /// Whether a plug-in of the server has decrypted the text for this answer.
+    /// Whether a plugin of the server has decrypted the text for this answer.
     pub(super) fn is_decrypted(&self) -> bool {
         let has_key = self.encrypted_data_key.as_ref().is_some_and(|key| !key.is_empty());
         has_key && self.content.as_deref().map(content_md5) != self.md5

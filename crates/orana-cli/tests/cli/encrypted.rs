@@ -87,7 +87,7 @@ fn the_commands_use_tls_and_client_certificates() {
         assert!(code != 0 && error.contains("need `ssl-enabled=true`"), "{error}");
     }
 
-    // On the machine of the member, no argument is needed.
+    // On the host of the member, no argument is needed.
     for command in [
         &["status"][..],
         &["application", "list"],

@@ -1,4 +1,4 @@
-//! What all commands share: the server and its saved contexts, the time-out, colours, help and manual pages.
+//! What all commands share: the server and its saved contexts, the timeout, colors, help and manual pages.
 
 use std::fs::{self, Permissions};
 use std::net::TcpListener;

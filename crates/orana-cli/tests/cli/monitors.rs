@@ -250,7 +250,7 @@ fn members_report_their_roles_and_the_loss_of_the_majority() {
     let status = |member: &Server| -> serde_json::Value {
         serde_json::from_str(&get(member, "/v1/status").1).expect("a document")
     };
-    // On a busy machine a leader can lose its role, or the contact with the others for a moment.
+    // On a busy host a leader can lose its role, or the contact with the others for a moment.
     eventually("one leader and two followers", || {
         members.sort_by_key(mode);
         members

@@ -1,4 +1,4 @@
-//! Tests the commands of operators at a member without a majority.
+//! Tests the commands of operators at a member without quorum.
 
 use crate::running::{Server, eventually};
 use crate::scripted::orana;

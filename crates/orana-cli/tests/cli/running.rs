@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy host.
 pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 /// Waits until the condition holds.
@@ -113,7 +113,7 @@ impl Server {
         })
     }
 
-    /// The address of a front-end from the `ready` line.
+    /// The address of a protocol from the `ready` line.
     pub(crate) fn address(&self, frontend: &str) -> &str {
         let is_frontend = |word: &&str| word.split_once('=').is_some_and(|(name, _)| name == frontend);
         let word = self.ready.split(' ').find(is_frontend).expect("an enabled front-end");

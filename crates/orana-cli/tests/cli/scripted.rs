@@ -16,7 +16,7 @@ pub(crate) enum ScriptedReply {
     Error(i32),
     /// Send these bytes instead of a connect response.
     Bytes(&'static [u8]),
-    /// Refuse the session.
+    /// Reject the session.
     Refuse,
     /// Close the connection.
     Close,

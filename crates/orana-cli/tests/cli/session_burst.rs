@@ -37,7 +37,7 @@ fn receive(streams: &mut [TcpStream]) {
 /// Opens a session for each client. The stopped server finds all requests at once, and writes them to few
 /// log entries.
 fn open_sessions(server: &Server) -> Vec<TcpStream> {
-    // Version and zxid, time-out, session id, and a password of 16 bytes.
+    // Version and zxid, timeout, session id, and a password of 16 bytes.
     let connect = [
         &[0; 12][..],
         &40_000_i32.to_be_bytes(),

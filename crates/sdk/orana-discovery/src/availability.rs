@@ -1,4 +1,4 @@
-//! Waits for an unavailable registry or configuration center, and creates the errors about it.
+//! Waits for an unavailable registry or config center, and creates the errors about it.
 
 use std::time::Duration;
 

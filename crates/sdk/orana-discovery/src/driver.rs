@@ -1,4 +1,4 @@
-//! The task that runs a registry or a configuration center: executes the steps of the reconciler and
+//! The task that runs a registry or a config center: executes the steps of the reconciler and
 //! stops with the last handle. All decisions are made in other modules.
 
 use std::collections::HashMap;
@@ -16,7 +16,7 @@ use crate::outage_log::OutageLog;
 use crate::policy_state::{PolicyState, ProductPolicy};
 use crate::reconciler::{ReconcileAction, ReconcileStep, StepOutcome, StepVerdict};
 
-/// Timeout for pending unregistrations at shutdown, and for closing the back-end.
+/// Timeout for pending unregistrations at shutdown, and for closing the backend.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// A watch that ends sooner is restarted with a delay.
 const MIN_STREAM_LIFETIME: Duration = Duration::from_secs(1);
@@ -189,7 +189,7 @@ fn task_finished<P: ProductPolicy>(
 ) {
     let (id, ended) = match ended {
         Ok(ended) => ended,
-        // A panic in a back-end counts as a failed step. An aborted task was already reported.
+        // A panic in a backend counts as a failed step. An aborted task was already reported.
         Err(error) if error.is_panic() => {
             let message = "the back-end panicked, please report this bug";
             (

@@ -1,4 +1,4 @@
-//! The error type of registries and configuration centers.
+//! The error type of registries and config centers.
 
 use std::error::Error;
 use std::fmt;

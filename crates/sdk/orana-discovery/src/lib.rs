@@ -31,7 +31,7 @@
 //! Each registry product is a cargo feature with the name of its URL scheme; `nacos` and `zookeeper` are
 //! enabled by default, `full` enables all.
 //!
-//! To add a product, register a back-end for its URL scheme:
+//! To add a product, register a backend for its URL scheme:
 //!
 //! ```
 //! # use std::sync::Arc;

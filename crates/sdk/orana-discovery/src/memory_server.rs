@@ -1,5 +1,5 @@
 //! A product in memory: named servers, client sessions and simulated failures. The registry and the
-//! configuration center differ only in their [`MemoryContent`].
+//! config center differ only in their [`MemoryContent`].
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Weak};

@@ -1,5 +1,5 @@
 //! `multiple://`: an address that names several registries (Dubbo's `MultipleRegistry`). It has no
-//! back-end: callers first replace such an address by the result of [`expand`].
+//! backend: callers first replace such an address by the result of [`expand`].
 //!
 //! - `service-registry` lists the registries for providers.
 //! - `reference-registry` lists the registries for consumers. An address can be in both lists.

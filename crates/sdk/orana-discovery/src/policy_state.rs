@@ -1,4 +1,4 @@
-//! What a registry and a configuration center have in common: the state shared by their handles and
+//! What a registry and a config center have in common: the state shared by their handles and
 //! their driver. A [`ProductPolicy`] adds what differs.
 
 use std::fmt::Display;
@@ -19,7 +19,7 @@ use crate::outage_log::failure_throttle;
 use crate::reconciler::{ItemId, ItemKind, ReconcileAction, ReconcileStep, Reconciler, RetryPolicy};
 use crate::weak_cache::IsOpen;
 
-/// What differs between a registry and a configuration center.
+/// What differs between a registry and a config center.
 pub(crate) trait ProductPolicy: Sized + Send + Sync + 'static {
     /// `registry` or `configuration center`.
     const PRODUCT: &'static str;
@@ -55,7 +55,7 @@ pub(crate) trait ProductPolicy: Sized + Send + Sync + 'static {
     /// The connection was lost, or is up in session `epoch`.
     fn connection_changed(watched: &Self::Watched, epoch: Option<u64>, same_session: bool, now: Instant);
 
-    /// Registers or unregisters a URL. A configuration center has no registrations.
+    /// Registers or unregisters a URL. A config center has no registrations.
     fn change_registration<'a>(
         &'a self,
         _url: &'a ServiceUrl,
@@ -79,7 +79,7 @@ pub(crate) trait ProductPolicy: Sized + Send + Sync + 'static {
         std::future::ready(())
     }
 
-    /// Closes the back-end.
+    /// Closes the backend.
     fn close(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -173,7 +173,7 @@ impl<P: ProductPolicy> PolicyHandle<P> {
         Ok((WatchGuard { handle, id }, watch))
     }
 
-    /// Stops the driver and waits until it has closed the back-end.
+    /// Stops the driver and waits until it has closed the backend.
     pub(crate) async fn close(&self) {
         let mut stopped = self.shared.driver_stopped.subscribe();
         self.request_close();

@@ -19,7 +19,7 @@ pub struct ServiceQuery {
     categories: Box<[Category]>,
     /// The applications that provide the service, if the subscriber names them.
     provided_by: Box<[Arc<str>]>,
-    /// Calls the metadata services of these applications. `None` for the connectors of the back-end.
+    /// Calls the metadata services of these applications. `None` for the connectors of the backend.
     pub(crate) metadata_connector: Option<MetadataConnector>,
 }
 

@@ -60,7 +60,7 @@ impl Registry {
     pub async fn register(&self, url: &ServiceUrl) -> Result<Registration, RegistryError> {
         let shared = &self.0.shared;
         let (key, progress) = shared.register(url)?;
-        // If this future is cancelled, dropping the registration unregisters the URL.
+        // If this future is canceled, dropping the registration unregisters the URL.
         let registration = Registration::new(Arc::clone(&self.0), url.clone(), key);
         // Consumers have no port. They must never prevent the start of a program.
         let checked = shared.policy.settings.check && url.flag_or("check", true) && url.port().is_some();
@@ -308,7 +308,7 @@ impl RegistryBuilder {
             Some(settings) => settings,
             None => RegistrySettings::from_url(&self.url, self.home.as_deref())?,
         };
-        // A back-end can keep files of its own beside the cache file.
+        // A backend can keep files of its own beside the cache file.
         let file = settings.cache.as_ref().map(|cache| cache.file.to_string_lossy());
         let backend = self.backends.connect(
             &self

@@ -30,7 +30,7 @@ pub struct RegistrySettings {
     /// How long missing providers are retained after a reconnect. After a new session this applies to
     /// providers that its first list lacks. After a reconnect in the same session it applies to
     /// providers that disappear within this time. The registry may have lost data or sessions, and live
-    /// providers register again. `recovery-grace`, default 15 s, or longer if the back-end needs it
+    /// providers register again. `recovery-grace`, default 15 s, or longer if the backend needs it
     /// ([`recovery_time`](crate::backend::RegistryBackend::recovery_time)).
     pub recovery_grace: Duration,
     /// The cache file for lists; `None` disables it.
@@ -111,7 +111,7 @@ pub(crate) fn parse_retry(url: &ServiceUrl, default: RetryPolicy) -> Result<Retr
     })
 }
 
-/// User and password for a registry or configuration centre. Empty texts stand for missing ones.
+/// User and password for a registry or config center. Empty texts stand for missing ones.
 ///
 /// In `user:password@host` both are percent-encoded, so that they can contain every character. The parameters
 /// `username` and `password` are not.

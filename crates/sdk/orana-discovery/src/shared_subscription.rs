@@ -75,7 +75,7 @@ impl SharedSubscription {
 fn intern_urls(snapshot: &mut ServiceSnapshot, pool: &UrlPool) {
     for (_, urls) in &mut snapshot.categories {
         let shared: Arc<[_]> = urls.iter().map(|url| pool.intern(url)).collect();
-        // Otherwise keep the list of the back-end, which stays in memory anyway.
+        // Otherwise keep the list of the backend, which stays in memory anyway.
         if shared.iter().zip(&**urls).any(|(shared, url)| !shared.ptr_eq(url)) {
             *urls = shared;
         }

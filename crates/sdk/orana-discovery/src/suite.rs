@@ -1,4 +1,4 @@
-//! The test suite for back-ends: every product must pass the same scenarios.
+//! The test suite for backends: every product must pass the same scenarios.
 //!
 //! A test implements [`RegistryUnderTest`], which creates clients and simulates failures. Each scenario
 //! checks one property. A test declares which capabilities the product has; scenarios that need a
@@ -32,7 +32,7 @@ pub trait RegistryUnderTest: Send + Sync {
     /// The maximum time until a crashed client disappears from the lists.
     fn expiry_time(&self) -> Duration;
 
-    /// The maximum time until a change is visible, on a busy machine. One second, unless the product
+    /// The maximum time until a change is visible, on a busy host. One second, unless the product
     /// must be polled.
     fn notification_time(&self) -> Duration {
         client::DEFAULT_NOTIFICATION_TIME
@@ -44,7 +44,7 @@ pub trait RegistryUnderTest: Send + Sync {
         client::CONNECT_TIMEOUT
     }
 
-    /// Whether the product can store a URL. If not, the back-end must reject it as invalid, and the test
+    /// Whether the product can store a URL. If not, the backend must reject it as invalid, and the test
     /// states the reason.
     fn accepts_url(&self, url: &ServiceUrl) -> bool {
         let _ = url;
@@ -62,7 +62,7 @@ pub trait RegistryUnderTest: Send + Sync {
 
 /// A client of the product, and the failures that can happen to it.
 pub trait RegistryTestClient: Send + Sync {
-    /// The back-end.
+    /// The backend.
     fn backend(&self) -> Arc<dyn RegistryBackend>;
 
     /// Disconnects the client, and possibly others, until [`RegistryTestClient::reconnect`].
@@ -112,7 +112,7 @@ pub enum TestCapability {
     UrlsAtOneAddress,
 }
 
-/// A scenario. `F` is a function that runs it with a registry or a configuration center.
+/// A scenario. `F` is a function that runs it with a registry or a config center.
 pub struct Scenario<F> {
     /// The property that it checks.
     pub name: &'static str,
@@ -135,7 +135,7 @@ pub enum ScenarioResult {
     Unsupported(TestCapability),
 }
 
-/// Timeout of a scenario on a busy machine, without the time that it waits for expiry.
+/// Timeout of a scenario on a busy host, without the time that it waits for expiry.
 pub(crate) const SCENARIO_TIMEOUT: Duration = Duration::from_secs(90);
 
 impl RegistryScenario {

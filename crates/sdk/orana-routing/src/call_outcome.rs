@@ -18,7 +18,7 @@ pub(crate) enum CallOutcome {
     Success,
     /// The service threw an exception. The provider itself works.
     Business,
-    /// No response within the time-out.
+    /// No response within the timeout.
     Timeout,
     /// A limit rejected the call, on either side.
     Limit,

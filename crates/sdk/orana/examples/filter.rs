@@ -1,4 +1,4 @@
-//! Two filters: the consumer sends a key with each call, and the provider refuses calls without it.
+//! Two filters: the consumer sends a key with each call, and the provider rejects calls without it.
 //!
 //! Start `orana server`, then run `cargo run -p orana --example filter`.
 //! In a project of your own, this file is `src/main.rs`, with these dependencies:
@@ -23,7 +23,7 @@ impl Filter for SendKey {
     }
 }
 
-/// Refuses each call without the key.
+/// Rejects each call without the key.
 struct RequireKey(&'static str);
 
 impl Filter for RequireKey {

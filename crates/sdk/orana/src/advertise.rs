@@ -2,7 +2,7 @@
 //!
 //! In this order: the address set in code, Dubbo's environment variables, the listen address, the local
 //! address of the route to a registry. Loopback addresses and the Docker bridge are not selected,
-//! because other machines cannot reach them. Loopback is used if the registry itself is on loopback, or
+//! because other hosts cannot reach them. Loopback is used if the registry itself is on loopback, or
 //! if no other process reads the registry.
 
 mod given_address;
@@ -42,7 +42,7 @@ pub(crate) struct AddressSources {
 pub(crate) struct RegistryRoute {
     pub(crate) from: IpAddr,
     pub(crate) to: IpAddr,
-    /// Whether the route uses the Docker bridge of a host. Other machines cannot reach that address.
+    /// Whether the route uses the Docker bridge of a host. Other hosts cannot reach that address.
     pub(crate) bridge: bool,
 }
 
@@ -56,7 +56,7 @@ pub(crate) const NO_ADDRESS: &str = "no address found that other machines can re
 /// for another server, for which `DUBBO_PORT_TO_REGISTRY` does not count.
 ///
 /// # Errors
-/// `configured` or a variable is invalid, or other machines can reach none of the known addresses.
+/// `configured` or a variable is invalid, or other hosts can reach none of the known addresses.
 pub(crate) async fn advertised_address(
     configured: Option<&str>,
     protocol: Option<&str>,
@@ -93,7 +93,7 @@ fn variables(protocol: Option<&str>, purpose: AddressUse) -> SetupResult<GivenAd
     GivenAddress::from_variables(&|name| std::env::var_os(name), protocol, purpose)
 }
 
-/// Selects the host. `None` if other machines could reach none of the known addresses.
+/// Selects the host. `None` if other hosts could reach none of the known addresses.
 pub(crate) fn choose_host(known: &AddressSources) -> Option<String> {
     let explicit = known
         .configured
@@ -151,7 +151,7 @@ pub(crate) async fn route_to(url: &ServiceUrl) -> Option<RegistryRoute> {
     })
 }
 
-/// Whether other machines can reach the source address of the route.
+/// Whether other hosts can reach the source address of the route.
 fn is_usable(route: &RegistryRoute) -> bool {
     !route.from.is_loopback() && !route.from.is_unspecified() && !route.bridge
 }

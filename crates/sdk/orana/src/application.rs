@@ -137,12 +137,12 @@ impl Application {
     }
 
     /// Like [`Application::configure`], and also loads the documents `dubbo.properties` of the
-    /// configuration centre, for all applications and for this one. They win over code and files. The
-    /// centre is the configured one, else the first registry that also is a configuration centre. Later
+    /// config center, for all applications and for this one. They win over code and files. The
+    /// center is the configured one, else the first registry that also is a config center. Later
     /// changes apply to references and services that are created afterwards.
     ///
     /// # Errors
-    /// The errors of [`Application::configure`], or the centre is unreachable and its `check` is on.
+    /// The errors of [`Application::configure`], or the center is unreachable and its `check` is on.
     pub async fn configure_from_center(self, layers: Layers) -> Result<Application, SetupError> {
         let mut application = self.configure(layers.clone())?;
         let of_registry = || {
@@ -201,9 +201,9 @@ impl Application {
         self.parameter(register_mode::PARAMETER, mode)
     }
 
-    /// Adds the back-end of a registry product for addresses with this `scheme`, or replaces the built-in one.
+    /// Adds the backend of a registry product for addresses with this `scheme`, or replaces the built-in one.
     /// Call it before [`Application::registry`]. `connect` gets the address, and returns without waiting for
-    /// the connection. Retries, caches and the protection against empty lists come on top of the back-end.
+    /// the connection. Retries, caches and the protection against empty lists come on top of the backend.
     #[must_use]
     pub fn registry_backend<B, C>(mut self, scheme: &str, connect: C) -> Application
     where
@@ -216,8 +216,8 @@ impl Application {
         self
     }
 
-    /// Reads rules from the configuration centre at `url`. By default, a registry that also is a
-    /// configuration centre is used.
+    /// Reads rules from the config center at `url`. By default, a registry that also is a
+    /// config center is used.
     ///
     /// # Errors
     /// The address or one of its parameters is invalid.
@@ -327,7 +327,7 @@ impl Application {
     /// is dropped. [`Application::instances`] has an example.
     ///
     /// # Errors
-    /// There is no such registry, or one of them is unreachable or refuses the instance.
+    /// There is no such registry, or one of them is unreachable or rejects the instance.
     pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration, SetupError> {
         let registries = self.registries_for_instance(instance.service())?;
         PlainServices::register(&registries, instance)
@@ -344,7 +344,7 @@ impl Application {
         Ok(registries)
     }
 
-    /// The addresses of the default registries in which `flag` is not switched off.
+    /// The addresses of the default registries in which `flag` is not disabled.
     fn registries_with(&self, flag: &str) -> SetupResult<Vec<ServiceUrl>> {
         let mut urls = Vec::new();
         for endpoint in self.endpoints()?.iter().filter(|endpoint| endpoint.default) {
@@ -390,7 +390,7 @@ impl Application {
         methods
     }
 
-    /// The configuration centre from code, else from the configuration.
+    /// The config center from code, else from the configuration.
     fn explicit_config_center(&self) -> SetupResult<Option<ServiceUrl>> {
         if let Some(url) = &self.config_center_url {
             return Ok(Some(url.clone()));
@@ -399,8 +399,8 @@ impl Application {
         Ok(config_centers.into_iter().next().map(|config_center| config_center.url))
     }
 
-    /// The configuration centre for rules about services in these registries: the configured one, else the
-    /// first registry that also is a configuration centre.
+    /// The config center for rules about services in these registries: the configured one, else the
+    /// first registry that also is a config center.
     pub(crate) fn config_center_for(&self, registries: &[(ServiceUrl, Registry)]) -> SetupResult<Option<ConfigCenter>> {
         let explicit = self.explicit_config_center()?.filter(|_| !registries.is_empty());
         let of_registry = || {
@@ -411,7 +411,7 @@ impl Application {
         let Some(url) = explicit.or_else(of_registry) else {
             return Ok(None);
         };
-        // A missing configuration centre must not prevent the start; rules apply when it becomes
+        // A missing config center must not prevent the start; rules apply when it becomes
         // reachable.
         let url = url.edit().set("check", false).build();
         let config_center = self.config_centers.get(&url);
@@ -498,7 +498,7 @@ fn no_registry(service: &str) -> SetupError {
     SetupError::invalid("the application has no registry; add one with `registry`").with_subject(service)
 }
 
-/// The error of a registry or configuration centre, or of its address.
+/// The error of a registry or config center, or of its address.
 pub(crate) fn registry_error(subject: impl fmt::Display, error: RegistryError) -> SetupError {
     let kind = match error.kind() {
         RegistryErrorKind::Invalid | RegistryErrorKind::Unsupported => SetupErrorKind::Invalid,

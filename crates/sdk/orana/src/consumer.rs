@@ -251,7 +251,7 @@ impl<C> ReferenceBuilder<C> {
         self.parameter(TAG, tag)
     }
 
-    /// Sets the time-out for each attempt of a call. The default is that of the provider, or 1 s.
+    /// Sets the timeout for each attempt of a call. The default is that of the provider, or 1 s.
     pub fn timeout(self, timeout: Duration) -> ReferenceBuilder<C> {
         self.parameter("timeout", timeout_millis(timeout))
     }

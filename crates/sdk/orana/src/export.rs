@@ -50,7 +50,7 @@ impl Export {
         self
     }
 
-    /// Sets the time-out of consumers that set none.
+    /// Sets the timeout of consumers that set none.
     #[must_use]
     pub fn timeout(self, timeout: Duration) -> Export {
         self.parameter("timeout", timeout_millis(timeout))

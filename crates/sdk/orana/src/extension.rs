@@ -1,4 +1,4 @@
-//! All that a program needs to write a filter, a router, a load balancer or the back-end of a registry.
+//! All that a program needs to write a filter, a router, a load balancer or the backend of a registry.
 //!
 //! | to | implement | and pass it to |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! Explains a refusal of a Java provider that does not name its cause.
+//! Explains a rejection of a Java provider that does not name its cause.
 
 use std::borrow::Borrow;
 
@@ -7,7 +7,7 @@ use orana_core::RpcError;
 /// Dubbo 3.3 answers this for an unknown method, for other parameter types, and for an argument that it cannot read.
 const UNDECODED: &str = "refused with BAD_REQUEST: Fail to decode request";
 
-/// Adds the signature that was called to Java's refusal of a request. Other errors stay as they are.
+/// Adds the signature that was called to Java's rejection of a request. Other errors stay as they are.
 pub(crate) fn explain_undecoded(error: RpcError, method: &str, types: &[impl Borrow<str>]) -> RpcError {
     if !error.message().contains(UNDECODED) {
         return error;

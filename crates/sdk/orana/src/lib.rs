@@ -40,7 +40,7 @@
 //!
 //! | to | see |
 //! |---|---|
-//! | set time-outs, retries, tags and load balancing | [`consumer::ReferenceBuilder`], and [`Client::with`] for one call |
+//! | set timeouts, retries, tags and load balancing | [`consumer::ReferenceBuilder`], and [`Client::with`] for one call |
 //! | choose the address and the protocol of a provider, and stop it | [`provider::ProviderBuilder`], [`Provider`] |
 //! | send Java's beans, enums and exceptions | [`Hessian`], [`hessian`], [`exception`] |
 //! | read the caller and the attachments of a call | [`Context`], [`call`] |
@@ -50,7 +50,7 @@
 //! | encrypt calls | [`tls`] |
 //! | get traces and metrics | [`telemetry`] |
 //! | learn why a call goes where it goes | [`Reference::explain`] |
-//! | write a filter, a router, a load balancer or a back-end | [`extension`] |
+//! | write a filter, a router, a load balancer or a backend | [`extension`] |
 //! | test a program without a registry | [`testing`] |
 //!
 //! # Cargo features

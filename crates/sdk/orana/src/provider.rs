@@ -37,7 +37,7 @@ use crate::typed_settings::{Protocol, TAG, java_int};
 use self::dynamic_export::DynamicExport;
 use self::service_set::{AdvertisedPort, ServiceSet};
 
-/// The default address: Dubbo's port, reachable from this machine only.
+/// The default address: Dubbo's port, reachable from this host only.
 const DEFAULT_HOST: &str = "127.0.0.1";
 
 /// The default time limit of [`Provider::stop`].
@@ -84,8 +84,8 @@ impl ProviderBuilder {
     }
 
     /// Listens at `address` (`host:port`). Port 0 selects any free port, the host `0.0.0.0` all
-    /// addresses of the machine. The default is `DUBBO_IP_TO_BIND` and `DUBBO_PORT_TO_BIND`, then
-    /// `dubbo.protocol.host` and `.port`, and otherwise `127.0.0.1:20880`, which only programs on this machine can reach.
+    /// addresses of the host. The default is `DUBBO_IP_TO_BIND` and `DUBBO_PORT_TO_BIND`, then
+    /// `dubbo.protocol.host` and `.port`, and otherwise `127.0.0.1:20880`, which only programs on this host can reach.
     ///
     /// A scheme sets the [protocol](ProviderBuilder::protocol), too: `tri://HOST:PORT`.
     pub fn listen(mut self, address: impl Into<String>) -> ProviderBuilder {
@@ -190,7 +190,7 @@ impl ProviderBuilder {
         let mut options =
             server_options::from_settings(self.options.as_ref(), enabled.iter().map(|service| &service.settings));
         options.http |= self.options.is_none() || protocol == "tri";
-        // Consumers that know the address reconnect immediately, so connections are refused until all
+        // Consumers that know the address reconnect immediately, so connections are rejected until all
         // services are exported.
         let reserved_port = RpcServer::reserve(&listen, options).await.map_err(listen_error)?;
         let address = reserved_port.local_addr();

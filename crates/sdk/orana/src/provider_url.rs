@@ -43,7 +43,7 @@ pub(crate) struct ProviderDetails<'a> {
     pub(crate) definition: &'a ServiceDefinition,
     pub(crate) group: Option<&'a str>,
     pub(crate) version: Option<&'a str>,
-    /// Whether the port is open on all addresses of the machine.
+    /// Whether the port is open on all addresses of the host.
     pub(crate) any_host: bool,
     pub(crate) pid: u32,
     /// Start time of the provider, in milliseconds since 1970.

@@ -1,4 +1,4 @@
-//! `dubbo.properties` from the configuration centre, for all applications and for this one. Read at the
+//! `dubbo.properties` from the config center, for all applications and for this one. Read at the
 //! start and updated on changes.
 
 use std::sync::Arc;
@@ -30,7 +30,7 @@ struct RemoteProperties {
 }
 
 impl RemoteConfig {
-    /// Loads `layers` and the documents of the configuration centre into `configuration`, now and after
+    /// Loads `layers` and the documents of the config center into `configuration`, now and after
     /// every change. If a changed document is invalid, the previous configuration stays in force and a
     /// warning is logged.
     pub(crate) async fn start(

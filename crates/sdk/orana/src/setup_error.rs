@@ -22,7 +22,7 @@ use crate::config::ConfigError;
 #[derive(Clone)]
 pub struct SetupError {
     kind: SetupErrorKind,
-    /// The error that a call gets if it needs this set-up.
+    /// The error that a call gets if it needs this setup.
     details: RpcError,
 }
 
@@ -32,7 +32,7 @@ pub struct SetupError {
 pub enum SetupErrorKind {
     /// An address, a setting, a file or a rule of the program is wrong. Another attempt fails, too.
     Invalid,
-    /// A registry or a configuration centre is unreachable, or refuses the request.
+    /// A registry or a config center is unreachable, or rejects the request.
     Registry,
     /// The port cannot be opened.
     Listen,
@@ -43,7 +43,7 @@ pub enum SetupErrorKind {
     System,
 }
 
-/// The result of a set-up.
+/// The result of a setup.
 pub(crate) type SetupResult<T> = Result<T, SetupError>;
 
 impl SetupError {

@@ -23,7 +23,7 @@
 //! # }
 //! ```
 //!
-//! Calls are real: they pass the routers, retries and time-outs of the consumer, and a port on 127.0.0.1.
+//! Calls are real: they pass the routers, retries and timeouts of the consumer, and a port on 127.0.0.1.
 
 mod mock_answer;
 mod mock_call;

@@ -57,7 +57,7 @@ pub struct ServerTls {
 }
 
 impl ClientTls {
-    /// Trusts the authorities in this file, and no others.
+    /// Trusts the CAs in this file, and no others.
     ///
     /// # Errors
     /// The file cannot be read or has no valid certificate.
@@ -68,7 +68,7 @@ impl ClientTls {
         })
     }
 
-    /// Trusts the authorities of the operating system, or those in the file that `SSL_CERT_FILE` names.
+    /// Trusts the CAs of the operating system, or those in the file that `SSL_CERT_FILE` names.
     ///
     /// # Errors
     /// The system has no such file.
@@ -136,7 +136,7 @@ impl ServerTls {
         })
     }
 
-    /// Accepts only consumers with a certificate of one of the authorities in this file.
+    /// Accepts only consumers with a certificate of one of the CAs in this file.
     /// [`Context::certificate_name`](crate::Context::certificate_name) tells a service who calls.
     ///
     /// # Errors

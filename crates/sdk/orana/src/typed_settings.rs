@@ -128,7 +128,7 @@ impl fmt::Display for LoadBalancer {
     }
 }
 
-/// A time-out as a parameter. Java reads it into an `int`, and takes 0 for the default.
+/// A timeout as a parameter. Java reads it into an `int`, and takes 0 for the default.
 pub(crate) fn timeout_millis(timeout: Duration) -> i32 {
     let millis = timeout.as_nanos().div_ceil(1_000_000);
     i32::try_from(millis).unwrap_or(i32::MAX).max(1)

@@ -26,7 +26,7 @@ pub enum Frontend {
 }
 
 impl Frontend {
-    /// All front-ends.
+    /// All protocol adapters.
     pub const ALL: [Frontend; 5] = [
         Frontend::ZooKeeper,
         Frontend::Nacos,
@@ -55,7 +55,7 @@ pub struct ClientOrigin {
     /// Its address.
     pub address: IpAddr,
     /// Whether the port listens on loopback only, and no proxy says that it has forwarded the client. The address of
-    /// the client proves nothing, because a proxy on this machine has a loopback address, too.
+    /// the client proves nothing, because a proxy on this host has a loopback address, too.
     pub is_loopback_port: bool,
     /// Whether the connection uses TLS.
     pub is_encrypted: bool,
@@ -63,7 +63,7 @@ pub struct ClientOrigin {
     pub is_proxied: bool,
 }
 
-/// Why a request is refused.
+/// Why a request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
     /// The client is anonymous, and that is not enough.
@@ -162,18 +162,18 @@ impl Caller {
             .filter(|patterns| !patterns.is_empty())
     }
 
-    /// Whether the client runs on the machine of the server.
+    /// Whether the client runs on the server host.
     pub fn is_local(&self) -> bool {
         self.0.control.policy.is_local(self.origin())
     }
 
-    /// A guest is an anonymous client of another machine while Nacos needs a login. Of the configurations, it reads
+    /// A guest is an anonymous client of another host while Nacos needs a login. Of the configurations, it reads
     /// and writes only Dubbo's.
     pub fn is_guest(&self) -> bool {
         self.0.is_guest
     }
 
-    /// Whether the server has no administrator yet, so that its own user on its machine takes that part.
+    /// Whether the server has no administrator yet, so that its own user on its host takes that part.
     pub fn precedes_setup(&self) -> bool {
         self.0.control.needs_setup()
     }
@@ -198,7 +198,7 @@ impl Caller {
         Some(self.0.control.member.read(|state| account.standing(state, unix_ms())))
     }
 
-    /// Checks the role. A refusal is audited with `action` and `subject`.
+    /// Checks the role. A rejection is audited with `action` and `subject`.
     ///
     /// # Errors
     /// If the client has a lower role.
@@ -248,7 +248,7 @@ impl Caller {
         places::is_consumer_directory(path) && self.sees(namespace, path)
     }
 
-    /// Checks the place of a write. A refusal is audited.
+    /// Checks the place of a write. A rejection is audited.
     ///
     /// # Errors
     /// If the client may not write there.
@@ -308,7 +308,7 @@ impl Caller {
         self.refuse("access", subject, AccessDenied::Forbidden(reason))
     }
 
-    /// Refuses a request that leads to a place outside the patterns, without naming that place. `subject` is what
+    /// Rejects a request that leads to a place outside the patterns, without naming that place. `subject` is what
     /// the request has named.
     pub fn refuse_foreign(&self, subject: &str) -> AccessDenied {
         let reason = format!("`{subject}` is outside the patterns of `{}`", self.name());
@@ -321,13 +321,13 @@ impl Caller {
             .is_none_or(|patterns| patterns.include_namespace(namespace))
     }
 
-    /// Writes a refusal to the audit log, and returns it.
+    /// Writes a rejection to the audit log, and returns it.
     pub fn refuse(&self, action: &str, subject: &str, denial: AccessDenied) -> AccessDenied {
         self.0.control.audit_refusal(self, action, subject, &denial);
         denial
     }
 
-    /// Writes an action that changes nothing to the audit log. It is also logged, because a member without a majority
+    /// Writes an action that changes nothing to the audit log. It is also logged, because a member without quorum
     /// cannot write.
     pub fn audit(&self, action: &str, subject: &str) {
         tracing::info!(by = self.name(), client = %self.origin().address, subject, "{action}");
@@ -337,7 +337,7 @@ impl Caller {
         }
     }
 
-    /// Whether the access lists of ZooKeeper clients are void for this client: an administrator who uses the API.
+    /// Whether the ACLs of ZooKeeper clients are void for this client: an administrator who uses the API.
     pub fn overrides_access_lists(&self) -> bool {
         self.role() == Some(Role::Admin) && self.origin().frontend == Frontend::Http
     }

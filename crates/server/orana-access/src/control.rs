@@ -20,7 +20,7 @@ use crate::login::ConfirmedPassword;
 use crate::login_limiter::LoginLimiter;
 use crate::policy::AccessPolicy;
 
-/// For the refusals of one address, and for its logins. Each entry costs a write, so a flood is only counted.
+/// For the rejections of one address, and for its logins. Each entry costs a write, so a flood is only counted.
 const AUDITED_PER_MINUTE: u32 = 120;
 const MAX_NOTE_BYTES: usize = 300;
 
@@ -30,7 +30,7 @@ pub struct AccessControl {
     pub(crate) policy: AccessPolicy,
     /// By the name of the user.
     pub(crate) confirmed: Mutex<HashMap<String, ConfirmedPassword>>,
-    /// The fingerprints of tickets with a valid signature. Nacos clients send theirs with each request.
+    /// The fingerprints of session tokens with a valid signature. Nacos clients send theirs with each request.
     pub(crate) verified_tickets: Mutex<HashSet<String>>,
     pub(crate) hashes: HashQueue,
     pub(crate) limiter: Mutex<LoginLimiter>,
@@ -89,7 +89,7 @@ impl AccessControl {
         }
     }
 
-    /// The number of passwords, tokens and tickets that a front-end has refused since the start.
+    /// The number of passwords, API tokens and session tokens that a protocol adapter has rejected since the start.
     pub fn failed_logins(&self, frontend: Frontend) -> u64 {
         self.failed_logins.lock().get(&frontend).copied().unwrap_or_default()
     }
@@ -99,7 +99,7 @@ impl AccessControl {
         self.member.read(|state| Account::all(state, AccountKind::User))
     }
 
-    /// Whether the set-up is done.
+    /// Whether the setup is done.
     pub fn has_administrator(&self) -> bool {
         if !self.has_seen_administrator.load(Relaxed) && self.users().iter().any(|user| user.role == Role::Admin) {
             self.has_seen_administrator.store(true, Relaxed);
@@ -107,7 +107,7 @@ impl AccessControl {
         self.has_seen_administrator.load(Relaxed)
     }
 
-    /// The anonymous operator ends with the set-up. Applications on the same machine keep working.
+    /// The anonymous operator ends with the setup. Applications on the same host keep working.
     pub(crate) fn anonymous_role(&self, origin: ClientOrigin) -> Option<Role> {
         let role = self
             .policy
@@ -124,7 +124,7 @@ impl AccessControl {
     }
 
     /// Completes a login. That of a person is always audited, that of an application once an hour for each address
-    /// and front-end. `method` names the proof.
+    /// and protocol adapter. `method` names the proof.
     pub(crate) fn accept(
         self: &Arc<Self>,
         origin: ClientOrigin,

@@ -1,4 +1,4 @@
-//! Users, roles and tokens of the server, and the rights of its clients. All front-ends ask the same
+//! Users, roles and tokens of the server, and the rights of its clients. All protocol adapters ask the same
 //! [`AccessControl`].
 //!
 //! ```text

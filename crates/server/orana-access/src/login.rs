@@ -1,4 +1,4 @@
-//! Checks passwords, tokens and tickets, starts sessions, and sets passwords.
+//! Checks passwords, API tokens and session tokens, starts sessions, and sets passwords.
 
 use std::io;
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ const MAX_KEY_WRITES: usize = 4;
 pub enum Credentials {
     /// Name and password. The password can be a token, with any name.
     Password(String, String),
-    /// A token, or the ticket of a session.
+    /// A token, or a session token.
     Bearer(String),
 }
 
@@ -35,7 +35,7 @@ pub enum Credentials {
 pub(crate) struct ConfirmedPassword {
     slow_hash: String,
     fast_hash: String,
-    /// Derived when the first client asks for a ticket.
+    /// Derived when the first client asks for a session token.
     ticket_key: Option<TicketKey>,
 }
 
@@ -45,7 +45,7 @@ fn unavailable(error: impl ToString) -> AccessDenied {
 
 impl AccessControl {
     /// Whether the credentials are meant for another product and have no effect. Clients keep the names and
-    /// tokens of the registry that Orana has replaced, and ZooKeeper's access lists have their own users.
+    /// tokens of the registry that Orana has replaced, and ZooKeeper's ACLs have their own users.
     pub fn ignores(&self, origin: ClientOrigin, credentials: &Credentials) -> bool {
         if self.is_development() {
             return true;
@@ -60,7 +60,7 @@ impl AccessControl {
             }
     }
 
-    /// Checks credentials. The login or its refusal is audited.
+    /// Checks credentials. The login or its rejection is audited.
     ///
     /// # Errors
     /// If they are wrong, have come without TLS, or there were too many failures.
@@ -72,7 +72,7 @@ impl AccessControl {
         self.check_credentials(origin, credentials, false).await
     }
 
-    /// Like [`AccessControl::authenticate`], and starts a session. There is no ticket if the credentials are
+    /// Like [`AccessControl::authenticate`], and starts a session. There is no session token if the credentials are
     /// [ignored](AccessControl::ignores).
     ///
     /// # Errors
@@ -125,7 +125,7 @@ impl AccessControl {
         Ok((self.accept(origin, user, "DIGEST-MD5", false), proof))
     }
 
-    /// Returns the ticket with its account, if the text is a valid ticket.
+    /// Returns the session token with its account, if the text is a valid session token.
     pub fn verify_ticket(&self, text: &str) -> Option<(SessionTicket, Account)> {
         let (ticket, account) = self.member.read(|state| SessionTicket::open(text, state, unix_ms()))?;
         let fingerprint = ticket.fingerprint(&account);
@@ -143,7 +143,7 @@ impl AccessControl {
         Some((ticket, account))
     }
 
-    /// Returns the user with a new password, and the key for its tickets. The caller stores the user.
+    /// Returns the user with a new password, and the key for its session tokens. The caller stores the user.
     ///
     /// # Errors
     /// If the system provides no random numbers or no memory.
@@ -184,7 +184,7 @@ impl AccessControl {
             return Ok(self.accept(origin, token, &format!("token{transport}"), is_person));
         }
         let Some(name) = name else {
-            // The login was audited when it got this ticket.
+            // The login was audited when it got this session token.
             let session = self.verify_ticket(secret);
             let (_, account) = session.ok_or_else(|| refuse(AccessDenied::WrongCredentials))?;
             return Ok(Caller::new(self.clone(), origin, Some(account.role), Some(account)));

@@ -82,7 +82,7 @@ pub(crate) fn is_read_at_start(path: &str) -> bool {
     }
 }
 
-/// Whether an access list on this node would lock all Dubbo applications out, or a whole group of configurations.
+/// Whether an ACL on this node would lock all Dubbo applications out, or a whole group of configurations.
 pub fn is_top_directory(path: &str) -> bool {
     matches!(
         path,

@@ -6,15 +6,15 @@ use crate::caller::{ClientOrigin, Frontend};
 /// The settings of the access control.
 #[derive(Clone, Debug, Default)]
 pub struct AccessPolicy {
-    /// The front-ends that serve clients without an account.
+    /// The protocol adapters that serve clients without an account.
     pub anonymous: AnonymousPolicy,
-    /// The front-ends that accept passwords and tokens from other machines without TLS.
+    /// The protocol adapters that accept passwords and tokens from other hosts without TLS.
     pub plain_logins: Vec<Frontend>,
     /// For tests, which have only loopback: no client is local.
     pub has_only_remote_clients: bool,
 }
 
-/// The front-ends that serve clients without an account.
+/// The protocol adapters that serve clients without an account.
 #[derive(Clone, Debug, Default)]
 pub struct AnonymousPolicy {
     /// On loopback ports, where such a client is an operator until there is an administrator.
@@ -37,14 +37,14 @@ impl AnonymousPolicy {
         }
     }
 
-    /// Whether Nacos clients of other machines need a login. The other ports must not give away what it protects.
+    /// Whether Nacos clients of other hosts need a login. The other ports must not give away what it protects.
     pub fn protects_configurations(&self) -> bool {
         self.role(Frontend::Nacos, false).is_none()
     }
 }
 
 impl AccessPolicy {
-    /// Whether the client runs on the machine of the server.
+    /// Whether the client runs on the server host.
     pub fn is_local(&self, origin: ClientOrigin) -> bool {
         origin.is_loopback_port && !self.has_only_remote_clients
     }

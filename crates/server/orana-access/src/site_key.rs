@@ -16,7 +16,7 @@ use crate::ticket::{TicketKey, is_signature};
 
 /// The beginning of each key.
 pub const SITE_KEY_PREFIX: &str = "site.";
-/// No ticket signs this text.
+/// No session token signs this text.
 const SIGNED_TEXT: &str = "offer for another site";
 
 /// The key that a follower keeps instead of a token of the other site.
@@ -36,7 +36,7 @@ pub fn site_key_of_token(token: &str) -> io::Result<String> {
 
 impl AccessControl {
     /// Checks the key of a link. The caller has the patterns of the token, and at most the role `viewer`. Only a
-    /// refusal is audited, because a follower asks without a pause.
+    /// rejection is audited, because a follower asks without a pause.
     ///
     /// # Errors
     /// If the key belongs to no valid token, or has come without TLS.

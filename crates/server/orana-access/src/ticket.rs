@@ -1,11 +1,11 @@
 //! The proof of a login: the cookie of the console, and the access token of Nacos clients.
 //!
 //! A login is signed with a key that is derived from the password. The state has only the public half of that
-//! key, so nothing in a backup makes a ticket. Every member can verify it, a login needs no write and works
-//! without a majority, and a new password ends all sessions.
+//! key, so nothing in a backup makes a session token. Every member can verify it, a login needs no write and works
+//! without quorum, and a new password ends all sessions.
 //!
 //! The end of the idle time moves while the user works, and the server has no password then. So a second, cheap
-//! signature with the stored hash covers the whole ticket. It is worthless without the first one.
+//! signature with the stored hash covers the whole session token. It is worthless without the first one.
 
 use std::io;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) const TICKET_PREFIX: &str = "session.";
 const IDLE_MS: i64 = 12 * 3_600_000;
 const LIFETIME_MS: i64 = 7 * 86_400_000;
 
-/// The content of a ticket. Times are milliseconds since 1970.
+/// The content of a session token. Times are milliseconds since 1970.
 #[derive(Serialize, Deserialize)]
 pub struct SessionTicket {
     kind: AccountKind,
@@ -62,7 +62,7 @@ impl TicketKey {
         URL_SAFE_NO_PAD.encode(self.0.sign(text.as_bytes()))
     }
 
-    /// Starts a session of the account at the time `now`, and returns its ticket.
+    /// Starts a session of the account at the time `now`, and returns its session token.
     pub fn issue(&self, account: &Account, now: i64) -> String {
         let mut ticket = SessionTicket {
             kind: account.kind,
@@ -107,7 +107,7 @@ impl SessionTicket {
         )
     }
 
-    /// Returns the ticket with its account, if it has not ended at the time `now`. The caller must also check
+    /// Returns the session token with its account, if it has not ended at the time `now`. The caller must also check
     /// [`SessionTicket::is_signed_by`], which takes too long for the lock of the state.
     pub(crate) fn open(text: &str, state: &State, now: i64) -> Option<(SessionTicket, Account)> {
         let (content, signature) = text.strip_prefix(TICKET_PREFIX)?.split_once('.')?;
@@ -198,7 +198,7 @@ mod tests {
                 let guess = TicketKey::of_seed(&URL_SAFE_NO_PAD.decode(stored).unwrap()).unwrap();
                 assert!(!is_valid(&guess.issue(&account, 0), &state));
             }
-            // An old ticket and the stored hash together start no new session.
+            // An old session token and the stored hash together start no new session.
             let (mut renewed, _) = SessionTicket::open(&genuine, &state, 0).unwrap();
             renewed.started_at += 1;
             assert!(!is_valid(&renewed.extend(&account, 0), &state));

@@ -172,7 +172,7 @@ impl Catalog {
         done.map_err(|_| CatalogError::Overloaded("the server stops"))
     }
 
-    /// Executes a command. `subject` names the path in a refusal by an access list.
+    /// Executes a command. `subject` names the path in a rejection by an ACL.
     pub(crate) async fn execute(
         &self,
         author: Author<'_>,

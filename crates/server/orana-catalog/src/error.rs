@@ -1,16 +1,16 @@
-//! Why the catalog refuses a request. Each front-end has one map from these errors to its codes.
+//! Why the catalog rejects a request. Each protocol adapter has one map from these errors to its codes.
 
 use orana_access::AccessDenied;
 use orana_member::{MemberError, ShareExceeded};
 use orana_state::RefusalReason;
 
-/// A refusal or a failure.
+/// A rejection or a failure.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum CatalogError {
     /// The caller lacks a role or a pattern.
     #[error(transparent)]
     Denied(#[from] AccessDenied),
-    /// An access list of a ZooKeeper client protects this path.
+    /// An ACL of a ZooKeeper client protects this path.
     #[error(
         "a ZooKeeper access list protects `{0}`; only ZooKeeper clients with its password and administrators can use it"
     )]
@@ -36,7 +36,7 @@ pub enum CatalogError {
     /// A stored record cannot be read.
     #[error(transparent)]
     Damaged(#[from] DamagedRecord),
-    /// The state has refused the command for another reason.
+    /// The state has rejected the command for another reason.
     #[error("the registry refused the write: {0}")]
     Refused(RefusalReason),
     /// This member cannot write now.

@@ -22,7 +22,7 @@ pub(crate) struct ChangeFeed {
     pub(crate) configs: ConfigWatches,
 }
 
-/// The directories that have changed, in the order of the writes. A look-up in a table would miss the
+/// The directories that have changed, in the order of the writes. A lookup in a table would miss the
 /// processor's cache and slow each write.
 #[derive(Default)]
 pub(crate) struct MarkQueue {

@@ -1,4 +1,4 @@
-//! The one model of namespaces, services, instances and configurations. Front-ends and the operator API
+//! The one model of namespaces, services, instances and configurations. Protocol adapters and the operator API
 //! translate from and to its types, and decide nothing themselves.
 //!
 //! The catalog is a view of the replicated state, never a second store:

@@ -38,7 +38,7 @@ impl NamespaceLabel {
     /// The longest description, in characters.
     pub const MAX_DESCRIPTION_CHARS: usize = 1_024;
 
-    /// The write that creates the namespace `id` with this label. It is refused if that was created before.
+    /// The write that creates the namespace `id` with this label. It is rejected if that was created before.
     pub fn to_creation(&self, id: &str) -> RecordWrite {
         RecordWrite::new(&[AREA, id], Some(record::encode(self))).expecting(Zxid(0))
     }

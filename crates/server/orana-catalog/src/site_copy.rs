@@ -71,7 +71,7 @@ impl PartialEq for OfferedEntry {
 }
 
 impl DirectoryOffer {
-    /// The providers that were registered at this site and take calls. If none of a service does, those that
+    /// The providers that were registered at this site and serve calls. If none of a service does, those that
     /// consumers here still have.
     pub fn of(listing: &Listing) -> DirectoryOffer {
         let mut offer = DirectoryOffer::default();
@@ -198,7 +198,7 @@ fn is_rule_protocol(protocol: &str) -> bool {
 /// [`check_copy_directory`].
 ///
 /// # Errors
-/// Why the instance is refused.
+/// Why the instance is rejected.
 pub fn make_site_copy(
     site: &str,
     directory: &ServiceDirectory,

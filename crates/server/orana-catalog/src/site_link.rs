@@ -57,7 +57,7 @@ impl LinkRecord {
     /// Reads one link.
     ///
     /// # Errors
-    /// If its record is damaged.
+    /// If its record is corrupted.
     pub fn read(state: &State, name: &str) -> Result<Option<LinkRecord>, DamagedRecord> {
         let stored = record::read::<LinkRecord>(state, &[LINK_AREA, name])?;
         Ok(stored.map(|stored| LinkRecord {

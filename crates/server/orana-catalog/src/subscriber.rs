@@ -84,11 +84,11 @@ pub struct ConfigListener {
     pub label: ClientLabel,
     /// Whether it has the latest change. A ZooKeeper client has it when it watches again.
     pub is_current: bool,
-    /// What decides which release it gets; `None` if its protocol has no gray releases.
+    /// What decides which release it gets; `None` if its protocol has no canary releases.
     pub client: Option<crate::ConfigClient>,
 }
 
-/// A front-end whose clients keep a connection. Its functions may block.
+/// A protocol adapter whose clients keep a connection. Its functions may block.
 pub trait SubscriberSource: Send + Sync {
     /// Adds all its clients, with what they follow.
     fn collect_clients(&self, collector: &mut ClientCollector<'_>);
@@ -183,8 +183,8 @@ impl<'s> ByClient<'s> {
     }
 }
 
-/// The front-ends at which the client of a registration subscribes. A subscriber of another one is another process,
-/// even on the same host.
+/// The protocol adapters at which the client of a registration subscribes. A subscriber of another one is another
+/// process, even on the same host.
 fn frontends_of(protocol: Option<ClientProtocol>) -> &'static [Frontend] {
     match protocol {
         None => &[Frontend::ZooKeeper, Frontend::Dubbo],
@@ -351,7 +351,7 @@ impl ListReads {
 }
 
 impl Catalog {
-    /// Lets a front-end name its subscribers and listeners, as long as it exists.
+    /// Lets a protocol adapter name its subscribers and listeners, as long as it exists.
     pub fn add_source(&self, source: Weak<dyn SubscriberSource>) {
         self.sources.lock().push(source);
     }

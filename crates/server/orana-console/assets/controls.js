@@ -1,4 +1,4 @@
-// Small behaviours: menus, copying, the theme, the selection of rows, and variants of a text.
+// Small behaviors: menus, copying, the theme, the selection of rows, and variants of a text.
 
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 const COPIED_TIME = 2000;

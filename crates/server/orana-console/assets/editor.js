@@ -1,4 +1,4 @@
-// The editor of configurations: a transparent text area over coloured lines. The server checks the syntax and
+// The editor of configurations: a transparent text area over colored lines. The server checks the syntax and
 // keeps the draft.
 
 import { parse, requestOf } from './load.js';

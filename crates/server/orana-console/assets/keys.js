@@ -1,4 +1,4 @@
-// Keyboard shortcuts. They never act while the user types, and they can be switched off (WCAG 2.1.4).
+// Keyboard shortcuts. They never act while the user types, and they can be disabled (WCAG 2.1.4).
 
 import { PREFIX } from './prefix.js';
 

@@ -1,4 +1,4 @@
-// Splits a line into parts with colours. Each line stands alone, so that a key press colours only one line.
+// Splits a line into parts with colors. Each line stands alone, so that a key press colors only one line.
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'`;
 const VARIABLE = String.raw`(?<variable>\$\{[^}]*\})`;

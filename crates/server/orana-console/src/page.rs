@@ -49,7 +49,7 @@ pub(crate) struct Review {
     pub(crate) subtitle: Html,
     /// Effect, findings and fields.
     pub(crate) body: Html,
-    /// A refusal of the change or of its dry run.
+    /// A rejection of the change or of its dry run.
     pub(crate) problem: Option<Box<Problem>>,
     /// Whether the field `reason` follows the body.
     pub(crate) asks_reason: bool,

@@ -102,7 +102,7 @@ fn preference(head: &Parts, query: &FormValues, name: &str) -> Option<String> {
 }
 
 async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) -> ApiResult<PageRequest> {
-    // The API finds the ticket of the session among them.
+    // The API finds the session token among them.
     for cookie in head.headers.get_all(header::COOKIE) {
         context.api = context.api.with_header(header::COOKIE, cookie.clone());
     }

@@ -60,7 +60,7 @@ pub struct BackupHeader {
     pub nodes: u64,
     /// Number of sessions and other leases.
     pub leases: u64,
-    /// Whether the backup contains all writes that were acknowledged before its start. Without a majority, a
+    /// Whether the backup contains all writes that were acknowledged before its start. Without quorum, a
     /// member cannot know this.
     pub is_current: bool,
 }

@@ -89,7 +89,7 @@ pub(crate) struct ClusterMember {
     replica: Arc<Replica>,
     links: Arc<PeerLinks>,
     formation: Mutex<FormationStatus>,
-    /// Whether the leader, if it is another member, did not answer the last report, had no majority, or does not reach
+    /// Whether the leader, if it is another member, did not answer the last report, had no quorum, or does not reach
     /// this member.
     is_leader_isolated: AtomicBool,
     /// Set while the majority has been missing for longer than an election takes.
@@ -97,11 +97,11 @@ pub(crate) struct ClusterMember {
     /// The last time at which that was so, or the start.
     outage_at: Mutex<Instant>,
     pub(crate) stays: Arc<ClientStays>,
-    /// `None` if the last report has found no majority.
+    /// `None` if the last report has found no quorum.
     majority_contact: Mutex<Option<MajorityContact>>,
     /// Set once this member was removed.
     removal: OnceLock<HandshakeRefusal>,
-    /// Set once the front-ends exist.
+    /// Set once the protocol adapters exist.
     pub(crate) connection_counter: OnceLock<ConnectionCounter>,
     /// By their topics.
     pub(crate) query_handlers: Mutex<BTreeMap<&'static str, Weak<dyn MemberQueryHandler>>>,
@@ -120,7 +120,7 @@ impl PeerService for ClusterMember {
             return Ok(());
         }
         match (own.cluster, other.cluster) {
-            // Without contact to a majority, or with only the beginning of the log, this member may not know
+            // Without contact to a quorum, or with only the beginning of the log, this member may not know
             // the latest members, and one of them may lead.
             (Some(cluster), Some(_)) if self.has_majority() && self.has_joined() => {
                 match self.raft.find_in_members(other.member) {
@@ -253,7 +253,7 @@ impl ClusterMember {
     /// Waits until this member sees all writes that were acknowledged before the call.
     ///
     /// # Errors
-    /// The reason for which no majority has answered.
+    /// The reason for which no quorum has answered.
     pub(crate) async fn synchronize(&self) -> Result<(), String> {
         let synchronizing = async {
             let index = self.read_index().await?;
@@ -271,8 +271,8 @@ impl ClusterMember {
         }
     }
 
-    /// Waits until this member has applied all writes that were acknowledged before its start. Without a
-    /// majority, a member that has had the data before continues with those on its disk.
+    /// Waits until this member has applied all writes that were acknowledged before its start. Without
+    /// quorum, a member that has had the data before continues with those on its disk.
     pub(crate) async fn catch_up(&self, progress: &watch::Sender<StartProgress>) -> Result<(), StartError> {
         let started = Instant::now();
         loop {
@@ -324,7 +324,7 @@ impl ClusterMember {
         }
     }
 
-    /// Whether this member takes part in majorities. Before, it may lack most of the data.
+    /// Whether this member counts toward quorum. Before, it may lack most of the data.
     fn is_voter(&self) -> bool {
         let members = self.raft.members();
         let mut voters = members.iter().filter(|(one, _)| one.role != MemberRole::Learner);
@@ -348,7 +348,7 @@ impl ClusterMember {
     }
 }
 
-/// Maximum time for a call. For some, the other member has to wait for a majority.
+/// Maximum time for a call. For some, the other member has to wait for a quorum.
 fn timeout_of(method: u8) -> Duration {
     match method {
         method::LOAD => LOAD_TIMEOUT,

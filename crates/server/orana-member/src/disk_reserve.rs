@@ -1,6 +1,6 @@
-//! Refuses writes before the disk is full. After a failed write, the store must be opened again
+//! Rejects writes before the disk is full. After a failed write, the store must be opened again
 //! (`disk_recovery.rs`), so the member stops accepting writes while free space is below a reserve, and accepts
-//! them again by itself later. It also refuses them after a failure, until the store is open again.
+//! them again by itself later. It also rejects them after a failure, until the store is open again.
 //!
 //! Clients must be able to open a session and read in the meantime, and expired sessions must be removed.
 //! Such essential commands may use three quarters of the reserve. If other programs have filled the disk
@@ -65,7 +65,7 @@ impl DiskReserve {
     }
 
     /// Stores a new measurement: `free` bytes on the file system, of which `committed` bytes will be
-    /// written in any case. Logs when the member starts or stops refusing writes.
+    /// written in any case. Logs when the member starts or stops rejecting writes.
     pub(crate) fn update(&self, free: u64, committed: u64) {
         let free = free.saturating_sub(committed);
         self.free.store(free, Ordering::Relaxed);
@@ -102,7 +102,7 @@ impl DiskReserve {
         // Every write goes to a journal first and to a table later, hence twice the size.
         let mut free = self.free.load(Ordering::Relaxed).saturating_sub(2 * admitted);
         if free < limit && !self.is_low() {
-            // This is only an estimate. Measure before refusing a write.
+            // This is only an estimate. Measure before rejecting a write.
             if let Ok(found) = rustix::fs::statvfs(&self.dir) {
                 // Swap to zero, so that two concurrent measurements do not count these bytes twice.
                 let admitted = self.admitted.swap(0, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Sends clients away from a member without a majority, whichever protocol they use.
+//! Sends clients away from a member without quorum, whichever protocol they use.
 //!
 //! ```text
 //!  no majority ─▶ each client is sent away once ─┬─▶ it finds the majority and stays there
@@ -6,7 +6,7 @@
 //!  the majority returns ─▶ each connection with a refused write is closed, so that its client registers again
 //! ```
 //!
-//! No client is sent away while too many other members are known to be down for a majority. This file reads no clock.
+//! No client is sent away while too many other members are known to be down for a quorum. This file reads no clock.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
@@ -49,7 +49,7 @@ struct StayTable {
     next_number: u64,
     /// The clients that were sent away, by the hash of their name.
     expected: HashMap<u64, ExpectedClients>,
-    /// The last call of [`ClientStays::divert`]; `None` while there is a majority.
+    /// The last call of [`ClientStays::divert`]; `None` while there is a quorum.
     diverted_at: Option<Instant>,
     has_refused_writes: bool,
 }
@@ -69,7 +69,7 @@ struct ExpectedClients {
     since: Instant,
 }
 
-/// How long a client stays at a member without a majority.
+/// How long a client stays at a member without quorum.
 ///
 /// The leader of the others has received the last renewal at most a third of the period before the contact was
 /// lost. So if the client leaves after another third, it has a third to continue elsewhere.
@@ -107,7 +107,7 @@ impl ClientStays {
         }
     }
 
-    /// Whether a client that polls must be refused now. Its next request is served.
+    /// Whether a client that polls must be rejected now. Its next request is served.
     pub(crate) fn diverts_poll(&self, client: impl Hash, now: Instant) -> bool {
         let client = self.hasher.hash_one(client);
         let mut table = self.table.lock();
@@ -117,7 +117,7 @@ impl ClientStays {
         table.expect(client, now)
     }
 
-    /// The other members may have had a majority without this one since `since`. Closes the connections whose
+    /// The other members may have had quorum without this one since `since`. Closes the connections whose
     /// time is over, and returns their number.
     pub(crate) fn divert(&self, since: Instant, now: Instant) -> usize {
         let mut table = self.table.lock();
@@ -131,7 +131,7 @@ impl ClientStays {
         close_all(&due)
     }
 
-    /// This member has a majority. Closes the connections with a refused write, and returns their number.
+    /// This member has quorum. Closes the connections with a rejected write, and returns their number.
     pub(crate) fn end_diversion(&self) -> usize {
         let mut table = self.table.lock();
         if table.diverted_at.is_none() && !table.has_refused_writes {
@@ -187,7 +187,7 @@ impl StayTable {
 }
 
 impl ClientStay {
-    /// A write of the client was refused for lack of a majority.
+    /// A write of the client was rejected for lack of a quorum.
     pub fn note_refused_write(&self) {
         let mut table = self.stays.table.lock();
         if let Some(stay) = table.stays.get_mut(&self.number) {

@@ -1,4 +1,4 @@
-//! Infrastructure errors of a member. Commands that the state machine refuses are not errors; see
+//! Infrastructure errors of a member. Commands that the state machine rejects are not errors; see
 //! [`orana_state::RefusalReason`].
 
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use crate::peer::HandshakeRefusal;
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MemberError {
-    /// Free disk space is below the reserve. Writes are refused before the store can fail; reads still
+    /// Free disk space is below the reserve. Writes are rejected before the store can fail; reads still
     /// work. The command had no effect.
     #[error(
         "write refused: `{dir}` has {free} bytes of free disk space, less than the reserve of {reserve} bytes; free some disk space"
@@ -62,7 +62,7 @@ pub enum MemberError {
     /// No leader is available to order the command. The command had no effect.
     #[error("no leader: {0}")]
     NoLeader(String),
-    /// This member has no contact to a majority. The command had no effect.
+    /// This member has no contact to a quorum. The command had no effect.
     #[error("no majority of the members is connected; the request had no effect, send it to another member")]
     NoMajority,
     /// The member was removed from its cluster. The command had no effect.

@@ -1,4 +1,4 @@
-//! Claims a lease for this member after its client has connected here. The state then refuses the commands of
+//! Claims a lease for this member after its client has connected here. The state then rejects the commands of
 //! its previous connection. If the client has connected to another member since, it is disconnected here.
 
 use std::sync::atomic::Ordering;
@@ -13,7 +13,7 @@ use crate::local_member::LocalMember;
 use crate::replica::Completion;
 use crate::wakeup::PendingWakeups;
 
-/// Sends a claim, unless one is on its way. Without a majority, it waits, and the client may connect again.
+/// Sends a claim, unless one is on its way. Without quorum, it waits, and the client may connect again.
 pub(crate) fn submit(member: &Arc<LocalMember>, lease: LeaseId, attachments: u32) {
     let Some(deadline) = member.replica.lease_deadlines.get(lease) else {
         return;

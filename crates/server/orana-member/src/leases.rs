@@ -31,7 +31,7 @@ pub trait LeaseHolder: Send + Sync + 'static {
     fn replaced(&self);
     /// This member must not serve the lease any more. The connection must close.
     fn isolated(&self) {}
-    /// A majority has committed the claim of this holder. Called while the state is locked.
+    /// A quorum has committed the claim of this holder. Called while the state is locked.
     fn claimed(&self, _state: &State, _wakeups: &mut PendingWakeups) {}
     /// Whether the client takes this open connection as proof that it still has its locks.
     fn vouches_for_locks(&self) -> bool {
@@ -39,7 +39,7 @@ pub trait LeaseHolder: Send + Sync + 'static {
     }
 }
 
-/// Maximum number of leases whose command is not applied yet. Without a majority, the number would grow as
+/// Maximum number of leases whose command is not applied yet. Without quorum, the number would grow as
 /// long as clients connect and disconnect.
 const MAX_UNWRITTEN_LEASES: usize = 100_000;
 
@@ -124,7 +124,7 @@ impl LeaseDeadlines {
         self.get(id)?.holder.lock().clone()
     }
 
-    /// A leader with a majority has received the report that this member began at `reported`. A lease whose
+    /// A leader with quorum has received the report that this member began at `reported`. A lease whose
     /// confirmation has lapsed gets no new one, because the leader may have ended it in between.
     pub(crate) fn confirm_renewals(&self, reported: Instant, now: Instant) {
         for deadline in self.deadlines.lock().values() {

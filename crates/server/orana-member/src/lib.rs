@@ -1,7 +1,7 @@
 //! One member: a durable, ordered log (Raft on an embedded store), the state built from it,
 //! watches and lease deadlines. Other crates use it through [`MemberHandle`] only.
 //!
-//! This crate knows no client protocol. Front-ends translate requests into commands and reads of the
+//! This crate knows no client protocol. Protocol adapters translate requests into commands and reads of the
 //! state.
 
 mod backup;

@@ -52,10 +52,10 @@ pub struct MemberConfig {
     pub tick: Duration,
     /// How long child events of a busy directory may be delayed to coalesce them.
     pub event_windows: EventWindows,
-    /// Maximum bytes of commands that are submitted but not applied. Above it, front-ends stop reading
+    /// Maximum bytes of commands that are submitted but not applied. Above it, protocol adapters stop reading
     /// from clients.
     pub max_outstanding_bytes: usize,
-    /// Writes are refused while fewer bytes than this are free on the disk.
+    /// Writes are rejected while fewer bytes than this are free on the disk.
     pub disk_reserve: u64,
     /// Bytes of log after which a snapshot is written.
     pub snapshot_log_bytes: u64,
@@ -65,7 +65,7 @@ pub struct MemberConfig {
     pub write_timeout: Duration,
     /// Interval between two searches for containers and expired TTL nodes.
     pub reap_interval: Duration,
-    /// The sizes from which growth is refused.
+    /// The sizes from which growth is rejected.
     pub state_limits: StateLimits,
     /// The memory for the watches and subscriptions of all clients, in bytes.
     pub max_subscription_bytes: usize,
@@ -73,7 +73,7 @@ pub struct MemberConfig {
     pub mass_expiry: MassExpiryConfig,
     /// Time after which the providers of a lost connection may be hidden. Zero means that they stay listed.
     pub lost_connection_grace: Duration,
-    /// Whether leased instances are registered in memory while there is no majority.
+    /// Whether leased instances are registered in memory while there is no quorum.
     pub provisional_registrations: bool,
     /// Runs the searches for expired leases and nodes, which must not delay the heartbeats of a cluster.
     /// `None` is the runtime that starts the member.
@@ -134,7 +134,7 @@ pub struct MemberStatus {
     pub pending_syncs: usize,
     /// Disk usage.
     pub disk: DiskUsage,
-    /// True while writes are refused because free disk space is below the reserve.
+    /// True while writes are rejected because free disk space is below the reserve.
     pub writes_refused: bool,
     /// Why the disk does not work. The member only answers reads then, and tries again by itself.
     pub disk_failure: Option<String>,
@@ -162,7 +162,7 @@ pub(crate) struct LocalMember {
 
 /// The newest format of log entries that this version can read.
 const LOG_FORMAT: u32 = 5;
-/// The oldest format that this version can write. A member that cannot read it is refused from the start.
+/// The oldest format that this version can write. A member that cannot read it is rejected from the start.
 pub(crate) const MIN_LOG_FORMAT: u32 = 3;
 /// Only imports and sites need these formats, so their first use chooses them. Until then, members can
 /// return to a version that cannot read them.
@@ -176,7 +176,7 @@ impl LocalMember {
     /// Starts a member and returns once it can serve requests. Without `cluster` it is a cluster of one.
     ///
     /// # Errors
-    /// [`StartError`] if the data directory is in use, damaged or not writable.
+    /// [`StartError`] if the data directory is in use, corrupted or not writable.
     pub(crate) async fn start(
         config: MemberConfig,
         cluster: Option<ClusterConfig>,
@@ -336,7 +336,7 @@ impl LocalMember {
         }
     }
 
-    /// Refuses a command that must not be proposed. Otherwise it returns the memory that the command takes.
+    /// Rejects a command that must not be proposed. Otherwise it returns the memory that the command takes.
     pub(crate) fn admit(&self, command: &Command) -> Result<usize, MemberError> {
         if self.cluster.has_lost_majority() && lease_in_use(&command.action).is_none() {
             return Err(self.explain_missing_majority());
@@ -350,7 +350,7 @@ impl LocalMember {
         self.admit_size(command, used)
     }
 
-    /// Refuses a command that is too large by itself, or for a state of `used` bytes.
+    /// Rejects a command that is too large by itself, or for a state of `used` bytes.
     pub(crate) fn admit_size(&self, command: &Command, used: u64) -> Result<usize, MemberError> {
         let bytes = encoded_bytes(command);
         if bytes > MAX_COMMAND_BYTES {

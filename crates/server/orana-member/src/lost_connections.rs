@@ -36,7 +36,7 @@ impl LostConnections {
         self.0.lock().losses.insert(lease, loss);
     }
 
-    /// This member was paused, or has no majority. Clients close their connections for such reasons.
+    /// This member was paused, or has no quorum. Clients close their connections for such reasons.
     pub(crate) fn note_disturbance(&self, now: Instant) {
         self.0.lock().disturbed_at = Some(now);
     }

@@ -121,7 +121,7 @@ fn measure_disk(member: &LocalMember, store: &MemberStore) {
 
 /// Tells the leader about providers that have lost their connection to this member, and have not returned.
 fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
-    // Without a majority, other members cannot record that a client has moved to them.
+    // Without quorum, other members cannot record that a client has moved to them.
     if member.raft.has_other_members() && !member.cluster.has_stable_majority() {
         member.lost_connections.note_disturbance(now);
     }
@@ -133,7 +133,7 @@ fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
             continue;
         }
         tracing::debug!(%lease, "the client has not returned within `lost-connection-grace`");
-        // With this issuer, the state refuses the command if the client has moved to another member.
+        // With this issuer, the state rejects the command if the client has moved to another member.
         let command = Command {
             issuer: Some(lease),
             ..Command::of_server(CommandAction::ReportDisconnection)
@@ -199,7 +199,7 @@ async fn snapshot_if_due(member: &LocalMember, store: &MemberStore, config: &Mem
 }
 
 /// Removes the log entries that the previous snapshot contains. Those since then are kept, because together
-/// with that snapshot they replace the current one if it is damaged.
+/// with that snapshot they replace the current one if it is corrupted.
 async fn purge_log(member: &LocalMember, store: &MemberStore) {
     let Some(through) = restore::previous_snapshot_index(store) else {
         return;
@@ -210,7 +210,7 @@ async fn purge_log(member: &LocalMember, store: &MemberStore) {
 }
 
 /// Free bytes required for a snapshot of at most `bytes`: the size of the current snapshot plus the log since
-/// then. The same amount of log may be appended while it is written, unless writes are refused.
+/// then. The same amount of log may be appended while it is written, unless writes are rejected.
 fn space_for_snapshot(member: &LocalMember, config: &MemberConfig, bytes: u64) -> u64 {
     if member.disk.is_low() {
         bytes.saturating_add(config.disk_reserve / 4)

@@ -50,7 +50,7 @@ enum ClientKey {
     Process(String),
 }
 
-/// The time in which clients fell silent together.
+/// The time in which clients missed heartbeats at the same time.
 #[derive(Clone, Copy, Debug)]
 struct OutageWindow {
     start_ms: i64,
@@ -92,8 +92,8 @@ impl MassExpiryDetector {
         }
     }
 
-    /// The leases among `expired` (sorted) whose clients fell silent together with others. `overdue` is sorted by the
-    /// last renewal.
+    /// The leases among `expired` (sorted) whose clients missed heartbeats at the same time with others. `overdue` is
+    /// sorted by the last renewal.
     pub(crate) fn select(
         &mut self,
         state: &State,

@@ -35,7 +35,7 @@ impl MemberHandle {
     /// Starts a member and returns once it can serve requests. Reports the steps to `progress`.
     ///
     /// # Errors
-    /// [`StartError`] if the data directory is in use, damaged or not writable.
+    /// [`StartError`] if the data directory is in use, corrupted or not writable.
     pub async fn start(
         config: MemberConfig,
         progress: watch::Sender<StartProgress>,
@@ -47,7 +47,7 @@ impl MemberHandle {
     /// formed.
     ///
     /// # Errors
-    /// [`StartError`] if the data directory is in use, damaged or not writable.
+    /// [`StartError`] if the data directory is in use, corrupted or not writable.
     pub async fn start_member(
         config: MemberConfig,
         cluster: ClusterConfig,
@@ -63,7 +63,7 @@ impl MemberHandle {
     /// Submits a command and waits for its outcome. A submitted command takes effect even if the future is dropped.
     ///
     /// # Errors
-    /// [`MemberError`] if the member could not process the command. A refusal by the state machine is part of
+    /// [`MemberError`] if the member could not process the command. A rejection by the state machine is part of
     /// the outcome.
     pub async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
         self.local.propose(command).await
@@ -79,7 +79,7 @@ impl MemberHandle {
     /// Checks a command as [`MemberHandle::submit`] does, for a caller that must write something else first.
     ///
     /// # Errors
-    /// If the command is too large, the state has no room for it, or there is no majority.
+    /// If the command is too large, the state has no room for it, or there is no quorum.
     pub fn check_admission(&self, command: &Command) -> Result<(), MemberError> {
         self.local.admit(command).map(drop)
     }
@@ -90,7 +90,7 @@ impl MemberHandle {
         self.submit(command, bytes, Arc::new(crate::replica::IgnoreOutcome), 0);
     }
 
-    /// Returns false while too many bytes of commands are outstanding. Front-ends then stop reading from
+    /// Returns false while too many bytes of commands are outstanding. Protocol adapters then stop reading from
     /// clients.
     pub fn has_capacity(&self) -> bool {
         self.local.proposer.has_capacity()
@@ -119,7 +119,7 @@ impl MemberHandle {
     }
 
     /// Takes a backup of the state. It contains all writes that were acknowledged before the call, unless no
-    /// majority confirms this.
+    /// quorum confirms this.
     pub async fn back_up(&self) -> Backup {
         let is_current = self.local.cluster.has_majority() && self.catch_up().await.is_ok();
         Backup::new(self.clone_state(), self.local.cluster.hello().cluster, is_current)
@@ -135,7 +135,7 @@ impl MemberHandle {
         &self.local.subscriptions
     }
 
-    /// The estimated size of the state, and the size from which new data are refused.
+    /// The estimated size of the state, and the size from which new data is rejected.
     pub fn state_usage(&self) -> StateUsage {
         StateUsage {
             bytes: self.local.replica.memory_bytes(),
@@ -181,7 +181,7 @@ impl MemberHandle {
         }
     }
 
-    /// Whether the majority has been missing for longer than an election takes. Writes are refused at once then.
+    /// Whether the majority has been missing for longer than an election takes. Writes are rejected at once then.
     pub fn has_lost_majority(&self) -> bool {
         self.local.cluster.has_lost_majority()
     }
@@ -214,7 +214,7 @@ impl MemberHandle {
         }
     }
 
-    /// For a client that keeps asking one member until it fails. Without a majority, every second call fails,
+    /// For a client that keeps asking one member until it fails. Without quorum, every second call fails,
     /// unless the other members are known to be down.
     ///
     /// # Errors
@@ -242,7 +242,7 @@ impl MemberHandle {
         self.local.cluster.removal().map(ToString::to_string)
     }
 
-    /// A client has resumed a lease at this member. Other members then refuse commands of its previous
+    /// A client has resumed a lease at this member. Other members then reject commands of its previous
     /// connection. If the client has resumed the lease elsewhere in the meantime, the holder is replaced.
     pub fn claim_lease(&self, id: LeaseId) {
         let attachments = self.read(|state| state.attachments(id));
@@ -254,12 +254,12 @@ impl MemberHandle {
     }
 
     /// Whether the lease may hold a lock that other members could give away. Its client must not be resumed
-    /// before [`LeaseHolder::claimed`] then, even if there is no majority.
+    /// before [`LeaseHolder::claimed`] then, even if there is no quorum.
     pub fn lease_needs_claim(&self, id: LeaseId) -> bool {
         lock_fence::needs_confirmation(&self.local, id)
     }
 
-    /// False if the lease may hold a lock, and no leader with a majority has confirmed its renewals within a
+    /// False if the lease may hold a lock, and no leader with quorum has confirmed its renewals within a
     /// third of its period. The connection of its client must close without an answer then.
     pub fn may_serve_lease(&self, id: LeaseId, deadline: &LeaseDeadline, now: Instant) -> bool {
         lock_fence::may_serve(&self.local, id, deadline, now)
@@ -293,7 +293,7 @@ impl MemberHandle {
     /// Waits until this member has applied all writes that any member acknowledged before the call.
     ///
     /// # Errors
-    /// [`MemberError`] if no majority has answered in time.
+    /// [`MemberError`] if no quorum has answered in time.
     pub async fn catch_up(&self) -> Result<(), MemberError> {
         let (sender, outcome) = oneshot::channel();
         self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
@@ -308,7 +308,7 @@ impl MemberHandle {
     /// Changes the members of the cluster, or makes another one the leader.
     ///
     /// # Errors
-    /// The reason for which the change was refused or has failed.
+    /// The reason for which the change was rejected or has failed.
     pub async fn change_members(&self, change: ChangeRequest) -> Result<(), String> {
         self.local.cluster.change(change).await
     }
@@ -369,7 +369,7 @@ impl MemberHandle {
     /// Checks whether the member accepts writes now.
     ///
     /// # Errors
-    /// The reason for which a write would be refused.
+    /// The reason for which a write would be rejected.
     pub fn check_writable(&self) -> Result<(), MemberError> {
         self.local.check_writable()
     }
@@ -385,7 +385,7 @@ impl MemberHandle {
         self.local.cluster.hand_over(timeout).await;
     }
 
-    /// Refuses new commands, waits up to `timeout` for the submitted commands, and closes the store.
+    /// Rejects new commands, waits up to `timeout` for the submitted commands, and closes the store.
     pub async fn stop(&self, timeout: Duration) {
         self.local.stop(timeout).await;
     }

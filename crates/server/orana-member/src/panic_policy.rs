@@ -3,8 +3,8 @@
 //! A panic ends the process, also in a background task: a server that runs in part misleads its clients.
 //! Acknowledged writes are on disk, and a new process continues from there.
 //!
-//! There is one exception. A front-end runs the handler of a reading request inside [`isolate`], and a panic then
-//! ends only this request. But a read can update a cache or a table of watches, and a panic could leave half of
+//! There is one exception. A protocol adapter runs the handler of a reading request inside [`isolate`], and a panic
+//! then ends only this request. But a read can update a cache or a table of watches, and a panic could leave half of
 //! that update. So the exception does not apply while the handler holds a [`Mutex`].
 
 use std::any::Any;

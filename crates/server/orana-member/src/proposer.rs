@@ -8,7 +8,7 @@
 //!                            └─▶ other member: sent to the leader, which adds it to its next entry
 //! ```
 //!
-//! A batch is kept until this member has applied it. After a change of leader, or if it was refused, it is
+//! A batch is kept until this member has applied it. After a change of leader, or if it was rejected, it is
 //! sent again. The state applies each batch once and in order, see `State::start_batch`. Commands that have
 //! timed out are withdrawn from the batch first, see [`timeouts`].
 
@@ -51,7 +51,7 @@ pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 const MAX_UNAPPLIED_ENTRIES: usize = 1;
 /// A follower has one batch in the current entry, and one that waits at the leader for the next entry.
 const MAX_UNANSWERED_BATCHES: usize = 2;
-/// Delay before a refused batch is sent again.
+/// Delay before a rejected batch is sent again.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 pub(crate) struct Proposer {
@@ -88,7 +88,7 @@ struct UnappliedBatch {
     is_sent: bool,
 }
 
-/// The outcome of a proposed batch: its number, and why it was refused.
+/// The outcome of a proposed batch: its number, and why it was rejected.
 type ProposalOutcome = (u64, Result<(), String>);
 type PendingOutcome = Pin<Box<dyn Future<Output = ProposalOutcome> + Send>>;
 
@@ -111,7 +111,7 @@ impl Proposer {
         &self.disk
     }
 
-    /// Queues a command. Commands of one caller keep their order. Never blocks: front-ends check
+    /// Queues a command. Commands of one caller keep their order. Never blocks: protocol adapters check
     /// [`Proposer::has_capacity`] before they read more from a client.
     pub(crate) fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
         let lease = lease_in_use(&command.action);
@@ -210,7 +210,7 @@ impl Proposer {
         }
     }
 
-    /// Refuses new commands. Commands in the queue are still proposed.
+    /// Rejects new commands. Commands in the queue are still proposed.
     pub(crate) fn close(&self) {
         self.queue.lock().closed = true;
         self.filled.notify_one();
@@ -409,7 +409,7 @@ impl Proposer {
     }
 }
 
-/// Without a majority, clients use their leases before these commands are applied. They wait for any time.
+/// Without quorum, clients use their leases before these commands are applied. They wait for any time.
 pub(crate) fn lease_in_use(action: &CommandAction) -> Option<LeaseId> {
     match action {
         CommandAction::GrantDrawn { lease, .. } | CommandAction::Attach { lease, .. } => Some(*lease),

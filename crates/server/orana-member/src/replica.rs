@@ -61,7 +61,7 @@ pub(crate) struct PendingCompletion {
     pub(crate) completion: Arc<dyn Completion>,
     pub(crate) tag: u64,
     /// The lease that the command grants or claims. Its client uses it already, so the submitter waits until
-    /// there is a majority, however long this takes.
+    /// there is a quorum, however long this takes.
     pub(crate) lease: Option<LeaseId>,
 }
 

@@ -57,9 +57,9 @@ impl fmt::Display for StartProgress {
 /// An older snapshot is usable if the log has all entries since then, because they are applied after the
 /// start.
 pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartProgress>) -> Result<State, StoreError> {
-    // Damaged snapshots, all newer than the next candidate.
+    // Corrupted snapshots, all newer than the next candidate.
     let mut damage: Vec<StoreError> = Vec::new();
-    // End of the log entries that the damaged snapshots contain.
+    // End of the log entries that the corrupted snapshots contain.
     let mut end = 0;
     for candidate in store.snapshots().into_iter().map(Some).chain([None]) {
         let meta = candidate.as_ref().map(read_meta).transpose()?;

@@ -1,6 +1,6 @@
 //! The way out if a command of the log stops the members, by a panic or by taking too long. They would apply it again
 //! after each start. An operator finds it in the data of a stopped member, and notes it in a file on every member.
-//! The members then treat it as refused.
+//! The members then treat it as rejected.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -131,7 +131,7 @@ impl StoppedMember {
     /// Opens the data of a member that does not run.
     ///
     /// # Errors
-    /// If the directory is missing, in use or damaged.
+    /// If the directory is missing, in use or corrupted.
     pub fn open(directory: &Path) -> Result<StoppedMember, SkipError> {
         // The store would create a missing directory.
         if !MemberStore::exists(directory) {
@@ -153,7 +153,7 @@ impl StoppedMember {
         self.examine_with(self.restore()?, patience)
     }
 
-    /// The state with all entries of the log, also those whose acknowledgement only other members know of.
+    /// The state with all entries of the log, also those whose acknowledgment only other members know of.
     ///
     /// # Errors
     /// If snapshot or log cannot be read.

@@ -1,4 +1,4 @@
-//! Keeps the state within the memory of the process. When it is full, growth is refused; deletions, renewals and reads
+//! Keeps the state within the memory of the process. When it is full, growth is rejected; deletions, renewals and reads
 //! go on. What applications need to register has a reserve above the limit.
 //!
 //! ```text
@@ -32,7 +32,7 @@ const MAX_FORGOTTEN_PER_REVIEW: usize = 10_000;
 /// The limits of the state. All members should have the same ones.
 #[derive(Clone, Debug)]
 pub struct StateLimits {
-    /// The size from which new data are refused, in bytes.
+    /// The size from which new data is rejected, in bytes.
     pub max_bytes: u64,
     /// The same for single namespaces, by their ids. `*` stands for each other one.
     pub namespace_quotas: BTreeMap<String, u64>,
@@ -57,7 +57,7 @@ pub struct StateUsage {
 }
 
 impl StateUsage {
-    /// Whether operators must act before writes are refused.
+    /// Whether operators must act before writes are rejected.
     pub fn is_nearly_full(self) -> bool {
         self.bytes >= percent_of(self.max_bytes, WARNING_PERCENT)
     }
@@ -68,7 +68,7 @@ pub(crate) struct StateGuard {
     /// The last measurement of each namespace, and what this member has admitted since.
     namespace_bytes: Mutex<BTreeMap<String, u64>>,
     is_nearly_full: AtomicBool,
-    /// Whether a refusal was logged since the last warning ended.
+    /// Whether a rejection was logged since the last warning ended.
     has_refused: AtomicBool,
     next_review: Mutex<Instant>,
 }

@@ -1,7 +1,7 @@
-//! The memory for the watches and subscriptions of all front-ends, and each client's share of it.
+//! The memory for the watches and subscriptions of all protocol adapters, and each client's share of it.
 //!
 //! An address gets only a part of what the other addresses leave. Many applications can share an address, so a
-//! connection with few subscriptions may go on when one with many is refused.
+//! connection with few subscriptions may go on when one with many is rejected.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -65,7 +65,7 @@ struct Demand {
     total: usize,
 }
 
-/// One machine can use any address of an IPv6 network of 64 bits.
+/// One host can use any address of an IPv6 network of 64 bits.
 fn address_group(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),

@@ -1,5 +1,5 @@
-//! Continues a cluster that has lost its majority for good. The data of one surviving member become the
-//! beginning of a new cluster. The members of the earlier cluster are refused there, because its id is
+//! Continues a cluster that has lost quorum for good. The data of one surviving member become the
+//! beginning of a new cluster. The members of the earlier cluster are rejected there, because its id is
 //! another one.
 
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ pub struct SurvivorReport {
     pub state: StateStats,
 }
 
-/// A member of the cluster that has lost its majority.
+/// A member of the cluster that has lost quorum.
 #[derive(Clone, Debug)]
 pub struct FormerMember {
     /// The member.
@@ -87,7 +87,7 @@ impl SurvivingMember {
     /// Reads the data of a member that does not run. Changes nothing.
     ///
     /// # Errors
-    /// [`RecoveryError`] if the directory is in use or damaged, or if the member needs no others.
+    /// [`RecoveryError`] if the directory is in use or corrupted, or if the member needs no others.
     pub fn open(directory: &Path) -> Result<SurvivingMember, RecoveryError> {
         // The store would create a missing directory.
         if !MemberStore::exists(directory) {

@@ -1,4 +1,4 @@
-//! Requests that must see all writes that were acknowledged before them. One question to a majority serves
+//! Requests that must see all writes that were acknowledged before them. One question to a quorum serves
 //! all requests that wait at that time.
 
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl Synchronizer {
         self.unanswered.load(Ordering::Relaxed)
     }
 
-    /// Answers requests until the task is aborted. After `timeout` without a majority they fail.
+    /// Answers requests until the task is aborted. After `timeout` without quorum they fail.
     pub(crate) async fn run(&self, member: &ClusterMember, replica: &Replica, timeout: Duration) {
         loop {
             self.filled.notified().await;

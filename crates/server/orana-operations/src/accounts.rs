@@ -326,7 +326,7 @@ impl Operations {
         Ok(())
     }
 
-    /// Whether the set-up is done.
+    /// Whether the setup is done.
     pub fn has_administrator(&self) -> bool {
         self.access.has_administrator()
     }

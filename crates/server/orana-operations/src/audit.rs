@@ -34,7 +34,7 @@ pub struct AuditStreamPage {
 /// Selects the newest entries. Times are milliseconds since 1970.
 #[derive(Default)]
 pub(crate) struct AuditQuery {
-    /// Hyphens are ignored, because the console writes "time-out" where Dubbo writes `timeout`.
+    /// Hyphens are ignored, so that a hyphenated spelling also finds `timeout`.
     pub(crate) words: String,
     pub(crate) namespace: Option<String>,
     /// Leaves out the mappings and metadata that Dubbo applications write by themselves.
@@ -190,7 +190,7 @@ impl AuditQuery {
 }
 
 impl Operations {
-    /// Lists changes and refusals.
+    /// Lists changes and rejections.
     pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> OperationResult<AuditLog> {
         self.audit_page(caller, request, |_| true).await
     }

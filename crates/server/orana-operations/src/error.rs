@@ -8,7 +8,7 @@ use orana_catalog::{CatalogError, DamagedRecord};
 use orana_member::MemberError;
 use orana_state::RefusalReason;
 
-/// An operation was refused, or has failed.
+/// An operation was rejected, or has failed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OperationError(Box<Problem>);
 
@@ -93,7 +93,7 @@ impl From<AccessDenied> for OperationError {
             AccessDenied::Forbidden(_) => message!("not-permitted", "the account lacks a right"),
             AccessDenied::Unavailable(_) => Message::default(),
         };
-        // All front-ends refuse with the same words.
+        // All protocol adapters reject with the same words.
         cause.text = denial.to_string();
         OperationError::new(code, cause)
     }
@@ -151,7 +151,7 @@ impl From<MemberError> for OperationError {
     }
 }
 
-/// Why a member has refused a write, in its own words and with a code.
+/// Why a member has rejected a write, in its own words and with a code.
 fn cause_of(error: &MemberError) -> Message {
     let coded = match error {
         MemberError::NoMajority | MemberError::NoLeader(_) => message!("no-majority", "no majority"),

@@ -103,7 +103,7 @@ impl Operations {
                 let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);
                 let mut change = drain_change(&self.catalog.snapshot().await?, &drain.id(), vec![removal]);
                 change.note = audit_note("end drain", &drain.id(), Some(reason));
-                // A refusal means that an operator has just changed or ended the drain.
+                // A rejection means that an operator has just changed or ended the drain.
                 self.member
                     .propose(Command::of_server(CommandAction::Audited(change.into())))
                     .await?;

@@ -1,4 +1,4 @@
-//! What operators ask and do: lists, drains, rules, configurations, the journal, the monitor and accounts. The
+//! What operators ask and do: lists, drains, rules, configurations, the event log, the monitor and accounts. The
 //! console, the command line and scripts all reach it through the router of `orana-server`.
 //!
 //! ```text
@@ -7,7 +7,7 @@
 //!
 //! This crate knows no HTTP. The route has checked the role of the caller; an operation checks its patterns.
 //! Services and configurations come from `orana-catalog`, to which this crate adds the effect of rules. Drains,
-//! drafts, accounts and the audit log are in the replicated state. Each member has its own journal and
+//! drafts, accounts and the audit log are in the replicated state. Each member has its own event log and
 //! statistics, and `members.rs` joins them.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]

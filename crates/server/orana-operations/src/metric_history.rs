@@ -19,20 +19,20 @@ const STEP: Duration = Duration::from_secs(10);
 const MAX_SAMPLES: usize = 360;
 const QUANTILE: f64 = 0.99;
 
-/// What the front-ends of this member report.
+/// What the protocol adapters of this member report.
 pub struct FrontendReport {
     /// Their connections, and the certificates.
     pub load: MemberLoad,
-    /// One for each front-end.
+    /// One for each protocol adapter.
     pub traffic: [FrontendTraffic; Frontend::ALL.len()],
 }
 
-/// The totals of one front-end since the start.
+/// The totals of one protocol adapter since the start.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FrontendTraffic {
     /// The requests of clients.
     pub requests: u64,
-    /// Those that were refused or have failed.
+    /// Those that were rejected or have failed.
     pub errors: u64,
     /// The events, lists and notices that were sent.
     pub pushes: u64,

@@ -24,7 +24,7 @@ use crate::server_problems::ProblemStarts;
 use crate::sites::SiteLinks;
 use crate::{OperationError, OperationResult, members, shorten};
 
-/// How often the journal is asked whether it has enough to write.
+/// How often the event log is asked whether it has enough to write.
 const JOURNAL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The settings of the operations.
@@ -37,7 +37,7 @@ pub struct OperationsConfig {
     pub dubbo_apply_time: Duration,
     /// The same for all other consumers.
     pub plain_apply_time: Duration,
-    /// The maximum size of the journal on disk.
+    /// The maximum size of the event log on disk.
     pub journal_bytes: usize,
     /// The address of the monitor service.
     pub monitor: Option<SocketAddr>,
@@ -57,7 +57,7 @@ pub struct ClientPort {
     pub anonymous: Option<Role>,
 }
 
-/// Returns the connections, requests and delays of the front-ends of this member.
+/// Returns the connections, requests and delays of the protocol adapters of this member.
 pub type FrontendLoad = Box<dyn Fn() -> FrontendReport + Send + Sync>;
 
 /// The operations of one member. Each takes the caller and a request of `orana-api`, and returns its response
@@ -189,7 +189,7 @@ impl Operations {
             .map_err(OperationError::internal)?
     }
 
-    /// Makes a change in the name of the caller. The inner error is the refusal by the state.
+    /// Makes a change in the name of the caller. The inner error is the rejection by the state.
     pub(crate) async fn commit(
         &self,
         caller: &Caller,

@@ -133,7 +133,7 @@ fn sorted_indexes(
     Ok(keyed.into_iter().map(|(_, index)| index).collect())
 }
 
-/// Clients name a field as they see it, so the key comes from the serialised row.
+/// Clients name a field as they see it, so the key comes from the serialized row.
 fn sort_key(mut row: Value, field: &str) -> OperationResult<SortKey> {
     match row.get_mut(field).map(Value::take) {
         None => Err(OperationError::field(

@@ -1,4 +1,4 @@
-//! What a member without a majority keeps in its memory, in the words of the API.
+//! What a member without quorum keeps in its memory, in the words of the API.
 
 use orana_api::status::ProvisionalChanges;
 use orana_member::{MemberHandle, unix_ms};

@@ -40,7 +40,7 @@ fn is_loopback(address: SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
 }
 
-/// What the anonymous clients of a port that other machines reach may do.
+/// What the anonymous clients of a port that other hosts reach may do.
 fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: bool) -> Finding {
     let (level, text) = match (frontend, protects_configurations) {
         (Frontend::ZooKeeper, true) => (
@@ -215,8 +215,8 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
     Some(warning(&problem.subject, text, advice))
 }
 
-/// Judges a front-end in `plain-logins`. Where applications have the choice of TLS, their logins decide: the audit
-/// log has those of all members. Without TLS they have no choice, and `http` has the passwords of operators.
+/// Judges a protocol adapter in `plain-logins`. Where applications have the choice of TLS, their logins decide: the
+/// audit log has those of all members. Without TLS they have no choice, and `http` has the passwords of operators.
 fn check_plain_logins(frontend: Frontend, ports: &[ClientPort], state: &State, now: i64) -> Finding {
     let subject = frontend.name();
     let offers_tls = ports.iter().any(|port| port.frontend == frontend && port.has_tls);

@@ -112,7 +112,7 @@ impl Operations {
     }
 
     fn missing_majority(&self) -> Option<OpenProblem> {
-        // A server without other members has no majority only if its disk has failed, which is a problem of its own.
+        // A server without other members has no quorum only if its disk has failed, which is a problem of its own.
         if !self.member.has_other_members() || self.member.has_majority() {
             return None;
         }

@@ -120,7 +120,7 @@ impl Operations {
             self.member
                 .propose(caller.command(CommandAction::Hide { lease, directories }))
         });
-        // The state refuses a command if its client has returned since. That instance shall stay.
+        // The state rejects a command if its client has returned since. That instance shall stay.
         futures_util::future::try_join_all(hiding).await?;
         Ok(ReleasedSuspects { released })
     }

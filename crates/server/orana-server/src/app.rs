@@ -321,7 +321,7 @@ async fn shut_down(member: &MemberHandle, stop: &watch::Sender<bool>, mut tasks:
 /// limit that is then in force, if there is one.
 fn raise_descriptor_limit() -> Option<u64> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    /// macOS reports no hard limit, but some of its versions refuse more than this.
+    /// macOS reports no hard limit, but some of its versions reject more than this.
     const OPEN_MAX: u64 = 10_240;
     let limit = getrlimit(Resource::Nofile);
     let wanted = limit.maximum.unwrap_or(OPEN_MAX);

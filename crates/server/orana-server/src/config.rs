@@ -37,13 +37,13 @@ pub(crate) const DEFAULT_NACOS_CONTEXT_PATH: &str = "/nacos";
 pub struct ServerConfig {
     /// Development mode: a single member without accounts or authentication.
     pub dev: bool,
-    /// Address for ZooKeeper clients; `None` if the front-end is off.
+    /// Address for ZooKeeper clients; `None` if the protocol adapter is off.
     pub zookeeper: Option<SocketAddr>,
-    /// Address for applications that use a `dubbo://` registry; `None` if the front-end is off.
+    /// Address for applications that use a `dubbo://` registry; `None` if the protocol adapter is off.
     pub dubbo: Option<SocketAddr>,
     /// Address of the HTTP API; `None` if it is off.
     pub http: Option<SocketAddr>,
-    /// Address for Nacos clients; `None` if the front-end is off.
+    /// Address for Nacos clients; `None` if the protocol adapter is off.
     pub nacos: Option<SocketAddr>,
     /// The second address for Nacos clients, which serves only gRPC.
     pub nacos_grpc: GrpcAddress,
@@ -53,10 +53,10 @@ pub struct ServerConfig {
     pub console_on_nacos_port: bool,
     /// An additional address for the console and the HTTP API, in place of the console port of Nacos 3.
     pub nacos_console: Option<SocketAddr>,
-    /// Address for Eureka clients; `None` if the front-end is off.
+    /// Address for Eureka clients; `None` if the protocol adapter is off.
     pub eureka: Option<SocketAddr>,
     /// The settings above whose address is a default that another process may use. The server then starts
-    /// without this front-end.
+    /// without this protocol adapter.
     pub optional_ports: Vec<&'static str>,
     /// Host names under which browsers may reach an HTTP address, in lowercase.
     pub host_names: Vec<String>,
@@ -107,9 +107,9 @@ pub struct ServerConfig {
     pub log_level: LevelFilter,
     /// Format of log lines.
     pub log_format: LogFormat,
-    /// The front-ends that serve clients without an account. `None` for those that listen on loopback.
+    /// The protocol adapters that serve clients without an account. `None` for those that listen on loopback.
     pub anonymous: Option<Vec<Frontend>>,
-    /// The front-ends that accept passwords and tokens without TLS on addresses other than loopback.
+    /// The protocol adapters that accept passwords and tokens without TLS on addresses other than loopback.
     pub plain_logins: Vec<Frontend>,
     /// The networks that the health checks of remote clients may reach; empty for all ordinary addresses.
     pub health_check_networks: Vec<ipnet::IpNet>,
@@ -123,15 +123,15 @@ pub struct ServerConfig {
     pub drain_apply_dubbo: Duration,
     /// The same for other consumers.
     pub drain_apply_other: Duration,
-    /// Maximum size of the journal of instances.
+    /// Maximum size of the event log of instances.
     pub journal_bytes: usize,
     /// Interval at which session expiry is checked.
     pub tick_time: Duration,
-    /// Shortest session time-out; [`ServerConfig::min_session_timeout`] converts it to a duration.
+    /// Shortest session timeout; [`ServerConfig::min_session_timeout`] converts it to a duration.
     pub min_session: SessionBound,
-    /// Longest session time-out; [`ServerConfig::max_session_timeout`] converts it to a duration.
+    /// Longest session timeout; [`ServerConfig::max_session_timeout`] converts it to a duration.
     pub max_session: SessionBound,
-    /// Minimum number of clients that fall silent together for a mass expiry.
+    /// Minimum number of clients that miss heartbeats at the same time for a mass expiry.
     pub mass_expiry_clients: usize,
     /// Percentage of the instances of a service that must remain after a removal on suspicion.
     pub min_remaining_percent: usize,
@@ -145,11 +145,11 @@ pub struct ServerConfig {
     pub mass_expiry_hold: Duration,
     /// Time after which the instances of a lost connection are hidden; zero if they stay until their lease ends.
     pub lost_connection_grace: Duration,
-    /// Whether a member without a majority registers leased instances in its memory.
+    /// Whether a member without quorum registers leased instances in its memory.
     pub provisional_registrations: bool,
     /// The name of this cluster among the sites that follow one another.
     pub site: Option<String>,
-    /// Size of the state from which new data are refused; zero for a quarter of the memory.
+    /// Size of the state from which new data is rejected; zero for a quarter of the memory.
     pub max_state_bytes: usize,
     /// The same for single namespaces, by their ids. `*` stands for each other one.
     pub namespace_quotas: BTreeMap<String, usize>,
@@ -196,7 +196,7 @@ pub struct ServerConfig {
     pub four_letter_words: FourLetterWords,
     /// Those of them that remote clients get.
     pub remote_four_letter_words: FourLetterWords,
-    /// Free space on the file system of the data directory below which writes are refused.
+    /// Free space on the file system of the data directory below which writes are rejected.
     pub disk_reserve: usize,
     /// Size of the log at which a snapshot is taken.
     pub snapshot_log_bytes: usize,
@@ -277,12 +277,12 @@ impl ServerConfig {
         Ok(loaded)
     }
 
-    /// Shortest session time-out.
+    /// Shortest session timeout.
     pub fn min_session_timeout(&self) -> Duration {
         self.min_session.to_duration(self.tick_time)
     }
 
-    /// Longest session time-out.
+    /// Longest session timeout.
     pub fn max_session_timeout(&self) -> Duration {
         self.max_session.to_duration(self.tick_time)
     }
@@ -311,7 +311,7 @@ impl ServerConfig {
         }
     }
 
-    /// The front-ends that serve clients without an account.
+    /// The protocol adapters that serve clients without an account.
     pub(crate) fn anonymous_policy(&self) -> AnonymousPolicy {
         if let Some(named) = &self.anonymous {
             return AnonymousPolicy {
@@ -331,7 +331,7 @@ impl ServerConfig {
         }
     }
 
-    /// The address of a front-end, and its use of TLS.
+    /// The address of a protocol adapter, and its use of TLS.
     pub(crate) fn port_of(&self, frontend: Frontend) -> (Option<SocketAddr>, TlsMode) {
         match frontend {
             Frontend::ZooKeeper => (self.zookeeper, self.zookeeper_tls),
@@ -359,7 +359,7 @@ impl ServerConfig {
         }
     }
 
-    /// Whether a front-end takes passwords and tokens only over TLS, also from its own machine.
+    /// Whether a protocol adapter takes passwords and tokens only over TLS, also from its own host.
     pub fn needs_tls_for_logins(&self, frontend: &str) -> bool {
         let mut ports = self.client_ports();
         let is_remote =
@@ -367,7 +367,7 @@ impl ServerConfig {
         is_remote && !self.plain_logins.iter().any(|plain| plain.name() == frontend)
     }
 
-    /// Describes the ports that are open to all machines, and those that no client can use.
+    /// Describes the ports that are open to all hosts, and those that no client can use.
     pub fn access_warnings(&self) -> Vec<String> {
         let describe = |frontend: Frontend| {
             let ((address, tls), key) = (self.port_of(frontend), frontend.name());
@@ -499,7 +499,7 @@ impl Default for ServerConfig {
             event_storm_window: Duration::from_secs(1),
             reap_interval: Duration::from_secs(60),
             four_letter_words: value::read_only_words(),
-            // The others show paths, sessions, the addresses of clients, or the machine.
+            // The others show paths, sessions, the addresses of clients, or the host.
             remote_four_letter_words: ["isro", "mntr", "ruok", "srvr"].into(),
             disk_reserve: 256 << 20,
             snapshot_log_bytes: 64 << 20,

@@ -2,7 +2,7 @@
 //!
 //! Directories whose names begin with a dot are skipped: `.git`, and the `..data` of a Kubernetes volume. Such a volume
 //! consists of links, so links are followed, but only within the directory: a link in a repository must not publish
-//! the secrets of the machine that imports it.
+//! the secrets of the host that imports it.
 
 use std::collections::HashMap;
 use std::ffi::OsStr;

@@ -1,4 +1,4 @@
-//! The registry server: the ZooKeeper and Dubbo front-ends, the admin API, metrics and the configuration.
+//! The registry server: the ZooKeeper and Dubbo protocol adapters, the admin API, metrics and the configuration.
 //!
 //! This crate knows the protocols and uses a cluster member through [`orana_member`]. It does not know how
 //! the member stores or orders data.

@@ -28,7 +28,7 @@ impl AdvertisedPort {
     }
 }
 
-/// Records the address of this member, or removes an earlier one. Repeats that until there is a majority.
+/// Records the address of this member, or removes an earlier one. Repeats that until there is a quorum.
 pub(crate) async fn announce_address(
     member: MemberHandle,
     port: AdvertisedPort,

@@ -10,10 +10,10 @@ use tokio::net::{TcpListener, TcpStream};
 
 type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Connects to members that have a certificate of the same authority.
+/// Connects to members that have a certificate of the same CA.
 pub(crate) struct TlsTransport(pub(crate) Arc<TlsIdentity>);
 
-/// Accepts members that have a certificate of the same authority.
+/// Accepts members that have a certificate of the same CA.
 pub(crate) struct TlsPeerListener {
     pub(crate) listener: TcpListener,
     pub(crate) identity: Arc<TlsIdentity>,

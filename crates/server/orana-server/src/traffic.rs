@@ -1,4 +1,4 @@
-//! The counters that every front-end has: requests, errors and pushes.
+//! The counters that every protocol adapter has: requests, errors and pushes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use orana_access::Frontend;
 use orana_member::DurationHistogram;
 
-/// Totals of one front-end since the start of the server.
+/// Totals of one protocol adapter since the start of the server.
 #[derive(Debug, Default)]
 pub(crate) struct TrafficCounters {
     pub(crate) requests: AtomicU64,
@@ -17,7 +17,7 @@ pub(crate) struct TrafficCounters {
     pub(crate) pushes: DurationHistogram,
 }
 
-/// The counters of the front-ends that share the HTTP ports.
+/// The counters of the protocol adapters that share the HTTP ports.
 #[derive(Clone)]
 pub(crate) struct HttpTraffic {
     pub(crate) nacos: Arc<TrafficCounters>,

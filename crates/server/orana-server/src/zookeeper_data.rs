@@ -35,7 +35,7 @@ pub struct MoveReport {
     pub ephemeral_nodes: usize,
     /// The sessions.
     pub sessions: usize,
-    /// The shortest time-out of a session, in milliseconds. It limits the time between the two servers.
+    /// The shortest timeout of a session, in milliseconds. It limits the time between the two servers.
     pub shortest_timeout_ms: Option<i32>,
     /// What is left behind, or needs a setting.
     pub warnings: Vec<MoveWarning>,
@@ -71,7 +71,7 @@ pub enum MoveError {
          `--dry-run` to rehearse"
     )]
     StillRunning(String),
-    /// A file is damaged, or the files do not fit together.
+    /// A file is corrupted, or the files do not fit together.
     #[error("cannot use `{}`: {source}; use the data of another member, or check `--data-log-dir`", path.display())]
     Damaged {
         /// The file or directory.

@@ -24,7 +24,7 @@ pub use verdicts::AclVerdicts;
 pub struct AclEntry {
     /// Bits of [`Permission`].
     pub permissions: i32,
-    /// `world`, `digest`, `sasl` or `ip`; before normalisation also `auth`.
+    /// `world`, `digest`, `sasl` or `ip`; before normalization also `auth`.
     #[serde(deserialize_with = "shared_text::deserialize")]
     pub scheme: Arc<str>,
     /// The identity, in the format of the scheme.
@@ -32,7 +32,7 @@ pub struct AclEntry {
     pub id: Arc<str>,
 }
 
-/// A normalised access control list.
+/// A normalized access control list.
 pub type SharedAcl = Arc<[AclEntry]>;
 
 /// An authenticated identity of a client connection.

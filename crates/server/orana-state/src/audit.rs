@@ -1,5 +1,5 @@
 //! The audit log: which client has changed rules, configurations, drains and users, and which requests were
-//! refused. The command that makes a change also writes its entry, so no change can lack one.
+//! rejected. The command that makes a change also writes its entry, so no change can lack one.
 
 mod areas;
 
@@ -26,7 +26,7 @@ pub const USER_SCHEME: &str = "user";
 pub const LOG_IN: &str = "log in";
 /// The action of a user who changes its own password.
 pub const CHANGE_PASSWORD: &str = "change password";
-/// The action of a ZooKeeper client that changes the access list of a node.
+/// The action of a ZooKeeper client that changes the ACL of a node.
 pub const SET_ACCESS_LIST: &str = "set access list";
 /// The action of a backup.
 pub const BACK_UP: &str = "back up";
@@ -53,7 +53,7 @@ const MAX_REASON_BYTES: usize = 2048;
 pub struct AuditedChange {
     /// The description for the audit log.
     pub note: AuditNote,
-    /// The change is refused unless these nodes were last changed by these commands; 0 for a missing node.
+    /// The change is rejected unless these nodes were last changed by these commands; 0 for a missing node.
     pub expected: Vec<(Arc<str>, Zxid)>,
     /// Writes to the tree.
     pub writes: Vec<WriteOp>,
@@ -63,16 +63,16 @@ pub struct AuditedChange {
     pub drain_scope: drain::DrainScope,
 }
 
-/// Describes a change or a refused request. A part of the log format.
+/// Describes a change or a rejected request. A part of the log format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct AuditNote {
     /// A verb such as `drain`.
     pub action: String,
     /// The address, service, key or user.
     pub subject: String,
-    /// The reason that the operator has given, or the reason of the refusal.
+    /// The reason that the operator has given, or the reason of the rejection.
     pub reason: String,
-    /// Whether the request was refused.
+    /// Whether the request was rejected.
     pub is_refusal: bool,
 }
 
@@ -85,7 +85,7 @@ pub struct AuditEntry {
     pub at: i64,
     /// The authenticated user or token; empty for an anonymous client.
     pub user: String,
-    /// The front-end of the client; empty for the server itself.
+    /// The protocol adapter of the client; empty for the server itself.
     pub frontend: String,
     /// The IP address of the client.
     pub address: String,
@@ -97,7 +97,7 @@ pub struct AuditEntry {
     pub texts: Vec<Arc<str>>,
 }
 
-/// User, front-end and IP address of a client; empty if unknown. The first identity has the address.
+/// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
 pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
     let first = identities.first().filter(|first| *first.scheme != *CLIENT_TIME_SCHEME);
@@ -133,7 +133,7 @@ fn shorten(text: &str, max_bytes: usize) -> String {
 }
 
 impl State {
-    /// Changes and refusals, the newest one first.
+    /// Changes and rejections, the newest one first.
     pub fn audit_log(&self) -> impl Iterator<Item = AuditEntry> + '_ {
         let mut areas = AREAS.map(|area| self.newest_records(&[area.name]).peekable());
         let newest = std::iter::from_fn(move || {

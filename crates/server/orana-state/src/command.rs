@@ -33,7 +33,7 @@ pub struct LogEntry {
 /// A command with the data that is needed to authorize it when it is applied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Command {
-    /// The lease of the client. The command is refused if the lease no longer exists when the command is
+    /// The lease of the client. The command is rejected if the lease no longer exists when the command is
     /// applied. `None` for commands of the server itself.
     pub issuer: Option<LeaseId>,
     /// Identities of the client connection, for access control. Other nodes do not know the connection,
@@ -106,7 +106,7 @@ pub enum CommandAction {
     /// Deletes the node if it is an empty container that was used before, or if its time to live has
     /// expired.
     Reap(Arc<str>),
-    /// A write that the front-end rejected. It still consumes a zxid and keeps its position in the order.
+    /// A write that the protocol adapter rejected. It still consumes a zxid and keeps its position in the order.
     Refuse(RefusalReason),
     /// Ends an expired lease, if the leader of this term still leads. A later leader gives every lease its
     /// full period again.
@@ -117,7 +117,7 @@ pub enum CommandAction {
         term: u64,
     },
     /// A client has resumed the lease at the member that sends this command. Commands of its previous
-    /// connection are refused from now on.
+    /// connection are rejected from now on.
     Attach {
         /// The lease.
         lease: LeaseId,
@@ -127,8 +127,8 @@ pub enum CommandAction {
         /// The period that the client has asked for now. It replaces the previous one.
         period_ms: u32,
     },
-    /// Creates a lease with an id that the member has drawn. The client may use the lease already: without a
-    /// majority, it gets the id before the command is applied.
+    /// Creates a lease with an id that the member has drawn. The client may use the lease already: without
+    /// quorum, it gets the id before the command is applied.
     GrantDrawn {
         /// Made by [`LeaseId::drawn`].
         lease: LeaseId,
@@ -167,7 +167,7 @@ pub enum CommandAction {
         /// As in [`Registration::record`].
         #[serde(with = "serde_bytes")]
         record: Vec<u8>,
-        /// The update is refused unless the record was last changed by this command.
+        /// The update is rejected unless the record was last changed by this command.
         expected: Zxid,
     },
     /// Instead of [`CommandAction::Expire`]: the lease becomes a suspect and keeps its registrations.
@@ -209,10 +209,10 @@ pub enum WriteOp {
         /// Full path. With `sequential`, a number is appended.
         #[serde(deserialize_with = "shared_text::deserialize")]
         path: Arc<str>,
-        /// `None` (null) and empty data are different.
+        /// `None` (null) and empty data is different.
         #[serde(with = "serde_bytes")]
         data: Option<Vec<u8>>,
-        /// The requested list, before normalisation.
+        /// The requested list, before normalization.
         acl: Vec<AclEntry>,
         /// When the node is deleted automatically.
         lifetime: NodeLifetime,
@@ -232,7 +232,7 @@ pub enum WriteOp {
         /// Full path.
         #[serde(deserialize_with = "shared_text::deserialize")]
         path: Arc<str>,
-        /// `None` (null) and empty data are different.
+        /// `None` (null) and empty data is different.
         #[serde(with = "serde_bytes")]
         data: Option<Vec<u8>>,
         /// Expected data version, or -1 for any.
@@ -243,12 +243,12 @@ pub enum WriteOp {
         /// Full path.
         #[serde(deserialize_with = "shared_text::deserialize")]
         path: Arc<str>,
-        /// The requested list, before normalisation.
+        /// The requested list, before normalization.
         acl: Vec<AclEntry>,
         /// Expected version of the list, or -1 for any.
         version: i32,
     },
-    /// Checks a version without changing anything. If it differs, the enclosing multi is refused.
+    /// Checks a version without changing anything. If it differs, the enclosing multi is rejected.
     Check {
         /// Full path.
         #[serde(deserialize_with = "shared_text::deserialize")]
@@ -256,18 +256,18 @@ pub enum WriteOp {
         /// Expected data version, or -1 for any.
         version: i32,
     },
-    /// An operation of a multi that the front-end rejected.
+    /// An operation of a multi that the protocol adapter rejected.
     Refuse(RefusalReason),
-    /// Creates a node and the missing directories above it. If the node is refused, no directory is
+    /// Creates a node and the missing directories above it. If the node is rejected, no directory is
     /// created.
     CreateWithParents {
         /// Full path.
         #[serde(deserialize_with = "shared_text::deserialize")]
         path: Arc<str>,
-        /// `None` (null) and empty data are different.
+        /// `None` (null) and empty data is different.
         #[serde(with = "serde_bytes")]
         data: Option<Vec<u8>>,
-        /// The requested list, before normalisation. The new directories get it as well.
+        /// The requested list, before normalization. The new directories get it as well.
         acl: Vec<AclEntry>,
         /// When the node is deleted automatically. The directories are persistent.
         lifetime: NodeLifetime,

@@ -26,7 +26,7 @@ pub struct EnsembleMember {
     pub peer_address: String,
     /// `HOST:PORT` for clients.
     pub client_address: Option<String>,
-    /// Whether the member takes part in majorities.
+    /// Whether the member counts toward quorum.
     pub is_voter: bool,
 }
 
@@ -45,7 +45,7 @@ pub fn ensemble_lines(members: &[EnsembleMember]) -> String {
     let mut lines = String::new();
     for member in listed {
         let (host, port) = split_address(&member.peer_address);
-        // Clients refuse the whole text if the ports for followers and for elections are the same.
+        // Clients reject the whole text if the ports for followers and for elections are the same.
         let second_port = if port == u16::MAX { port - 1 } else { port + 1 };
         let id = server_id(member.id);
         let _ = write!(lines, "server.{id}={host}:{port}:{second_port}:");

@@ -1,4 +1,4 @@
-//! A copy of the state to which one member applies commands that are not in the log. A member without a majority
+//! A copy of the state to which one member applies commands that are not in the log. A member without quorum
 //! keeps provisional registrations in it. A fork is never written to disk.
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::state::State;
 /// The commands of all forks have higher zxids than those of the log.
 const FORK_ORIGIN: i64 = 1 << 61;
 
-/// The scheme of the identity that carries [`Command::client_time`]. No access list can name it.
+/// The scheme of the identity that carries [`Command::client_time`]. No ACL can name it.
 pub(crate) const CLIENT_TIME_SCHEME: &str = "time";
 
 /// What distinguishes a fork from the replicated state.

@@ -79,7 +79,7 @@ impl State {
         })
     }
 
-    /// Whether a version of the text had an access list. The node itself may be gone.
+    /// Whether a version of the text had an ACL. The node itself may be gone.
     pub fn has_protected_versions(&self, path: &str) -> bool {
         self.system_node(&[AREA, path])
             .is_some_and(|versions| self.tree.node(versions).aversion != 0)

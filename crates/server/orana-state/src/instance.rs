@@ -165,7 +165,7 @@ impl InstanceRef<'_> {
         }
     }
 
-    /// Whether an access list hides the data from a client without a password.
+    /// Whether an ACL hides the data from a client without a password.
     pub fn is_protected(&self) -> bool {
         !NodeRef::new(self.state, self.version.slot).permits(Permission::Read, &[])
     }

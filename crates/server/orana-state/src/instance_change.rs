@@ -29,7 +29,7 @@ pub enum InstanceEvent {
     Closed,
     /// Its lease has expired.
     Expired,
-    /// Its lease is overdue, but it stays listed, because many clients fell silent together.
+    /// Its lease is overdue, but it stays listed, because many clients missed heartbeats at the same time.
     HeldBack,
     /// Its client has stopped to send beats.
     Silent,
@@ -81,7 +81,7 @@ pub struct InstanceChange<'a> {
 pub trait InstanceObserver: Send + Sync {
     /// An instance has changed.
     fn instance_changed(&self, change: &InstanceChange<'_>);
-    /// A node or record that is no instance has changed, or the access list of any node.
+    /// A node or record that is no instance has changed, or the ACL of any node.
     fn path_changed(&self, _path: &str) {}
     /// A snapshot has replaced the whole state.
     fn state_replaced(&self) {}

@@ -22,7 +22,7 @@ pub struct InstanceRecord {
     pub enabled: bool,
     /// Whether the client reports that the instance works.
     pub healthy: bool,
-    /// What only clients of the same protocol see. Their front-end defines the format.
+    /// What only clients of the same protocol see. Their protocol adapter defines the format.
     pub details: Option<String>,
     /// The port with TLS. Equal to `port` if the instance has no other one.
     pub tls_port: Option<u16>,
@@ -61,7 +61,7 @@ const COMPRESSED_FORMAT: u8 = 3;
 const MIN_COMPRESSED_BYTES: usize = 512;
 /// The limits of the state count the stored bytes, and lists have the plain ones. Usual records have a ratio of 3.
 const MAX_STORED_RATIO: usize = 8;
-/// LZ4 cannot shrink data further, so a record that claims a larger size is damaged.
+/// LZ4 cannot shrink data further, so a record that claims a larger size is corrupted.
 const MAX_COMPRESSION_RATIO: usize = 255;
 /// The encoded defaults of the fields that the first format lacks.
 const ADDED_FIELDS: [u8; 4] = [0; 4];
@@ -128,7 +128,7 @@ impl InstanceRecord {
         }
     }
 
-    /// `None` if the record is damaged, or if a newer version has written it.
+    /// `None` if the record is corrupted, or if a newer version has written it.
     pub fn decode(bytes: &[u8]) -> Option<InstanceRecord> {
         match bytes.split_first()? {
             (&FORMAT, fields) => postcard::from_bytes(fields).ok(),

@@ -2,7 +2,7 @@
 //! is lost for good.
 //!
 //! Clients of the earlier cluster reconnect with the last zxid that they have seen, which may be newer than
-//! the copy. A server refuses a client that has seen more than itself. And it repeats only the events of
+//! the copy. A server rejects a client that has seen more than itself. And it repeats only the events of
 //! changes with a higher zxid. So the zxids of the new cluster are above all earlier ones, and each node
 //! counts as changed: clients with a watch read it again.
 

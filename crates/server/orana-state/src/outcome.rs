@@ -1,4 +1,4 @@
-//! Outcomes of commands. A refused command is replicated like any other and consumes a zxid.
+//! Outcomes of commands. A rejected command is replicated like any other and consumes a zxid.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub struct AppliedEntry {
 /// The outcome of one command.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CommandOutcome {
-    /// The id of the command. Refused commands have one, too.
+    /// The id of the command. Rejected commands have one, too.
     pub zxid: Zxid,
     /// The effect, or the reason why there was none.
     pub result: Result<CommandEffect, RefusalReason>,
@@ -54,7 +54,7 @@ pub enum CommandEffect {
     AclSet(NodeStat),
     /// The version matches (only inside [`CommandEffect::Multi`]).
     Checked,
-    /// The results of a multi, all with the same zxid. If one operation is refused, no operation has an
+    /// The results of a multi, all with the same zxid. If one operation is rejected, no operation has an
     /// effect and all results are errors.
     Multi(Vec<Result<CommandEffect, RefusalReason>>),
     /// An instance was registered, or its registration was updated.
@@ -117,10 +117,10 @@ pub enum RefusalReason {
     /// The lease of the client no longer exists.
     #[error("lease does not exist")]
     LeaseGone,
-    /// In a multi: this operation was valid, but a later one was refused.
+    /// In a multi: this operation was valid, but a later one was rejected.
     #[error("rolled back")]
     RolledBack,
-    /// In a multi: an earlier operation was refused, so this one was not attempted.
+    /// In a multi: an earlier operation was rejected, so this one was not attempted.
     #[error("not attempted")]
     NotAttempted,
     /// Another leader has renewed the lease since it expired.

@@ -38,7 +38,7 @@ impl State {
         self.relink_owner(slot);
     }
 
-    /// Inserts a node whose own links are already set: updates its neighbours and its owner.
+    /// Inserts a node whose own links are already set: updates its neighbors and its owner.
     pub(crate) fn relink_owner(&mut self, slot: NodeSlot) {
         let node = self.tree.node(slot);
         let (owner, previous, next) = (node.owner, node.previous_owned, node.next_owned);

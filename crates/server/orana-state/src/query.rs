@@ -1,4 +1,4 @@
-//! Read access to the state. Results borrow from the state, so nothing is copied before a front-end
+//! Read access to the state. Results borrow from the state, so nothing is copied before a protocol adapter
 //! encodes it.
 
 use std::borrow::Cow;
@@ -114,7 +114,7 @@ impl<'s> NodeRef<'s> {
         }
     }
 
-    /// The data. `None` (null) and empty data are different. For a [`NodeRef::registration`], this is the
+    /// The data. `None` (null) and empty data is different. For a [`NodeRef::registration`], this is the
     /// record of its protocol.
     pub fn data(&self) -> Option<&'s [u8]> {
         self.state.tree.node(self.slot).data()
@@ -126,7 +126,7 @@ impl<'s> NodeRef<'s> {
         children(self.slot) + self.registrations().map_or(0, children)
     }
 
-    /// The direct children in the order of creation, without instances that are drained, switched off or hidden.
+    /// The direct children in the order of creation, without instances that are drained, disabled or hidden.
     pub fn children(&self) -> impl Iterator<Item = NodeRef<'s>> + use<'s> {
         let (state, tree) = (self.state, self.slot);
         let registrations = self.registrations().into_iter();

@@ -388,7 +388,7 @@ impl State {
 }
 
 impl<'s> NodeRef<'s> {
-    /// The registration that this node stands for, if no ZooKeeper client has created it. Its front-end makes
+    /// The registration that this node stands for, if no ZooKeeper client has created it. Its protocol adapter makes
     /// the data that ZooKeeper clients see.
     pub fn registration(&self) -> Option<RegistrationRef<'s>> {
         self.registration_slot()

@@ -122,7 +122,7 @@ pub struct SettingWrite {
     pub instance: InstanceKey,
     /// An empty setting removes the record.
     pub setting: InstanceSetting,
-    /// The write is refused unless the setting was last changed by this command; 0 if there must be none.
+    /// The write is rejected unless the setting was last changed by this command; 0 if there must be none.
     pub expected: Zxid,
     /// The entry in the audit log; `None` for writes of the server itself.
     pub note: Option<AuditNote>,
@@ -133,7 +133,7 @@ pub struct SettingWrite {
 pub struct StoredSetting {
     /// The instance.
     pub instance: InstanceKey,
-    /// `None` if the record is damaged, or if a newer version has written it.
+    /// `None` if the record is corrupted, or if a newer version has written it.
     pub setting: Option<InstanceSetting>,
     /// The command that has last changed it.
     pub changed: Zxid,

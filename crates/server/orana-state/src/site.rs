@@ -80,7 +80,7 @@ pub struct SiteCopyRef<'s> {
 /// When clients see the instances of other sites.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SitePolicy {
-    /// While no local instance takes calls.
+    /// While no local instance is serving.
     #[default]
     Fallback,
     /// Always, beside the local ones.

@@ -151,7 +151,7 @@ impl State {
     /// Decodes a snapshot.
     ///
     /// # Errors
-    /// [`SnapshotError`] if a block is invalid, missing, damaged or written by a newer version.
+    /// [`SnapshotError`] if a block is invalid, missing, corrupted or written by a newer version.
     pub fn decode<B: AsRef<[u8]>>(blocks: impl IntoIterator<Item = B>) -> Result<State, SnapshotError> {
         let mut reader = decoder::SnapshotDecoder::default();
         for (number, block) in blocks.into_iter().enumerate() {

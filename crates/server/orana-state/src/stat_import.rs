@@ -1,5 +1,5 @@
 //! Gives nodes that were copied from another registry the sequence counters, versions and times of their originals.
-//! Ordinary writes have copied the content before, so access lists and limits have applied as usual.
+//! Ordinary writes have copied the content before, so ACLs and limits have applied as usual.
 //!
 //! Zxids are not imported: they order the commands of this log.
 
@@ -23,7 +23,7 @@ pub const LOG_FORMAT: u32 = 4;
 pub struct StatImport {
     /// The address of that registry, for the audit log.
     pub source: String,
-    /// Each one is applied or refused by itself.
+    /// Each one is applied or rejected by itself.
     pub stats: Vec<ImportedStat>,
 }
 
@@ -34,7 +34,7 @@ pub struct ImportedStat {
     pub path: Arc<str>,
     /// The number of the next sequential child. A higher one stays, so that no number is issued twice.
     pub counter: Option<i32>,
-    /// Versions and times are refused unless this command has last changed the data.
+    /// Versions and times are rejected unless this command has last changed the data.
     pub expected: Zxid,
     /// Only for a node of the tree.
     pub versions: Option<ImportedVersions>,

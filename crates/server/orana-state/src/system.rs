@@ -28,7 +28,7 @@ pub struct RecordWrite {
     /// The new content. `None` removes the record, which must have no records below it.
     #[serde(with = "serde_bytes")]
     pub data: Option<Vec<u8>>,
-    /// The write is refused unless the record was last changed by this command; 0 if it must not exist.
+    /// The write is rejected unless the record was last changed by this command; 0 if it must not exist.
     pub expected: Option<Zxid>,
 }
 
@@ -110,7 +110,7 @@ impl State {
         })
     }
 
-    /// Returns the present record, or the reason why the write would be refused.
+    /// Returns the present record, or the reason why the write would be rejected.
     pub(crate) fn check_record(&self, write: &RecordWrite) -> Result<Option<NodeSlot>, RefusalReason> {
         let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
         if names.is_empty() || names.iter().any(|name| name.is_empty()) {

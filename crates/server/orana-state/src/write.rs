@@ -1,5 +1,5 @@
 //! Applies write operations. The checks have the same order as in ZooKeeper's `PrepRequestProcessor`,
-//! because the client sees the first refusal.
+//! because the client sees the first rejection.
 
 use std::sync::Arc;
 
@@ -223,7 +223,7 @@ impl State {
         for name in siblings {
             let above_slot = self.tree.find(above).ok_or(RefusalReason::NoNode)?;
             if self.tree.child(above_slot, name.as_bytes()).is_none() {
-                // The node does not need this directory, so it is created even if this one is refused.
+                // The node does not need this directory, so it is created even if this one is rejected.
                 let _ = create(self, &format!("{}/{name}", above.trim_end_matches('/')));
             }
         }

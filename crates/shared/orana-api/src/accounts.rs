@@ -4,12 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Page, TextList, TimeSpan};
 
-/// The rights of an account. From `viewer` on, each role includes the previous ones.
+/// The permissions of an account. From `viewer` on, each role includes the previous ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// For the token of a deployment: starts, follows and ends the drains of its own instances, and reads nothing else.
+    /// For the token of a deployment: starts, watches and ends the drains of its own instances, and reads nothing else.
     Drainer,
     /// Reads, and makes dry runs.
     #[default]
@@ -29,9 +29,9 @@ display_as_name!(Role);
 pub struct User {
     /// Unique among the users.
     pub name: String,
-    /// Its rights.
+    /// Its role.
     pub role: Role,
-    /// The places where the rights apply; empty for all.
+    /// The scopes in which the role applies; empty for all.
     pub patterns: Vec<String>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: bool,
@@ -40,19 +40,19 @@ pub struct User {
     pub by_certificate: bool,
 }
 
-/// An account for a program.
+/// An account for a script or an application.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Token {
     /// Unique among the tokens.
     pub name: String,
-    /// Its rights.
+    /// Its role.
     pub role: Role,
-    /// The places where the rights apply; empty for all.
+    /// The scopes in which the role applies; empty for all.
     pub patterns: Vec<String>,
-    /// Its end, in milliseconds since 1970.
+    /// When it expires, in milliseconds since the Unix epoch.
     pub expires_at: Option<i64>,
-    /// Its last use, to within an hour, in milliseconds since 1970.
+    /// Its last use, to within an hour, in milliseconds since the Unix epoch.
     pub used_at: Option<i64>,
 }
 
@@ -85,7 +85,7 @@ pub struct AddUser {
     pub password: String,
     /// `viewer` if absent.
     pub role: Option<Role>,
-    /// The places where the rights apply, such as `service:shop*`, or `read:service:bank` for reading only.
+    /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
     pub patterns: Option<TextList>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: Option<bool>,
@@ -104,11 +104,11 @@ pub struct ChangeUser {
     /// The user.
     #[serde(skip)]
     pub name: String,
-    /// 8 to 1,024 bytes. A new one ends all sessions of the user.
+    /// 8 to 1,024 bytes. A new one closes all sessions of the user.
     pub password: Option<String>,
-    /// Its rights.
+    /// Its role.
     pub role: Option<Role>,
-    /// The places where the rights apply; empty for all.
+    /// The scopes in which the role applies; empty for all.
     pub patterns: Option<TextList>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5. A change needs `password`.
     pub digest_md5: Option<bool>,
@@ -158,7 +158,7 @@ pub struct AddToken {
     pub name: String,
     /// `viewer` if absent.
     pub role: Option<Role>,
-    /// The places where the rights apply, such as `service:shop*`, or `read:service:bank` for reading only.
+    /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
     pub patterns: Option<TextList>,
     /// Its lifetime; endless if absent.
     #[serde(rename = "for")]
@@ -172,7 +172,7 @@ endpoint!(AddToken => NewToken, POST "/v1/tokens", Json);
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NewToken {
-    /// Name and rights.
+    /// Name and permissions.
     #[serde(flatten)]
     pub account: Token,
     /// The value for `Authorization: Bearer`. The server keeps only its hash.
@@ -218,7 +218,7 @@ pub struct LogIn {
 }
 endpoint!(LogIn => Login, POST "/v1/session", Json);
 
-/// A new session. The response also sets the ticket as a cookie.
+/// A new session. The response also sets the session token as a cookie.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Login {
@@ -227,16 +227,16 @@ pub struct Login {
     pub user: User,
     /// The value for the cookie or for `Authorization: Bearer`.
     pub ticket: String,
-    /// After the set-up: what needs a user or a token from now on.
+    /// After the setup: what needs a user or a token from now on.
     pub notice: Option<String>,
 }
 
-/// Changes the password of the user who sends the request. All its sessions end, and a new one starts.
+/// Changes the password of the user who sends the request. All of the user's sessions are closed, and a new one starts.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ChangePassword {
-    /// The present password.
+    /// The current password.
     pub current: String,
     /// The new one, 8 to 1,024 bytes.
     pub password: String,
@@ -248,12 +248,12 @@ endpoint!(ChangePassword => Login, PUT "/v1/session/password", Json);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetSession {
-    /// The ticket; if absent, the one in `Authorization` or in the cookie.
+    /// The session token; if absent, the one in `Authorization` or in the cookie.
     pub ticket: Option<String>,
 }
 endpoint!(GetSession => Session, GET "/v1/session", Query);
 
-/// The client of a request. The response also sets the ticket as a cookie.
+/// The client of a request. The response also sets the session token as a cookie.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Session {
@@ -261,16 +261,16 @@ pub struct Session {
     pub name: Option<String>,
     /// `null` if the client may do nothing but log in.
     pub role: Option<Role>,
-    /// The places where the role applies; empty for all.
+    /// The scopes in which the role applies; empty for all.
     pub patterns: Vec<String>,
     /// Whether the first administrator has yet to be created.
     pub needs_setup: bool,
     /// Whether the server runs in development mode, without accounts or authentication.
     #[serde(default)]
     pub development_mode: bool,
-    /// Why this member refuses writes.
+    /// Why this member rejects writes.
     pub read_only: Option<String>,
-    /// The extended ticket.
+    /// The extended session token.
     pub ticket: Option<String>,
 }
 
@@ -279,12 +279,12 @@ pub struct Session {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LogOut {
-    /// The ticket; if absent, the one in `Authorization` or in the cookie.
+    /// The session token; if absent, the one in `Authorization` or in the cookie.
     pub ticket: Option<String>,
 }
 endpoint!(LogOut => EndedSession, DELETE "/v1/session", Query);
 
-/// The end of a session. The response also removes the cookie.
+/// The result of a logout. The response also removes the cookie.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct EndedSession {
@@ -292,7 +292,7 @@ pub struct EndedSession {
     pub ticket: String,
 }
 
-/// The name of the cookie with the ticket. With the prefix `__Host-`, a browser accepts it only from this host
+/// The name of the cookie with the session token. With the prefix `__Host-`, a browser accepts it only from this host
 /// and over TLS.
 pub fn session_cookie_name(is_encrypted: bool) -> &'static str {
     if is_encrypted {

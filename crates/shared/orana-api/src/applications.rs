@@ -110,7 +110,7 @@ pub struct GetApplicationGraph {
 }
 endpoint!(GetApplicationGraph => ApplicationGraph, GET "/v1/applications/{name}/graph", Query, path(name));
 
-/// The neighbours of an application, the busiest one first.
+/// The neighbors of an application, the busiest one first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ApplicationGraph {
@@ -175,6 +175,6 @@ pub struct AddressRegistration {
     pub service: String,
     /// The namespace of the service.
     pub namespace: String,
-    /// The time until its lease ends without a renewal, if this member knows it.
+    /// The time until its lease expires without a renewal, if this member knows it.
     pub expires_in_ms: Option<u64>,
 }

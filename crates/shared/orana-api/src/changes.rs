@@ -43,7 +43,7 @@ pub enum LoadBalancer {
     RoundRobin,
     /// The provider with the fewest running calls.
     LeastActive,
-    /// The provider that has answered fastest.
+    /// The provider that has responded fastest.
     ShortestResponse,
     /// By the first argument.
     ConsistentHash,
@@ -72,7 +72,7 @@ impl std::str::FromStr for CallTimeout {
     }
 }
 
-/// Writes the rules for an intent.
+/// Writes the rules for a rule template.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -132,7 +132,7 @@ pub struct ApplyIntent {
 endpoint!(ApplyIntent => ChangeResult, POST "/v1/changes", Json, dry_run(dry_run));
 
 impl ApplyIntent {
-    /// An intent whose other fields are absent.
+    /// A rule template whose other fields are absent.
     pub fn new(intent: IntentKind) -> ApplyIntent {
         ApplyIntent {
             intent,
@@ -173,7 +173,7 @@ pub struct ChangeResult {
     pub revision: i64,
     /// Whether it was only planned.
     pub dry_run: bool,
-    /// When the server undoes it, in milliseconds since 1970.
+    /// When the server undoes it, in milliseconds since the Unix epoch.
     pub revert_at: Option<i64>,
     /// The configurations that it changes.
     pub writes: Vec<ConfigWrite>,
@@ -195,7 +195,7 @@ pub struct ConfigWrite {
     pub name: ConfigName,
     /// The value for the next `If-Match`.
     pub etag: String,
-    /// The difference of the texts, in the unified format.
+    /// The content diff, in the unified format.
     pub diff: String,
 }
 
@@ -263,7 +263,7 @@ pub struct UnjudgedConsumers {
 pub enum AuditResult {
     /// It was carried out.
     Done,
-    /// It was refused.
+    /// It was rejected.
     Refused,
 }
 display_as_name!(AuditResult);
@@ -272,11 +272,11 @@ display_as_name!(AuditResult);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct AuditEntry {
-    /// The revision as a text; the id of a change.
+    /// The revision as a string; the id of a change.
     pub id: String,
     /// The number of the command.
     pub revision: i64,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub at: i64,
     /// `null` for an anonymous client, and for the server.
     pub user: Option<String>,
@@ -292,7 +292,7 @@ pub struct AuditEntry {
     pub subject: String,
     /// The namespaces that it concerns; empty if it concerns the server as a whole.
     pub namespaces: Vec<String>,
-    /// The reason that the client has given, or that of the refusal.
+    /// The reason that the client has given, or that of the rejection.
     pub reason: Option<String>,
     /// Whether it had an effect.
     pub result: AuditResult,
@@ -319,7 +319,7 @@ macro_rules! audit_request {
             pub q: Option<String>,
             /// Only entries that concern this namespace.
             pub namespace: Option<String>,
-            /// `false` leaves out the mappings and metadata that Dubbo applications write by themselves.
+            /// `false` leaves out the mappings and metadata that Dubbo applications write automatically.
             pub routine: Option<bool>,
             /// The earliest time.
             pub from: Option<PointInTime>,
@@ -329,7 +329,7 @@ macro_rules! audit_request {
             pub before: Option<i64>,
             /// The most entries; 50 if absent.
             pub size: Option<u32>,
-            /// Answers with a file of all entries instead of a page.
+            /// Responds with a file of all entries instead of a page.
             pub format: Option<ExportFormat>,
         }
 
@@ -350,7 +350,7 @@ macro_rules! audit_request {
 }
 
 audit_request! {
-    /// Lists changes and refusals, the newest one first.
+    /// Lists changes and rejections, the newest one first.
     ListAudit
 }
 endpoint!(ListAudit => AuditLog, GET "/v1/audit", Query);
@@ -405,7 +405,7 @@ pub struct ChangeDetails {
     pub entry: AuditEntry,
     /// Its differences, as far as the history still has them.
     pub writes: Vec<ConfigWrite>,
-    /// When the server undoes it, in milliseconds since 1970.
+    /// When the server undoes it, in milliseconds since the Unix epoch.
     pub revert_at: Option<i64>,
 }
 

@@ -29,7 +29,7 @@ pub struct ClientList {
     pub protocols: BTreeMap<String, usize>,
     /// The number of those that lack the newest version of a list or a configuration.
     pub behind: usize,
-    /// The addresses of the members that did not answer. Their clients are missing.
+    /// The addresses of the members that did not respond. Their clients are missing.
     pub silent_members: Vec<String>,
     /// The rows.
     pub clients: Vec<Client>,
@@ -50,9 +50,9 @@ pub enum ClientKind {
     Stream,
     /// All processes of one host that ask over HTTP again and again.
     Poll,
-    /// A host whose instances are renewed over HTTP, and which follows nothing.
+    /// A host whose instances are renewed over HTTP, and which has no subscriptions.
     Renewal,
-    /// A session or a connection that has ended. Its registrations stay until its lease expires.
+    /// A session or a connection that has closed. Its registrations stay until its lease expires.
     Disconnected,
 }
 display_as_name!(ClientKind);
@@ -77,7 +77,7 @@ pub struct Client {
     pub sdk: Option<String>,
     /// The address of the member that serves it.
     pub member: Option<String>,
-    /// The start of its connection, or else its first registration, in milliseconds since 1970.
+    /// The start of its connection, or else its first registration, in milliseconds since the Unix epoch.
     pub since: Option<i64>,
     /// The lease of its connection. That of a ZooKeeper session is the id of the session.
     pub lease: Option<String>,
@@ -85,7 +85,7 @@ pub struct Client {
     pub namespaces: Vec<String>,
     /// The number of instances that it has registered.
     pub registrations: usize,
-    /// The number of lists that it follows.
+    /// The number of lists that it subscribes to.
     pub subscriptions: usize,
     /// The number of configurations and rules that it listens to.
     pub configs: usize,
@@ -125,11 +125,11 @@ pub enum UseKind {
     Registers,
     /// It has registered as a consumer of a service.
     Calls,
-    /// It follows the list of a service.
+    /// It subscribes to the list of a service.
     Subscribes,
-    /// It follows the list of all applications, as Eureka clients do.
+    /// It subscribes to the list of all applications, as Eureka clients do.
     SubscribesToAll,
-    /// It follows a configuration or a rule.
+    /// It listens to a configuration or a rule.
     Listens,
     /// It owns another ephemeral node, such as a lock.
     Owns,
@@ -143,15 +143,15 @@ display_as_name!(UseKind);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum UseState {
-    /// The instance takes calls.
+    /// The instance is serving.
     TakesCalls,
-    /// The instance is registered, but takes no calls.
+    /// The instance is registered, but is not serving.
     TakesNoCalls,
     /// The client has the newest version.
     Current,
     /// It has not received or confirmed the newest version.
     Behind,
-    /// What it follows does not exist.
+    /// What it subscribes to does not exist.
     Missing,
 }
 display_as_name!(UseState);
@@ -164,7 +164,7 @@ pub struct ClientUse {
     pub kind: UseKind,
     /// Its namespace.
     pub namespace: String,
-    /// The name of a service, the key of a configuration, or the path of a node; empty for all applications.
+    /// The name of a service, the data ID of a configuration, or the path of a node; empty for all applications.
     pub name: String,
     /// The group of a service or a configuration.
     pub group: Option<String>,
@@ -174,8 +174,8 @@ pub struct ClientUse {
     pub address: Option<String>,
     /// `null` if there is nothing to say.
     pub state: Option<UseState>,
-    /// The number of instances of a followed service that take calls.
+    /// The number of instances of a subscribed service that are serving.
     pub instances: Option<usize>,
-    /// The time of a registration, in milliseconds since 1970.
+    /// The time of a registration, in milliseconds since the Unix epoch.
     pub since: Option<i64>,
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::overview::OpenProblem;
 use crate::status::ProvisionalChanges;
 
-/// The path of the backup. The answer is a stream of bytes for `orana backup restore`.
+/// The path of the backup. The response is a stream of bytes for `orana backup restore`.
 pub const BACKUP_PATH: &str = "/v1/backup";
 
 /// The role of a member.
@@ -37,7 +37,7 @@ endpoint!(GetCluster => Cluster, GET "/v1/cluster", Query);
 pub struct Cluster {
     /// Its id; `null` for a server that was never a member of a cluster.
     pub cluster: Option<String>,
-    /// The member that has answered.
+    /// The member that has responded.
     pub member: String,
     /// The leader, if there is one.
     pub leader: Option<String>,
@@ -45,7 +45,7 @@ pub struct Cluster {
     pub members: Vec<ClusterMember>,
     /// The reason, if this member was removed. The other fields are then out of date.
     pub removal: Option<String>,
-    /// What this member keeps in its memory, because it has no majority; absent otherwise.
+    /// What this member keeps in its memory, because it has lost quorum; absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provisional: Option<ProvisionalChanges>,
 }
@@ -62,15 +62,15 @@ pub struct ClusterMember {
     pub address: String,
     /// Its address for clients, if its operator has declared one.
     pub client_address: Option<String>,
-    /// Whether the leader reaches it; `null` if the leader did not answer.
+    /// Whether the leader reaches it; `null` if the leader did not respond.
     pub reachable: Option<bool>,
     /// The number of log entries that it lacks.
     pub lag: Option<u64>,
     /// Its version of Orana.
     pub version: Option<String>,
-    /// Its client connections; `null` if it did not answer.
+    /// Its client connections; `null` if it did not respond.
     pub connections: Option<u64>,
-    /// Its disk; `null` if it did not answer.
+    /// Its disk; `null` if it did not respond.
     pub disk: Option<MemberDisk>,
 }
 
@@ -82,7 +82,7 @@ pub struct MemberDisk {
     pub free: Option<u64>,
     /// Whether the free space is below the reserve.
     pub writes_refused: bool,
-    /// Whether the disk does not work.
+    /// Whether the disk is failing.
     pub failed: bool,
 }
 
@@ -170,17 +170,17 @@ endpoint!(GetCentre => Centre, GET "/v1/centre", Query);
 pub struct Centre {
     /// The number of the latest command that the member has applied.
     pub revision: i64,
-    /// Whether a majority of the members is connected.
+    /// Whether the cluster has quorum.
     pub majority: bool,
     /// All members.
     pub members: Vec<CentreMember>,
-    /// The id of the member that has answered.
+    /// The id of the member that has responded.
     #[serde(default)]
     pub member: String,
     /// The problems of members and cluster, the most urgent one first.
     #[serde(default)]
     pub problems: Vec<OpenProblem>,
-    /// When a member last began to send a backup, in milliseconds since 1970.
+    /// When a member last began to send a backup, in milliseconds since the Unix epoch.
     pub last_backup_at: Option<i64>,
 }
 
@@ -189,11 +189,11 @@ pub struct Centre {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum MemberState {
-    /// It answers and can write.
+    /// It is reachable and can write.
     Ok,
-    /// Its disk is full or does not work.
+    /// Its disk is full or failing.
     ReadOnly,
-    /// It does not answer.
+    /// It is not responding.
     Unreachable,
 }
 display_as_name!(MemberState);
@@ -226,7 +226,7 @@ pub struct CentreMember {
     pub load: MemberLoad,
 }
 
-/// The load of a member. Each field is `null` if the member did not answer.
+/// The load of a member. Each field is `null` if the member did not respond.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct MemberLoad {
@@ -258,13 +258,13 @@ pub struct MemberLoad {
     pub clients: Option<usize>,
     /// The estimated memory of the state.
     pub state_bytes: Option<u64>,
-    /// The size of the state from which it refuses new data; `null` if there is no limit.
+    /// The size of the state from which it rejects new data; `null` if there is no limit.
     pub state_limit_bytes: Option<u64>,
     /// Its log and its snapshot on disk.
     pub disk_used_bytes: Option<u64>,
     /// The duration of a flush, if its disk is slow.
     pub slow_flush_ms: Option<u64>,
-    /// When the first of its certificates expires, in milliseconds since 1970.
+    /// When the first of its certificates expires, in milliseconds since the Unix epoch.
     pub certificate_expires_at: Option<i64>,
     /// Why its latest scheduled backup has failed; `null` if it has not.
     pub backup_failure: Option<String>,
@@ -275,7 +275,7 @@ pub struct MemberLoad {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetMetricHistory {
-    /// The id of the member; the one that answers if absent.
+    /// The id of the member; the one that handles the request if absent.
     pub member: Option<String>,
 }
 endpoint!(GetMetricHistory => MetricHistory, GET "/v1/centre/history", Query);
@@ -296,13 +296,13 @@ pub struct MetricHistory {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct MetricSample {
-    /// The end of the step, in milliseconds since 1970.
+    /// The end of the step, in milliseconds since the Unix epoch.
     pub at: i64,
-    /// The requests of all front-ends, per second.
+    /// The requests of all protocols, per second.
     pub requests: f64,
     /// Those that have failed, per second.
     pub errors: f64,
-    /// The pushes of all front-ends, per second.
+    /// The pushes of all protocols, per second.
     pub pushes: f64,
     /// The 99th percentile of the flushes of the log.
     pub flush_p99_ms: Option<f64>,
@@ -310,6 +310,6 @@ pub struct MetricSample {
     pub commit_p99_ms: Option<f64>,
     /// The 99th percentile of the time from a change to its push.
     pub push_p99_ms: Option<f64>,
-    /// The clients of each front-end.
+    /// The clients of each protocol.
     pub clients: BTreeMap<String, usize>,
 }

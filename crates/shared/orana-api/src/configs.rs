@@ -1,4 +1,4 @@
-//! Configurations with their versions, gray releases and drafts. A rule is a configuration that Dubbo reads,
+//! Configurations with their versions, canary releases and drafts. A rule is a configuration that Dubbo reads,
 //! so each request for one configuration also has a path below `/v1/rules`.
 
 mod drafts;
@@ -15,7 +15,7 @@ use crate::changes::ChangeResult;
 use crate::rules::RuleClause;
 use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpan};
 
-/// The largest text of a configuration, for all protocols.
+/// The largest content of a configuration, for all protocols.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;
 
 /// The name of a configuration.
@@ -26,7 +26,7 @@ pub struct ConfigName {
     pub namespace: String,
     /// Such as `DEFAULT_GROUP` or `dubbo`.
     pub group: String,
-    /// The key; Nacos calls it the data id.
+    /// The data ID.
     pub key: String,
 }
 
@@ -84,7 +84,7 @@ impl PathField for ConfigPath {
     }
 }
 
-/// What a version has besides its text.
+/// What a version has besides its content.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigAttributes {
@@ -98,15 +98,15 @@ pub struct ConfigAttributes {
     pub application: String,
 }
 
-/// A version of a configuration, without its text. Fields are `null` if the history no longer has them.
+/// A version of a configuration, without its content. Fields are `null` if the history no longer has them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct VersionSummary {
     /// Its number, from 1.
     pub version: Option<u64>,
-    /// When it was written, in milliseconds since 1970.
+    /// When it was written, in milliseconds since the Unix epoch.
     pub at: Option<i64>,
-    /// The size of its text; 0 for a deletion.
+    /// The size of its content; 0 for a deletion.
     pub bytes: Option<usize>,
     /// Its attributes.
     #[serde(flatten)]
@@ -127,26 +127,26 @@ pub struct VersionSummary {
     pub change: Option<String>,
 }
 
-/// A configuration with its present version.
+/// A configuration with its current version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigSummary {
     /// Its name.
     #[serde(flatten)]
     pub name: ConfigName,
-    /// Its present version.
+    /// Its current version.
     #[serde(flatten)]
     pub current: VersionSummary,
-    /// The start of its open gray release, in milliseconds since 1970.
+    /// The start of its active canary release, in milliseconds since the Unix epoch.
     pub gray_since: Option<i64>,
 }
 
 list_request! {
-    /// Lists the configurations that are no rules. `q` also searches their texts.
+    /// Lists the configurations that are not rules. `q` also searches their contents.
     pub struct ListConfigs {
         /// Only this namespace; all if absent.
         pub namespace: Option<String>,
-        /// Only this group. Without it, the mappings and metadata that Dubbo writes by itself are left out.
+        /// Only this group. Without it, the mappings and metadata that Dubbo writes automatically are skipped.
         pub group: Option<String>,
         /// Only this format, such as `yaml`.
         #[serde(rename = "type")]
@@ -172,7 +172,7 @@ pub struct ConfigList {
     pub page: Page,
     /// The rows.
     pub configs: Vec<ConfigSummary>,
-    /// False if the search had no time for all texts.
+    /// False if the search timed out before it covered all configurations.
     pub complete: bool,
     /// Only if the request asks for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -193,13 +193,13 @@ pub struct ConfigListDetails {
     pub tags: Vec<String>,
     /// The number of deleted configurations that can be restored.
     pub deleted: usize,
-    /// The number of open gray releases.
+    /// The number of active canary releases.
     pub gray_releases: usize,
     /// One for each row, in the same order.
     pub activity: Vec<ConfigActivity>,
 }
 
-/// Who follows and edits a configuration.
+/// Who listens to and edits a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigActivity {
@@ -220,7 +220,7 @@ pub enum RuleState {
     Disabled,
     /// No registered service or application has its name.
     NoMatch,
-    /// Its text has an error.
+    /// Its content has an error.
     Invalid,
     /// It is stored outside the group where Dubbo looks.
     Misplaced,
@@ -234,7 +234,7 @@ pub struct RuleSummary {
     /// The configuration.
     #[serde(flatten)]
     pub config: ConfigSummary,
-    /// The end of its key, such as `configurators` or `tag-router`.
+    /// The suffix of its data ID, such as `configurators` or `tag-router`.
     pub kind: String,
     /// The application, or `INTERFACE:VERSION:GROUP`.
     pub subject: String,
@@ -282,36 +282,36 @@ pub struct GetConfig {
 }
 endpoint!(GetConfig => Config, GET "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Query, path(config));
 
-/// A configuration with its text.
+/// A configuration with its content.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Config {
-    /// Its name and its present version.
+    /// Its name and its current version.
     #[serde(flatten)]
     pub summary: ConfigSummary,
-    /// Its text. Viewers see no secrets.
+    /// Its content. Viewers see no secrets.
     pub text: ContentBytes,
-    /// The text as viewers see it, if it differs from `text`.
+    /// The content as viewers see it, if it differs from `text`.
     pub masked_text: Option<ContentBytes>,
-    /// The syntax that is checked: its format, or else the end of its key. That of a rule is `yaml`.
+    /// The syntax that is checked: its format, or else the suffix of its data ID. That of a rule is `yaml`.
     #[serde(default)]
     pub syntax: String,
     /// The value for `If-Match`.
     pub etag: String,
     /// The number of the command that has written it.
     pub revision: i64,
-    /// Findings about its syntax.
+    /// Syntax errors and warnings.
     pub warnings: Vec<String>,
     /// The same with codes and arguments.
     #[serde(default)]
     pub findings: Vec<Message>,
-    /// The clients of all members that follow it.
+    /// The clients of all members that listen to it.
     pub listeners: Vec<ConfigListener>,
-    /// Its open gray release.
+    /// Its active canary release.
     pub gray: Option<GrayRelease>,
-    /// The clients that get the text of a gray release by address.
+    /// The clients that get the content of a canary release by address.
     pub gray_addresses: Option<Vec<String>>,
-    /// The text of the gray release.
+    /// The content of the canary release.
     pub gray_text: Option<String>,
 }
 
@@ -334,7 +334,7 @@ pub struct PutConfig {
     pub tags: Option<String>,
     /// The application that it belongs to.
     pub application: Option<String>,
-    /// The `etag` of the text that this one replaces, or `*` for any.
+    /// The `etag` of the content that this one replaces, or `*` for any.
     pub if_match: Option<String>,
     /// `*` if the configuration must be new.
     pub if_none_match: Option<String>,
@@ -474,14 +474,14 @@ endpoint!(
     path(config, number)
 );
 
-/// A version with its text.
+/// A version with its content.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigVersion {
     /// Its number, author and attributes.
     #[serde(flatten)]
     pub summary: VersionSummary,
-    /// Its text; empty for a deletion. Viewers see no secrets.
+    /// Its content; empty for a deletion. Viewers see no secrets.
     pub text: ContentBytes,
 }
 

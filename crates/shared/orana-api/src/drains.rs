@@ -9,7 +9,7 @@ use crate::{Page, Protocol, TimeSpan};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Drain {
-    /// The address, followed by `@NAMESPACE` if the drain holds in only one. Requests accept it as their address.
+    /// The address, followed by `@NAMESPACE` if the drain applies in only one. Requests accept it as their address.
     pub id: String,
     /// `HOST` or `HOST:PORT`; `*` for a whole site.
     pub address: String,
@@ -19,17 +19,17 @@ pub struct Drain {
     /// The other site to which the instances belong, if they do. The drain hides them at this site only.
     #[serde(default)]
     pub remote_site: Option<String>,
-    /// The only namespace in which it holds; `null` if it holds in all.
+    /// The only namespace in which it applies; `null` if it applies in all.
     pub namespace: Option<String>,
     /// The namespaces of its services.
     pub namespaces: Vec<String>,
     /// The number of the command that has started it.
     pub revision: i64,
-    /// Its start, in milliseconds since 1970.
+    /// Its start, in milliseconds since the Unix epoch.
     pub at: i64,
-    /// Its end, in milliseconds since 1970.
+    /// When it expires, in milliseconds since the Unix epoch.
     pub until: Option<i64>,
-    /// Whether it ends with the process.
+    /// Whether it ends when the process exits.
     pub until_exit: bool,
     /// The user, or the address of an anonymous client.
     pub by: String,
@@ -64,15 +64,15 @@ pub struct DrainStatus {
     pub state: DrainState,
     /// Whether the instance can be stopped.
     pub safe: bool,
-    /// The time from which it can, in milliseconds since 1970; `null` while `telling`.
+    /// The time from which it can, in milliseconds since the Unix epoch; `null` while `telling`.
     pub safe_at: Option<i64>,
     /// The subscribers of its services, also those at the sites that follow this one.
     pub consumers: DrainConsumers,
-    /// The addresses of the members that did not answer. `consumers` lacks their clients.
+    /// The addresses of the members that did not respond. `consumers` lacks their clients.
     pub silent_members: Vec<String>,
     /// The calls that it has reported; `null` if it sends no statistics.
     pub calls_last_minute: Option<u64>,
-    /// The other namespaces in which the address still takes calls. `safe` says nothing about their consumers.
+    /// The other namespaces in which the address is still serving. `safe` says nothing about their consumers.
     #[serde(default)]
     pub serves_elsewhere: Vec<String>,
     /// The sites that follow this one.
@@ -137,12 +137,12 @@ pub struct DrainList {
 pub struct StartDrain {
     /// `HOST` or `HOST:PORT`.
     pub address: String,
-    /// The drain holds only in this namespace; in all if absent.
+    /// The drain applies only in this namespace; in all if absent.
     pub namespace: Option<String>,
     /// The drain ends after this time.
     #[serde(rename = "for")]
     pub duration: Option<TimeSpan>,
-    /// The drain ends with the process.
+    /// The drain ends when the process exits.
     #[serde(default)]
     pub until_exit: bool,
     /// Also drains the last instance of a service, or an address without instances.
@@ -217,7 +217,7 @@ pub struct DrainPreview {
     pub services: Vec<DrainedService>,
     /// The addresses without an instance. Their drain needs `force`.
     pub vacant: Vec<String>,
-    /// The other namespaces in which the addresses go on taking calls.
+    /// The other namespaces in which the addresses keep serving.
     pub serves_elsewhere: Vec<String>,
 }
 
@@ -229,7 +229,7 @@ pub struct DrainedService {
     pub id: String,
     /// Its namespace.
     pub namespace: String,
-    /// The number of its instances that take calls now.
+    /// The number of its instances that are serving now.
     pub taking_calls: usize,
     /// Their number after the drain.
     pub remaining: usize,

@@ -25,7 +25,7 @@ pub enum RequestInput {
 
 /// A request of an operator.
 ///
-/// Its serialised form has the fields of the query or of the JSON body. The server also reads the fields
+/// Its serialized form has the fields of the query or of the JSON body. The server also reads the fields
 /// `reason`, `if_match`, `if_none_match` and `idempotency_key` from the headers `Orana-Reason`, `If-Match`,
 /// `If-None-Match` and `Idempotency-Key`.
 pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
@@ -73,7 +73,7 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The request as a client sends it.
     ///
     /// # Errors
-    /// If a field cannot be serialised.
+    /// If a field cannot be serialized.
     fn encode(&self) -> Result<EncodedRequest, EncodeError> {
         // The condition is a constant, so only one of the two serializers is compiled for each request type.
         if const { matches!(Self::INPUT, RequestInput::Json) } {
@@ -141,7 +141,7 @@ impl EncodedRequest {
     }
 }
 
-/// A request could not be serialised.
+/// A request could not be serialized.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot encode the request: {0}")]
 pub struct EncodeError(String);

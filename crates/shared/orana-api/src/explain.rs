@@ -78,7 +78,7 @@ pub struct CallExplanation {
     pub timeout: NumberSetting,
     /// The consumer's setting `mock`.
     pub mock: Option<TextSetting>,
-    /// Further remarks.
+    /// Additional notes.
     pub notes: Vec<String>,
     /// Why the call leaves this site, or why it stays. Empty if this site follows no other.
     #[serde(default)]
@@ -109,7 +109,7 @@ pub struct RoutingStage {
     pub after: usize,
     /// The addresses of the removed providers.
     pub removed: Vec<String>,
-    /// What the rule says; `null` if the stage is no rule.
+    /// What the rule says; `null` if the stage is not a rule.
     pub clause: Option<RuleClause>,
 }
 
@@ -121,13 +121,13 @@ pub struct CallCandidate {
     pub address: String,
     /// The other site at which it is registered; `null` for a provider of this site.
     pub site: Option<String>,
-    /// Its present weight.
+    /// Its current weight.
     pub weight: u32,
     /// Its chance to get the call, from 0 to 1, if the load balancer can tell.
     pub probability: Option<f64>,
 }
 
-/// A text with its origin.
+/// A value with its origin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TextSetting {

@@ -64,7 +64,7 @@ impl RegistrationCopy {
     }
 }
 
-/// The answer to a [`CopyRequest`].
+/// The response to a [`CopyRequest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CopyResponse {
@@ -120,15 +120,15 @@ pub struct NodeStatCopy {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OriginalStat {
-    /// The `mzxid` of the copy. They are refused if the copy was changed since.
+    /// The `mzxid` of the copy. They are rejected if the copy was changed since.
     pub expected_mzxid: i64,
     /// Of the data. If it differs from that of the copy, watchers are notified as for new data.
     pub version: i32,
-    /// Of the access list.
+    /// Of the ACL.
     pub aversion: i32,
-    /// The creation, in milliseconds since 1970.
+    /// The creation, in milliseconds since the Unix epoch.
     pub ctime: i64,
-    /// The last change of the data, in milliseconds since 1970.
+    /// The last change of the data, in milliseconds since the Unix epoch.
     pub mtime: i64,
 }
 
@@ -143,11 +143,11 @@ pub struct ConfigTimes {
     pub group: String,
     /// Its key.
     pub key: String,
-    /// The checksum of its text. The times are refused if the copy has another text.
+    /// The checksum of its content. The times are rejected if the copy has different content.
     pub md5: String,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub created_at: i64,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub modified_at: i64,
 }
 

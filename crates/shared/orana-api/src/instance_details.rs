@@ -58,7 +58,7 @@ pub struct InstanceDetails {
     pub check: Option<HealthCheck>,
     /// The weight that its client has registered.
     pub registered_weight: f64,
-    /// The number of the other instances that take calls.
+    /// The number of the other instances that are serving.
     pub others_taking_calls: usize,
     /// The sum of their weights, without the effect of rules.
     pub weight_of_others: f64,
@@ -77,7 +77,7 @@ pub enum StateCause {
     NotReady,
     /// Dubbo's consumers send it a growing share of the calls.
     WarmingUp,
-    /// Its lease is overdue, but many clients fell silent together.
+    /// It missed its heartbeats, but self-preservation keeps it listed.
     HeldBack,
     /// Its client has lost its connection. It stays listed, because too few others remain.
     Disconnected,

@@ -9,10 +9,10 @@ use serde_json::{Map, Value};
 /// The header of a renewed lease that has the [`HttpMemberList`], with commas.
 pub const MEMBERS_HEADER: &str = "orana-members";
 
-/// The answer to the renewal of a shared lease has this header while the member keeps changes in its memory only.
+/// The response to the renewal of a shared lease has this header while the member keeps changes in its memory only.
 pub const PROVISIONAL_HEADER: &str = "orana-provisional";
 
-/// The answer to the renewal of a shared lease has the number of its instances in this header.
+/// The response to the renewal of a shared lease has the number of its instances in this header.
 pub const INSTANCES_HEADER: &str = "orana-instances";
 
 /// Registers an instance, or updates it.
@@ -47,10 +47,10 @@ pub struct InstanceRequest {
     pub persistent: bool,
 }
 
-/// Why a request was refused.
+/// Why a request was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InstanceRequestError {
-    /// The body is no JSON object.
+    /// The body is not a JSON object.
     #[error("the body is no JSON object: {0}")]
     Syntax(String),
     /// A field has a wrong value.
@@ -152,7 +152,7 @@ fn take_metadata(fields: &mut Map<String, Value>) -> Result<BTreeMap<String, Str
     texts.collect()
 }
 
-/// The answer to an [`InstanceRequest`].
+/// The response to an [`InstanceRequest`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RegisteredInstance {
@@ -227,7 +227,7 @@ impl InstanceList {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StoredDocument {
-    /// The place in the tree, such as `/dubbo/config/dubbo/shop.tag-router`.
+    /// The path in the tree, such as `/dubbo/config/dubbo/shop.tag-router`.
     pub path: String,
     /// Counts the changes; -1 if the document does not exist.
     pub version: i32,
@@ -259,10 +259,10 @@ pub struct ListedInstance {
     pub weight: f64,
     /// Whether clients may call the instance.
     pub healthy: bool,
-    /// Whether the client has fallen silent together with many others, so that its expiry is held back.
+    /// Whether the client missed heartbeats along with many others, so that self-preservation keeps it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspect: bool,
-    /// Whether only members without a majority know it.
+    /// Whether only members without quorum know it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub provisional: bool,
     /// For the clients of the instance.

@@ -1,4 +1,4 @@
-//! The journal: when and why instances came, changed and went.
+//! The event log: when and why instances came, changed and went.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ pub enum JournalEvent {
     Closed,
     /// Its lease has expired.
     Expired,
-    /// Its lease is overdue, but it stays listed, because many clients fell silent together.
+    /// It missed its heartbeats, but self-preservation keeps it listed.
     HeldBack,
     /// Its client has stopped to send beats.
     Silent,
@@ -41,10 +41,10 @@ display_as_name!(JournalEvent);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum EventOrigin {
-    /// A majority has confirmed it, for an instance of this site.
+    /// A quorum has confirmed it, for an instance of this site.
     #[default]
     Cluster,
-    /// It has happened at a member without a majority.
+    /// It has happened at a member without quorum.
     Provisional,
     /// An instance of another site has entered the lists, has changed, or has left them.
     OtherSite,
@@ -57,7 +57,7 @@ display_as_name!(EventOrigin);
 pub struct JournalEntry {
     /// The number of the command; 0 if the event is provisional.
     pub revision: i64,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub at: i64,
     /// What has happened.
     pub event: JournalEvent,
@@ -95,7 +95,7 @@ pub struct ListJournal {
     pub to: Option<PointInTime>,
     /// The most entries; 50 if absent.
     pub size: Option<u32>,
-    /// Answers with a file.
+    /// Responds with a file.
     pub format: Option<ExportFormat>,
 }
 endpoint!(ListJournal => Journal, GET "/v1/journal", Query);
@@ -114,7 +114,7 @@ impl ListRequest for ListJournal {
     }
 }
 
-/// The newest entries of the journal.
+/// The newest events.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Journal {

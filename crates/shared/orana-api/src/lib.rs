@@ -1,8 +1,8 @@
 //! The requests and responses of the server's HTTP API below `/v1`, one module for each topic. Server,
 //! console, command line and SDK share them, so the compiler checks that they agree.
 //!
-//! Each request of an operator is one struct that implements [`Endpoint`]. Requests refuse unknown fields,
-//! because a misspelt `dry_run` must not cause a write. Responses accept them, because new versions add fields.
+//! Each request of an operator is one struct that implements [`Endpoint`]. Requests reject unknown fields,
+//! because a misspelled `dry_run` must not cause a write. Responses accept them, because new versions add fields.
 //! Times are milliseconds since 1970. This crate knows nothing of the server's state.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]

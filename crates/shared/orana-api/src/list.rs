@@ -40,7 +40,7 @@ pub struct ListOptions {
     pub page: Option<u32>,
     /// The most rows of the page.
     pub size: Option<u32>,
-    /// Whether the answer is an export, which has no pages.
+    /// Whether the response is an export, which has no pages.
     pub wants_all_rows: bool,
 }
 
@@ -71,7 +71,7 @@ macro_rules! list_request {
             pub page: Option<u32>,
             /// The most rows of the page; 50 if absent.
             pub size: Option<u32>,
-            /// Answers with a file of all rows instead of a page.
+            /// Responds with a file of all rows instead of a page.
             pub format: Option<$crate::ExportFormat>,
         }
 

@@ -91,9 +91,9 @@ endpoint!(GetSeries => Series, GET "/v1/monitor/series", Query);
 pub struct Series {
     /// Where the numbers come from.
     pub source: StatisticsSource,
-    /// The start, in milliseconds since 1970.
+    /// The start, in milliseconds since the Unix epoch.
     pub from: i64,
-    /// The end, in milliseconds since 1970.
+    /// The end, in milliseconds since the Unix epoch.
     pub to: i64,
     /// The time between two points.
     pub step_ms: i64,
@@ -107,7 +107,7 @@ pub struct Series {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SeriesPoint {
-    /// Its start, in milliseconds since 1970.
+    /// Its start, in milliseconds since the Unix epoch.
     pub at: i64,
     /// False while reports may still arrive.
     pub complete: bool,
@@ -120,7 +120,7 @@ pub struct SeriesPoint {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SeriesMark {
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub at: i64,
     /// `release`, or the action in the audit log.
     pub kind: String,
@@ -225,6 +225,6 @@ pub struct PrometheusTargets {
     /// `HOST:PORT` of each.
     pub targets: Vec<String>,
     /// `application`, `orana_namespace` unless it is `public`, the path and the scheme of the metrics, and labels
-    /// for relabelling, whose names start with `__meta_orana_`.
+    /// for relabeling, whose names start with `__meta_orana_`.
     pub labels: BTreeMap<String, String>,
 }

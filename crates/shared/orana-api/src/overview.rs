@@ -29,7 +29,7 @@ pub struct Overview {
     pub services: usize,
     /// The number of services that are blocked or have no provider.
     pub failing_services: usize,
-    /// The number of services whose instances all take calls.
+    /// The number of services whose instances are all serving.
     #[serde(default)]
     pub healthy_services: usize,
     /// The number of processes: the sum over the list of applications.
@@ -40,7 +40,7 @@ pub struct Overview {
     pub problems: Vec<OpenProblem>,
     /// The latest changes.
     pub changes: Vec<AuditEntry>,
-    /// The address of each front-end of this member.
+    /// The address of each protocol of this member.
     pub ports: BTreeMap<String, String>,
 }
 
@@ -49,19 +49,19 @@ pub struct Overview {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OpenProblemKind {
-    /// A member does not answer.
+    /// A member is not responding.
     Unreachable,
     /// A member cannot write.
     ReadOnly,
     /// A service has consumers but no instances.
     NoProvider,
-    /// A service has instances, but none takes calls.
+    /// A service has instances, but none is serving.
     OnlyDrained,
     /// A rule leaves consumers of a service without a provider.
     Blocked,
     /// Leases of a host have expired lately.
     Expired,
-    /// The expiry of leases of a host is held back.
+    /// Self-preservation is keeping the leases of a host.
     HeldBack,
     /// A rule has an error.
     Invalid,
@@ -73,14 +73,14 @@ pub enum OpenProblemKind {
     Drained,
     /// A stored record cannot be decoded.
     Undecodable,
-    /// Only `count` of the `total` instances of a service take calls, and no operator has caused that.
+    /// Only `count` of the `total` instances of a service are serving, and no operator has caused that.
     Degraded,
     /// The share of failed calls of a service has risen.
     ErrorJump,
-    /// A gray release is open.
+    /// A canary release is in progress.
     GrayRelease,
-    /// The members that answer are no majority. `count` is the number of provisional registrations, and `null` if
-    /// these are switched off.
+    /// The cluster has lost quorum. `count` is the number of provisional registrations, and `null` if
+    /// these are disabled.
     NoMajority,
     /// The disk of a member takes `count` milliseconds for a flush.
     SlowDisk,
@@ -94,7 +94,7 @@ pub enum OpenProblemKind {
     BackupFailed,
     /// The link to another site does not follow, for a `reason`. Its `count` copies stay `until` a time.
     SiteLinkDown,
-    /// A service had local instances, but now only `count` instances of the sites in `reason` take its calls.
+    /// A service had local instances, but now only `count` instances of the sites in `reason` serve its calls.
     RemoteOnly,
 }
 display_as_name!(OpenProblemKind);
@@ -105,7 +105,7 @@ display_as_name!(OpenProblemKind);
 pub struct OpenProblem {
     /// Its kind.
     pub kind: OpenProblemKind,
-    /// The address of a member or a host, the id of a service, or the key of a rule.
+    /// The address of a member or a host, the id of a service, or the data ID of a rule.
     pub subject: String,
     /// The namespaces that it concerns.
     pub namespaces: Vec<String>,
@@ -113,15 +113,15 @@ pub struct OpenProblem {
     pub count: Option<usize>,
     /// The applications that call the service.
     pub called_by: Vec<String>,
-    /// Since when, in milliseconds since 1970.
+    /// Since when, in milliseconds since the Unix epoch.
     pub at: Option<i64>,
-    /// The end of a drain, in milliseconds since 1970.
+    /// The end of a drain, in milliseconds since the Unix epoch.
     pub until: Option<i64>,
     /// The author of a rule or a drain.
     pub by: Option<String>,
     /// The reason of a drain or of a failed backup, or the blocking rule.
     pub reason: Option<String>,
-    /// Why instances take no calls.
+    /// Why instances are not serving.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Message>,
     /// The number of all instances of a service.
@@ -130,7 +130,7 @@ pub struct OpenProblem {
     /// The rule that blocks the consumers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked_by: Option<BlockingRule>,
-    /// The rule, or the configuration with the gray release.
+    /// The rule, or the configuration with the canary release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<ConfigName>,
     /// The failed calls.
@@ -231,7 +231,7 @@ pub struct SearchHit {
     pub namespace: Option<String>,
     /// The group of a service or a configuration.
     pub group: Option<String>,
-    /// The key of a configuration.
+    /// The data ID of a configuration.
     pub key: Option<String>,
     /// The services of an address, or the providers of a service.
     pub count: Option<usize>,
@@ -262,7 +262,7 @@ pub struct SelfCheck {
     pub findings: Vec<Finding>,
 }
 
-/// How serious a finding is.
+/// The severity of a check result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
@@ -276,7 +276,7 @@ pub enum FindingLevel {
 }
 display_as_name!(FindingLevel);
 
-/// One finding of the self-check.
+/// One result of the self-check.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Finding {

@@ -17,7 +17,7 @@ pub enum ProblemCode {
     BadRequest,
     /// 401: the request needs an account, or the credentials are wrong.
     Unauthorized,
-    /// 403: the account lacks a role or a pattern.
+    /// 403: the account does not have the required role or scope.
     Forbidden,
     /// 404: the path or its subject does not exist.
     NotFound,
@@ -25,7 +25,7 @@ pub enum ProblemCode {
     MethodNotAllowed,
     /// 408: the body arrived too slowly.
     RequestTimeout,
-    /// 409: the change is unsafe in the present state.
+    /// 409: the change is unsafe in the current state.
     Conflict,
     /// 409: the change would leave the consumers of `services` without a provider.
     LastInstance,
@@ -33,11 +33,11 @@ pub enum ProblemCode {
     ServiceInUse,
     /// 412: another client has changed the configuration.
     PreconditionFailed,
-    /// 413: the body or the text is too large.
+    /// 413: the body or the content is too large.
     PayloadTooLarge,
     /// 422: `field` has a wrong value.
     InvalidField,
-    /// 422: the text has the `errors`.
+    /// 422: the content has the `errors`.
     InvalidText,
     /// 428: the write needs `If-Match` or `If-None-Match`.
     PreconditionRequired,
@@ -45,9 +45,9 @@ pub enum ProblemCode {
     TooManyRequests,
     /// 500: the server has failed.
     Internal,
-    /// 502: a provider or Prometheus did not answer correctly.
+    /// 502: a provider or Prometheus did not respond correctly.
     BadGateway,
-    /// 503: this member cannot answer now; another one may.
+    /// 503: this member cannot respond now; another one may.
     Unavailable,
     /// Any other problem, also one that only a newer version knows.
     #[default]
@@ -81,13 +81,13 @@ pub struct Problem {
     /// The path of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// The faults of a text.
+    /// The validation errors in the content.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<TextError>,
-    /// The text that another client has written in the meantime.
+    /// The content that another client has written in the meantime.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current: Option<CurrentText>,
-    /// The difference from `current` to the text of the request.
+    /// The difference from `current` to the content of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diff: Option<String>,
     /// The ids of the services that would have no provider.
@@ -95,7 +95,7 @@ pub struct Problem {
     pub services: Vec<String>,
 }
 
-/// A fault in the text of a configuration.
+/// A validation error in the content of a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TextError {
@@ -107,7 +107,7 @@ pub struct TextError {
     pub message: String,
 }
 
-/// The present text of a configuration.
+/// The current content of a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CurrentText {
@@ -172,7 +172,7 @@ impl ProblemCode {
 }
 
 impl Problem {
-    /// A problem without further fields.
+    /// A problem without additional fields.
     pub fn new(code: ProblemCode, detail: impl Into<Message>) -> Problem {
         Problem {
             code,

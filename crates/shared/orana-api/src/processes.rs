@@ -12,9 +12,9 @@ use crate::{Protocol, Side};
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum InstanceState {
-    /// It takes calls.
+    /// It is serving.
     Up,
-    /// It is not ready yet, or takes fewer calls while it warms up.
+    /// It is not ready yet, or receives fewer calls while it warms up.
     Starting,
     /// A health check fails, or its client has stopped to send beats.
     Unhealthy,
@@ -22,7 +22,7 @@ pub enum InstanceState {
     SwitchedOff,
     /// An operator has taken its address out of all lists.
     Drained,
-    /// Its lease is overdue, but it stays listed, because many clients fell silent together.
+    /// It missed its heartbeats, but self-preservation keeps it listed.
     Suspect,
 }
 display_as_name!(InstanceState);
@@ -43,7 +43,7 @@ pub struct Process {
     pub build: Option<String>,
     /// The protocol of its calls, such as `dubbo`, `tri` or `http`.
     pub protocol: String,
-    /// The start of the process, or else its registration, in milliseconds since 1970.
+    /// The start of the process, or else its registration, in milliseconds since the Unix epoch.
     pub started_at: i64,
     /// In the unit of its client: the default is 1 for Nacos, else 100. `null` for a consumer.
     pub weight: Option<f64>,
@@ -57,16 +57,16 @@ pub struct Process {
     pub tag: Option<String>,
     /// Its health.
     pub state: InstanceState,
-    /// Whether it has a registration that only members without a majority know.
+    /// Whether it has a registration that only members without quorum know.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub provisional: bool,
     /// Whether consumers call it.
     pub takes_calls: bool,
     /// Why it is not `up`.
     pub reason: Option<String>,
-    /// The user or the address that has switched it off.
+    /// The user or the address that disabled it.
     pub switched_off_by: Option<String>,
-    /// When it was switched off, in milliseconds since 1970.
+    /// When it was disabled, in milliseconds since the Unix epoch.
     pub switched_off_at: Option<i64>,
     /// The lease of the first registration; `null` if that is persistent.
     pub lease: Option<String>,
@@ -84,7 +84,7 @@ pub struct Registration {
     pub protocol: Protocol,
     /// `null` if the registration is persistent.
     pub lease: Option<String>,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub registered_at: i64,
 }
 
@@ -104,7 +104,7 @@ pub struct ServiceInstance {
     pub calls: CallStatistics,
 }
 
-/// Whether a subscriber has the present list.
+/// Whether a subscriber has the current list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
@@ -130,7 +130,7 @@ pub struct Consumer {
     pub release: Option<String>,
     /// The name and version of its client library, if it has sent them.
     pub client_version: Option<String>,
-    /// Milliseconds since 1970; `null` unless it is registered.
+    /// Milliseconds since the Unix epoch; `null` unless it is registered.
     pub started_at: Option<i64>,
     /// The lease of its registration or its connection.
     pub lease: Option<String>,
@@ -138,6 +138,6 @@ pub struct Consumer {
     pub registered: bool,
     /// Its protocol.
     pub registered_through: Protocol,
-    /// `null` if it does not follow the list at any member.
+    /// `null` if it does not subscribe to the list at any member.
     pub list: Option<ListState>,
 }

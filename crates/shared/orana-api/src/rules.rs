@@ -10,15 +10,15 @@ use crate::changes::ChangeResult;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RuleClause {
-    /// The key of its document; empty for a rule that is registered as a URL.
+    /// The data ID of its document; empty for a rule that is registered as a URL.
     pub key: String,
-    /// False if it, or its document, is switched off.
+    /// False if it, or its document, is disabled.
     pub enabled: bool,
     /// What it does.
     pub action: RuleAction,
     /// The id of the change since which the document has it, if the history knows it.
     pub change: Option<String>,
-    /// The time of that change, in milliseconds since 1970.
+    /// The time of that change, in milliseconds since the Unix epoch.
     pub at: Option<i64>,
     /// The user that has made that change.
     pub by: Option<String>,
@@ -55,7 +55,7 @@ pub enum RuleAction {
         /// The instances; empty if their parameters select them.
         addresses: Vec<String>,
     },
-    /// Anything else. Only its text tells what it does.
+    /// Anything else. Only its content tells what it does.
     Other,
 }
 
@@ -88,7 +88,7 @@ pub struct RuleOverride {
     pub providers: Vec<String>,
     /// The applications and hosts that it is limited to.
     pub limited_to: Vec<String>,
-    /// Whether it has further conditions, which only its text tells.
+    /// Whether it has additional conditions, which only its content tells.
     pub has_conditions: bool,
 }
 
@@ -124,12 +124,12 @@ pub struct RuleChange {
     pub removed: Vec<RuleAction>,
 }
 
-/// Switches a rule document off or on. Its other lines stay as they are.
+/// Enables or disables a rule document. Its other lines stay as they are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SwitchRule {
-    /// The key of the rule.
+    /// The data ID of the rule.
     #[serde(skip)]
     pub key: String,
     /// Its namespace; `public` if absent.
@@ -158,7 +158,7 @@ pub struct CallerEffect {
     pub method: Option<String>,
     /// Whether their providers, weights or settings change.
     pub changes: bool,
-    /// With the present rules.
+    /// With the current rules.
     pub before: CallSettings,
     /// With the changed rules.
     pub after: CallSettings,
@@ -184,7 +184,7 @@ pub struct CallSettings {
 pub struct ShareEffect {
     /// `HOST:PORT`.
     pub address: String,
-    /// Its present share of the calls, from 0 to 1.
+    /// Its current share of the calls, from 0 to 1.
     pub before: f64,
     /// Its share after the change.
     pub after: f64,

@@ -12,9 +12,9 @@ use crate::processes::{Consumer, ServiceInstance};
 use crate::rules::RuleClause;
 use crate::{Page, Protocol, Written};
 
-/// The namespace of clients that name none.
+/// The namespace of clients that do not specify one.
 pub const DEFAULT_NAMESPACE: &str = "public";
-/// The group of clients that name none.
+/// The group of clients that do not specify one.
 pub const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 
 /// How the instances of a service are registered.
@@ -36,13 +36,13 @@ display_as_name!(ServiceKind);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ServiceState {
-    /// All providers take calls.
+    /// All providers are serving.
     Ok,
-    /// Only `taking_calls` of `providers` take calls.
+    /// Only `taking_calls` of `providers` are serving.
     Degraded,
     /// A rule leaves consumers without a provider; see `blocked_by`.
     Blocked,
-    /// No provider takes calls.
+    /// No provider is serving.
     NoProvider,
     /// There are neither providers nor consumers.
     Unused,
@@ -72,9 +72,9 @@ pub enum ServiceFilter {
     Failing,
     /// The state `blocked`, `no_provider` or `degraded`, or many failed calls.
     Problem,
-    /// Dubbo interfaces with providers that take calls, and without consumers.
+    /// Dubbo interfaces with providers that are serving, and without consumers.
     NoConsumer,
-    /// Services with providers of which none takes calls.
+    /// Services with providers of which none is serving.
     OnlyDrained,
     /// Services with a rule.
     UnderRule,
@@ -107,7 +107,7 @@ pub struct Service {
     pub providers: usize,
     /// The instances that are healthy, and that no override disables.
     pub taking_calls: usize,
-    /// The instances that take no calls because they are drained or switched off.
+    /// The instances that are not serving because they are drained or disabled.
     #[serde(default)]
     pub withdrawn: usize,
     /// The part of `providers` that is registered at other sites.
@@ -134,7 +134,7 @@ pub struct Service {
     pub blocked_by: Option<BlockingRule>,
     /// Entries among its providers that are none.
     pub ignored: Vec<IgnoredEntry>,
-    /// The keys of its rules and of those of its providers' applications.
+    /// The data IDs of its rules and of those of its providers' applications.
     pub rules: Vec<String>,
     /// Its calls in the last complete minute.
     #[serde(flatten)]
@@ -151,12 +151,12 @@ pub struct BlockingRule {
     pub consumers: Vec<String>,
     /// The number of those consumers.
     pub count: usize,
-    /// The key of its document; empty if it is registered as a URL.
+    /// The data ID of its document; empty if it is registered as a URL.
     #[serde(default)]
     pub key: String,
     /// The id of the change that has written it, for an undo.
     pub change: Option<String>,
-    /// The time of that change, in milliseconds since 1970.
+    /// The time of that change, in milliseconds since the Unix epoch.
     pub at: Option<i64>,
     /// The user that has made that change.
     pub by: Option<String>,
@@ -172,7 +172,7 @@ pub struct BlockingRule {
 pub struct IgnoredEntry {
     /// Its name in the registry.
     pub name: String,
-    /// Why it is no provider.
+    /// Why it is not a provider.
     pub reason: String,
 }
 
@@ -213,7 +213,7 @@ pub struct Namespace {
     pub instances: usize,
     /// The number of its configurations and rules.
     pub configs: usize,
-    /// Whether the role or the grants of the caller allow no change in it.
+    /// Whether the role or the scopes of the caller allow no change in it.
     #[serde(default)]
     pub read_only: bool,
 }
@@ -270,7 +270,7 @@ pub struct ServiceTotals {
     pub applications: usize,
     /// The providers of all services.
     pub providers: usize,
-    /// Those that take calls.
+    /// Those that are serving.
     pub taking_calls: usize,
 }
 
@@ -306,7 +306,7 @@ pub struct ServiceDetails {
     pub mapped_providers: usize,
     /// Services with the same interface that have providers.
     pub provided_elsewhere: Vec<OtherService>,
-    /// If no provider takes calls: how the last one went.
+    /// If no provider is serving: how the last one was removed.
     pub last_departure: Option<JournalEntry>,
 }
 
@@ -374,11 +374,11 @@ pub struct ServiceInstanceList {
     /// The position in the list.
     #[serde(flatten)]
     pub page: Page,
-    /// The rows; those that take no calls come first.
+    /// The rows; those that are not serving come first.
     pub instances: Vec<ServiceInstance>,
 }
 
-/// Switches an instance off or on, or sets its weight, metadata or health check. Absent fields stay as they are.
+/// Enables or disables an instance, or sets its weight, metadata or health check. Absent fields stay as they are.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -393,7 +393,7 @@ pub struct ChangeInstance {
     pub namespace: Option<String>,
     /// The group of the service, unless `id` has it.
     pub group: Option<String>,
-    /// Whether the instance may take calls.
+    /// Whether the instance may serve calls.
     pub enabled: Option<bool>,
     /// Its weight, in the unit of its client.
     pub weight: Option<f64>,

@@ -52,7 +52,7 @@ pub enum FollowerDrainState {
     Telling,
     /// All subscribers there have the new list.
     Told,
-    /// The site does not answer. Its consumers may still call the instance.
+    /// The site is not responding. Its consumers may still call the instance.
     NoAnswer,
     /// The site has not confirmed the drain in the time for which it keeps copies. The drain waits no longer.
     Expired,
@@ -69,7 +69,8 @@ pub struct FollowerDrain {
     pub state: FollowerDrainState,
     /// Its subscribers that may have had the instance.
     pub consumers: DrainConsumers,
-    /// The drain waits no longer than this, because the copies of the site must have gone. Milliseconds since 1970.
+    /// The drain waits no longer than this, because the copies of the site must have gone. Milliseconds since the Unix
+    /// epoch.
     pub waits_until: i64,
     /// The first services that had no instance left there when the drain arrived.
     pub without_provider: Vec<String>,
@@ -81,13 +82,13 @@ pub struct FollowerDrain {
 pub struct SiteFollower {
     /// The name that it has given.
     pub name: String,
-    /// The token with which it reads; `null` if it is anonymous, and for a caller with patterns.
+    /// The token with which it reads; `null` if it is anonymous, and for a caller with scopes.
     pub account: Option<String>,
     /// Whether it has asked for the drains within the last minute.
     pub answers: bool,
-    /// When it has last asked, in milliseconds since 1970.
+    /// When it has last asked, in milliseconds since the Unix epoch.
     pub heard_at: i64,
-    /// How long it keeps its copies after the last answer of this site.
+    /// How long it keeps its copies after the last response of this site.
     pub keep: TimeSpan,
 }
 
@@ -115,7 +116,7 @@ pub struct ForgottenFollower {
 }
 
 /// For sites only: a follower says that it exists, reports on drains, and learns of new ones. If nothing is open, the
-/// answer waits up to 20 seconds for a drain. A report counts only for this name together with this account.
+/// response waits up to 20 seconds for a drain. A report counts only for this name together with this account.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -124,9 +125,9 @@ pub struct ReportDrains {
     pub follower: String,
     /// The name of the site that it follows.
     pub site: String,
-    /// How long it keeps its copies after the last answer of this site.
+    /// How long it keeps its copies after the last response of this site.
     pub keep: TimeSpan,
-    /// One for each drain that the last answer has left open.
+    /// One for each drain that the last response has left open.
     #[serde(default)]
     pub reports: Vec<DrainReport>,
     /// Whether it has removed its link and its copies.

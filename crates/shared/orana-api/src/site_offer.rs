@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 /// The paths for which the key of a link is valid.
 pub const SITE_KEY_PATHS: [&str; 2] = ["/v1/sites/offer/changes", "/v1/site-drains"];
-/// A follower refuses a longer answer.
+/// A follower rejects a longer response.
 pub const MAX_OFFER_BYTES: usize = 8 << 20;
 
-/// For sites only: reads the instances that were registered here, or their changes since the last answer.
+/// For sites only: reads the instances that were registered here, or their changes since the last response.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -21,9 +21,9 @@ pub struct ReadOffer {
     /// Only the applications and interfaces that match one of these patterns; all if empty.
     #[serde(default)]
     pub services: Vec<String>,
-    /// The `cursor` of the last answer. Without one, the pages contain all instances.
+    /// The `cursor` of the last response. Without one, the pages contain all instances.
     pub cursor: Option<String>,
-    /// How long the answer may wait for a change, in milliseconds; at most 30,000.
+    /// How long the response may wait for a change, in milliseconds; at most 30,000.
     #[serde(default)]
     pub wait_ms: u64,
 }
@@ -43,10 +43,10 @@ pub struct OfferPage {
     /// Whether the next page is ready.
     #[serde(default)]
     pub has_more: bool,
-    /// How long the answer has waited for a change, in milliseconds.
+    /// How long the response has waited for a change, in milliseconds.
     #[serde(default)]
     pub waited_ms: u64,
-    /// The instances that cannot be offered, for example because an access list protects them.
+    /// The instances that cannot be offered, for example because an ACL protects them.
     #[serde(default)]
     pub skipped: usize,
     /// The number of members of the site.

@@ -10,7 +10,7 @@ use crate::sites::LinkState;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SitePolicy {
-    /// While no local instance takes calls.
+    /// While no local instance is serving.
     #[default]
     Fallback,
     /// Always, beside the local ones.
@@ -80,7 +80,7 @@ pub struct SiteSelection {
     pub policy: SitePolicy,
     /// The instances that are registered at this site.
     pub local_instances: usize,
-    /// Those of them that take calls, and whose weight is not 0.
+    /// Those of them that are serving, and whose weight is not 0.
     pub local_serving: usize,
     /// One for each followed site, sorted by name.
     pub sites: Vec<RemoteInstances>,
@@ -102,9 +102,9 @@ pub struct RemoteInstances {
     pub instances: usize,
     /// Those that clients have in their lists. The others wait.
     pub shown: usize,
-    /// The time since the last answer in milliseconds, unless the link follows.
+    /// The time since the last response in milliseconds, unless the link follows.
     pub age_ms: Option<u64>,
-    /// When the copies go unless the site answers, in milliseconds since 1970.
+    /// When the copies expire unless the site responds, in milliseconds since the Unix epoch.
     pub copies_end_at: Option<i64>,
 }
 

@@ -28,9 +28,9 @@ pub enum LinkState {
     Connecting,
     /// The copies are current. A site that has no instances is in this state, too.
     Following,
-    /// No address of the other site answers. The copies stay until `copies_end_at`.
+    /// No address of the other site responds. The copies stay until `copies_end_at`.
     NoAnswer,
-    /// The other site refuses the token, or this site refuses the answer. `error` says why.
+    /// The other site rejects the token, or this site rejects the response. `error` says why.
     Refused,
     /// This site has no leader that could tell.
     Unknown,
@@ -49,7 +49,7 @@ pub struct SiteLink {
     pub namespaces: Vec<String>,
     /// Only the services that match one of these patterns are copied; all if empty.
     pub services: Vec<String>,
-    /// How long the copies stay after the last answer.
+    /// How long the copies stay after the last response.
     pub keep: TimeSpan,
     /// The link copies no more instances than this.
     pub max_instances: usize,
@@ -57,12 +57,12 @@ pub struct SiteLink {
     pub state: LinkState,
     /// How long the latest change took from the other site into the lists of this one, in milliseconds.
     pub lag_ms: Option<u64>,
-    /// The last answer that was applied, in milliseconds since 1970.
+    /// The last response that was applied, in milliseconds since the Unix epoch.
     pub answered_at: Option<i64>,
-    /// The age of the copies: the time since that answer, in milliseconds.
+    /// The age of the copies: the time since that response, in milliseconds.
     pub age_ms: Option<u64>,
-    /// When the copies go unless the other site answers, in milliseconds since 1970. Absent while the link follows,
-    /// and if there are no copies.
+    /// When the copies expire unless the other site responds, in milliseconds since the Unix epoch. Absent while the
+    /// link follows, and if there are no copies.
     pub copies_end_at: Option<i64>,
     /// The revision of the other site that the copies contain.
     pub revision: Option<i64>,
@@ -72,7 +72,7 @@ pub struct SiteLink {
     pub instance_count: usize,
     /// The copies that clients have in their lists now.
     pub shown_count: usize,
-    /// The instances that are not copied, for example because an access list protects them.
+    /// The instances that are not copied, for example because an ACL protects them.
     pub skipped_count: usize,
     /// Why the link does not follow, or why it has skipped instances.
     pub error: Option<String>,
@@ -89,7 +89,7 @@ endpoint!(ListSites => SiteList, GET "/v1/sites", Query);
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SiteList {
-    /// The setting `site` of the member that has answered.
+    /// The setting `site` of the member that has responded.
     pub site: Option<String>,
     /// Sorted by name.
     pub links: Vec<SiteLink>,
@@ -122,7 +122,7 @@ pub struct AddSite {
     /// Copies only the applications and interfaces that match one of these patterns, such as `shop*`; all if empty.
     #[serde(default)]
     pub services: Vec<String>,
-    /// How long the copies stay after the last answer; 10 minutes if absent.
+    /// How long the copies stay after the last response; 10 minutes if absent.
     pub keep: Option<TimeSpan>,
     /// The link copies no more instances than this; 200,000 if absent.
     pub max_instances: Option<usize>,
@@ -139,11 +139,11 @@ pub struct AddedSite {
     pub link: SiteLink,
     /// Whether it has replaced a link with the same name.
     pub replaced: bool,
-    /// What the administrator should know, such as an address that does not answer.
+    /// What the administrator should know, such as an address that is not responding.
     pub warnings: Vec<String>,
 }
 
-/// Ends a link, and removes its copies at once. The answer is the link as it was.
+/// Deletes a link, and removes its copies at once. The response is the link as it was.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]

@@ -21,7 +21,7 @@ pub struct ServerStatus {
     pub term: u64,
     /// Its cluster.
     pub cluster: ClusterStatus,
-    /// What it keeps in its memory, because it has no majority; absent otherwise.
+    /// What it keeps in its memory, because it has lost quorum; absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provisional: Option<ProvisionalChanges>,
     /// The time since its start.
@@ -32,8 +32,8 @@ pub struct ServerStatus {
     pub index: LogStatus,
     /// The number of leases.
     pub leases: usize,
-    /// Leases whose expiry is held back, because many clients fell silent together. Without a majority, also those
-    /// that are not renewed at this member.
+    /// Leases kept by self-preservation, because many clients missed heartbeats at the same time. Without quorum, also
+    /// those that are not renewed at this member.
     pub suspects: usize,
     /// The number of nodes in the tree.
     pub nodes: usize,
@@ -41,7 +41,7 @@ pub struct ServerStatus {
     pub ephemerals: usize,
     /// Its watches.
     pub watches: WatchStatus,
-    /// The connections of the ZooKeeper front-end.
+    /// The connections of the ZooKeeper protocol.
     pub connections: usize,
     /// Its port for ZooKeeper clients; `null` if that is off.
     #[serde(default)]
@@ -60,7 +60,7 @@ pub struct ServerStatus {
 pub struct ClusterStatus {
     /// The number of members.
     pub members: usize,
-    /// Whether a majority of them is connected. Without one, only leased instances can change, and provisionally.
+    /// Whether the cluster has quorum. Without quorum, only leased instances can change, and provisionally.
     pub majority: bool,
     /// What the operator must do, if this member was removed. It serves no clients then.
     pub removed: Option<String>,
@@ -68,8 +68,8 @@ pub struct ClusterStatus {
     pub lag: u64,
 }
 
-/// The changes of leased instances that a member without a majority has accepted, or has got from the members that it
-/// reaches. They are written to the log when the majority returns.
+/// The changes of leased instances that a member without quorum has accepted, or has got from the members that it
+/// reaches. They are written to the log when quorum is restored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ProvisionalChanges {
@@ -77,11 +77,11 @@ pub struct ProvisionalChanges {
     pub duration_ms: u64,
     /// New and changed registrations.
     pub registrations: usize,
-    /// Registrations and leases that their clients have ended.
+    /// Registrations and leases that their clients have removed.
     pub deregistrations: usize,
-    /// Whether the other members may have a majority. Clients are sent there first.
+    /// Whether the other members may have quorum. Clients are sent there first.
     pub others_may_lead: bool,
-    /// Whether the majority has returned, and the member writes the changes to the log.
+    /// Whether quorum has been restored, and the member writes the changes to the log.
     pub merging: bool,
 }
 
@@ -155,6 +155,6 @@ pub struct DiskStatus {
     pub free: Option<u64>,
     /// Whether the free space is below the reserve.
     pub writes_refused: bool,
-    /// Why the disk does not work. The server only answers reads then, and tries again by itself.
+    /// Why the disk is failing. The server only serves reads then, and tries again automatically.
     pub failure: Option<String>,
 }

@@ -9,14 +9,14 @@ use crate::Page;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SuspicionCause {
-    /// It fell silent together with others, and its lease is overdue.
+    /// It missed heartbeats along with many others, and self-preservation keeps it.
     Silence,
     /// Its connection has closed, and its session has not timed out yet.
     LostConnection,
 }
 display_as_name!(SuspicionCause);
 
-/// An instance whose client may have ended.
+/// An instance whose client may have exited.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Suspect {
@@ -28,14 +28,14 @@ pub struct Suspect {
     pub address: String,
     /// What the server has seen.
     pub cause: SuspicionCause,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub since: i64,
     /// Whether consumers still get it.
     pub listed: bool,
 }
 
 list_request! {
-    /// Lists the instances whose clients may have ended.
+    /// Lists the instances whose clients may have exited.
     pub struct ListSuspects {
         /// Only those in this namespace; all if absent.
         pub namespace: Option<String>,

@@ -20,7 +20,7 @@ pub struct CallMethod {
     pub group: Option<String>,
     /// The name of the method.
     pub method: String,
-    /// An array, or a text with its JSON, which keeps all digits of long numbers.
+    /// An array, or a string containing its JSON, which keeps all digits of long numbers.
     pub arguments: Option<Value>,
     /// The Java types of the parameters, if the method is overloaded.
     pub types: Option<TextList>,

@@ -80,7 +80,7 @@ pub enum WeightCause {
     WarmUp,
     /// The instance is drained.
     Drain,
-    /// The instance takes no calls for another reason.
+    /// The instance is not serving for another reason.
     State,
 }
 display_as_name!(WeightCause);

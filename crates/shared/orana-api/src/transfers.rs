@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::changes::ChangeResult;
 use crate::configs::ConfigName;
 
-/// The largest body of an import, in bytes. JSON and Base64 make texts larger.
+/// The largest body of an import, in bytes. JSON and Base64 make contents larger.
 pub const MAX_IMPORT_BYTES: usize = 24 << 20;
 /// The largest ZIP file or SQL dump, in bytes.
 pub const MAX_IMPORT_FILE_BYTES: usize = 16 << 20;
@@ -26,7 +26,7 @@ pub struct TransferFile {
     pub text: crate::ContentBytes,
 }
 
-/// What happens if a configuration exists with another text or other attributes.
+/// What happens if a configuration exists with different content or other attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
@@ -124,14 +124,14 @@ impl TransferPlan {
     }
 }
 
-/// How an arriving configuration relates to the present one.
+/// How an arriving configuration relates to the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum TransferStatus {
     /// There is none.
     New,
-    /// Text or attributes differ.
+    /// Content or attributes differ.
     Changed,
     /// Nothing differs.
     Same,
@@ -145,19 +145,19 @@ pub struct PlannedConfig {
     /// Its name in the target.
     #[serde(flatten)]
     pub name: ConfigName,
-    /// How it relates to the present one.
+    /// How it relates to the current one.
     pub status: TransferStatus,
     /// Whether the policy lets it be written.
     pub written: bool,
-    /// The number of lines of the arriving text.
+    /// The number of lines of the arriving content.
     pub lines: usize,
     /// Of a changed one: the difference in the unified format. Empty if only attributes differ.
     pub diff: String,
-    /// The line of the first syntax error. Such a text is transferred as it is.
+    /// The line of the first syntax error. Such content is transferred as it is.
     pub error_line: Option<u32>,
-    /// Whether the target has a gray release, whose clients keep its text.
+    /// Whether the target has a canary release, whose clients keep its content.
     pub has_gray_release: bool,
-    /// The number of clients that follow it. A dry run counts them for the first 200 new and changed ones.
+    /// The number of clients that listen to it. A dry run counts them for the first 200 new and changed ones.
     pub listeners: Option<usize>,
 }
 
@@ -170,15 +170,15 @@ pub enum LeftOutReason {
     Name,
     /// It is a hidden binary file, such as `.DS_Store`.
     Binary,
-    /// It has no text.
+    /// It has no content.
     Empty,
     /// `.metadata.yml` names it, but there is no such file.
     Missing,
     /// A client has encrypted it, and files have no place for its key.
     Encrypted,
-    /// A ZooKeeper access list protects it.
+    /// A ZooKeeper ACL protects it.
     Protected,
-    /// Dubbo applications write it by themselves.
+    /// Dubbo applications write it automatically.
     Generated,
     /// A SQL dump has it with different content under the empty tenant and under `public`. The latter is imported.
     Superseded,
@@ -208,10 +208,10 @@ pub struct ExportConfigs {
     /// Only these, each as `GROUP/KEY`.
     #[serde(default)]
     pub configs: Vec<String>,
-    /// Answers with `archive` instead of `files`.
+    /// Responds with `archive` instead of `files`.
     #[serde(default)]
     pub zip: bool,
-    /// Answers with the names only. Viewers may ask for that.
+    /// Responds with the names only. Viewers may ask for that.
     #[serde(default)]
     pub dry_run: bool,
 }
@@ -233,7 +233,7 @@ pub struct ExportedConfigs {
     pub left_out: Vec<LeftOutFile>,
 }
 
-/// Compares the texts of two namespaces.
+/// Compares the contents of two namespaces.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -259,18 +259,18 @@ pub struct NamespaceComparison {
     pub configs: Vec<ComparedConfig>,
 }
 
-/// Where a configuration is, and whether its texts are equal.
+/// Where a configuration is, and whether its contents are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ComparisonState {
-    /// The texts differ.
+    /// The contents differ.
     Different,
     /// Only the first namespace has it.
     OnlyFirst,
     /// Only the second namespace has it.
     OnlySecond,
-    /// The texts are equal.
+    /// The contents are equal.
     Same,
 }
 display_as_name!(ComparisonState);
@@ -285,7 +285,7 @@ pub struct ComparedConfig {
     pub key: String,
     /// The result.
     pub state: ComparisonState,
-    /// From the first text to the second one, in the unified format. Viewers see no secrets. `null` unless the
-    /// texts differ, or if the request had no time for it; ask for this `config` alone then.
+    /// From the first content to the second one, in the unified format. Viewers see no secrets. `null` unless the
+    /// contents differ, or if the request had no time for it; ask for this `config` alone then.
     pub diff: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! The tree that ZooKeeper clients see. Grants and access lists apply as for a ZooKeeper client without a password;
+//! The tree that ZooKeeper clients see. Grants and ACLs apply as for a ZooKeeper client without a password;
 //! an administrator overrides the lists. Below the role `operator`, secrets in names and data are masked.
 
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub struct NodeList {
     /// The position in the list.
     #[serde(flatten)]
     pub page: Page,
-    /// The number of further children that ZooKeeper clients do not see, such as drained instances.
+    /// The number of additional children that ZooKeeper clients do not see, such as drained instances.
     pub hidden: usize,
     /// The rows.
     pub nodes: Vec<ChildNode>,
@@ -35,13 +35,13 @@ pub struct NodeList {
 pub struct ChildNode {
     /// Its name as stored. A masked name is accepted in paths, too.
     pub name: String,
-    /// The number of its children; `null` if its access list hides them.
+    /// The number of its children; `null` if its ACL hides them.
     pub children: Option<usize>,
-    /// Whether it ends with a lease.
+    /// Whether it is ephemeral.
     pub ephemeral: bool,
 }
 
-/// Shows a node with its data, its access list, its owner and its watchers.
+/// Shows a node with its data, its ACL, its owner and its watchers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -65,7 +65,7 @@ pub struct Node {
     pub encoding: NodeEncoding,
     /// Its metadata.
     pub stat: NodeStat,
-    /// Its access list.
+    /// Its ACL.
     pub acl: Vec<AccessEntry>,
     /// The client whose lease owns the node, if it is known.
     pub owner: Option<Client>,
@@ -73,7 +73,7 @@ pub struct Node {
     pub watchers: NodeWatchers,
     /// Those that watch its parent.
     pub parent_watchers: NodeWatchers,
-    /// The addresses of the members that did not answer. Their clients are missing.
+    /// The addresses of the members that did not respond. Their clients are missing.
     pub silent_members: Vec<String>,
     /// The id of the service that the node lists or belongs to.
     pub service: Option<String>,
@@ -107,7 +107,7 @@ pub struct NodeStat {
     pub mzxid: String,
     /// The command that has last created or deleted a child.
     pub pzxid: String,
-    /// The time of `czxid`, in milliseconds since 1970.
+    /// The time of `czxid`, in milliseconds since the Unix epoch.
     pub ctime: i64,
     /// The time of `mzxid`.
     pub mtime: i64,
@@ -115,7 +115,7 @@ pub struct NodeStat {
     pub version: i32,
     /// The number of creations and deletions of children.
     pub cversion: i32,
-    /// The number of changes of the access list.
+    /// The number of changes of the ACL.
     pub aversion: i32,
     /// The lease that owns an ephemeral node.
     pub ephemeral_owner: Option<String>,
@@ -125,7 +125,7 @@ pub struct NodeStat {
     pub children: usize,
 }
 
-/// An entry of an access list.
+/// An entry of an ACL.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct AccessEntry {
@@ -143,6 +143,6 @@ pub struct AccessEntry {
 pub struct NodeWatchers {
     /// Their number.
     pub total: usize,
-    /// The first 50, by address. Their counts do not include what they follow.
+    /// The first 50, by address. Their counts do not include their subscriptions.
     pub clients: Vec<Client>,
 }

@@ -26,7 +26,7 @@ const MAX_SPAN_MS: u64 = 3_650 * DAY_MS;
 /// More than 2,000 years, and far from an overflow.
 const MAX_TIME_MS: i64 = 1 << 46;
 
-/// A text is no duration or time.
+/// A text is not a duration or time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected a duration such as `90s`, `30m`, `12h` or `7d`")]
 pub struct InvalidTime;
@@ -37,22 +37,22 @@ pub struct InvalidTime;
 #[serde(try_from = "String", into = "String")]
 pub struct TimeSpan(pub Duration);
 
-/// Milliseconds since 1970, or a duration such as `30m` for the time that long ago.
+/// Milliseconds since the Unix epoch, or a duration such as `30m` for the time that long ago.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum PointInTime {
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     At(i64),
     /// This long before the request.
     Ago(TimeSpan),
 }
 
-/// An array of texts, or one text with commas between its items.
+/// An array of strings, or one comma-separated string.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "TextListForm")]
 pub struct TextList(pub Vec<String>);
 
-/// An array of texts, or one text with commas between its items.
+/// An array of strings, or one comma-separated string.
 #[derive(Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(untagged, expecting = "expected an array of texts, or a text with commas")]
@@ -96,7 +96,7 @@ pub enum Side {
 }
 display_as_name!(Side);
 
-/// The answer to a write that has nothing else to report.
+/// The response to a write that has nothing else to report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Written {
@@ -150,7 +150,7 @@ impl From<TimeSpan> for String {
 }
 
 impl PointInTime {
-    /// Milliseconds since 1970, for a request at the time `now`.
+    /// Milliseconds since the Unix epoch, for a request at the time `now`.
     pub fn resolve(self, now: i64) -> i64 {
         match self {
             PointInTime::At(time) => time,

@@ -16,13 +16,13 @@ use tokio::time::timeout;
 /// The parameter with which a provider says that it expects TLS.
 pub const SSL_ENABLED: &str = "ssl-enabled";
 
-/// The end of the error if a provider refuses this consumer.
+/// The end of the error if a provider rejects this consumer.
 const REJECTION_ADVICE: &str = "; it may require a client certificate, or may not trust that of this consumer";
 
 /// How a consumer encrypts its connections.
 #[derive(Clone, Debug)]
 pub struct ProviderTls {
-    /// The trusted authorities, and the certificate of the consumer.
+    /// The trusted CAs, and the certificate of the consumer.
     pub client: TlsClient,
     /// The name that the certificate of each provider must have. `None` for the host in its URL.
     pub server_name: Option<Arc<str>>,

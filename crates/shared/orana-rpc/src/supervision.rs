@@ -19,7 +19,7 @@ pub trait ConnectionSupervisor: Debug + Send + Sync {
     /// Admits a call. `headers` are those of a call over HTTP/2.
     ///
     /// # Errors
-    /// The reason for a refusal, which the caller receives.
+    /// The reason for a rejection, which the caller receives.
     fn admit_call(self: Arc<Self>, headers: Option<&HeaderMap>) -> Result<CallPermit, String>;
 
     /// Creates a claim of no bytes.
@@ -28,7 +28,7 @@ pub trait ConnectionSupervisor: Debug + Send + Sync {
     /// The caller has sent bytes over `dubbo://`, if only a heartbeat.
     fn note_input(&self);
 
-    /// Serves or refuses a request over HTTP/2 that is no gRPC call.
+    /// Serves or rejects a request over HTTP/2 that is no gRPC call.
     fn serve_plain(&self, request: Request<RecvStream>, respond: SendResponse<Bytes>) -> BoxFuture<'static, ()>;
 
     /// Ready when the connection must close at once.

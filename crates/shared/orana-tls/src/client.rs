@@ -15,10 +15,10 @@ use tokio_rustls::TlsConnector;
 use crate::TlsError;
 use crate::identity::{crypto_provider, read_authorities, read_certificates, read_key};
 
-/// Names another file with the authorities of the system, as for OpenSSL.
+/// Names another file with the CAs of the system, as for OpenSSL.
 const AUTHORITIES_VARIABLE: &str = "SSL_CERT_FILE";
 
-/// Where Linux distributions keep the authorities that they trust.
+/// Where Linux distributions keep the CAs that they trust.
 const SYSTEM_AUTHORITY_FILES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -29,7 +29,7 @@ const SYSTEM_AUTHORITY_FILES: [&str; 4] = [
 /// The files that a client uses, all in PEM format.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsClientFiles {
-    /// The authorities of the servers; `None` for those of the system.
+    /// The CAs of the servers; `None` for those of the system.
     pub authority: Option<PathBuf>,
     /// The certificate of the client, if servers require one.
     pub certificate: Option<PathBuf>,
@@ -70,7 +70,7 @@ impl TlsClient {
         Ok(TlsClient(Arc::new(config)))
     }
 
-    /// A client that trusts the authorities in a text in PEM format.
+    /// A client that trusts the CAs in a text in PEM format.
     ///
     /// # Errors
     /// [`TlsError::Client`] if the text has no certificate, or an invalid one.
@@ -145,7 +145,7 @@ fn read_system_authorities() -> Result<RootCertStore, TlsError> {
     read_known_authorities(&file)
 }
 
-/// Ignores authorities that are written in an unusual way, because a system has more than a hundred.
+/// Ignores CAs that are written in an unusual way, because a system has more than a hundred.
 fn read_known_authorities(file: &Path) -> Result<RootCertStore, TlsError> {
     let mut authorities = RootCertStore::empty();
     authorities.add_parsable_certificates(read_certificates(file)?);

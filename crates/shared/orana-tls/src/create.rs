@@ -1,4 +1,4 @@
-//! Creates an authority and the certificates of members and clients.
+//! Creates a CA and the certificates of members and clients.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
@@ -17,7 +17,7 @@ use rustls::pki_types::ServerName;
 use crate::TlsError;
 use crate::identity::{read_authorities, read_key};
 
-/// Names in the certificate of each member, so that clients on the same machine can use them.
+/// Names in the certificate of each member, so that clients on the same host can use them.
 const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// Directory with the certificates of clients.
@@ -38,7 +38,7 @@ pub struct CertificateRequest {
 /// The directories that were written.
 #[derive(Debug)]
 pub struct CreatedCertificates {
-    /// The authority with its private key. Members do not need it.
+    /// The CA with its private key. Members do not need it.
     pub authority: PathBuf,
     /// One directory for each member.
     pub members: Vec<PathBuf>,
@@ -46,8 +46,8 @@ pub struct CreatedCertificates {
     pub clients: Vec<PathBuf>,
 }
 
-/// Creates certificates below `directory`, signed by the authority in `directory/authority`. Creates the
-/// authority if it does not exist.
+/// Creates certificates below `directory`, signed by the CA in `directory/authority`. Creates the
+/// CA if it does not exist.
 ///
 /// # Errors
 /// [`TlsError`] if a name is invalid, or if a file exists or cannot be written.
@@ -163,7 +163,7 @@ fn create_authority(directory: &Path, certificate_file: &Path, key_file: &Path) 
     write_new(key_file, &pem("PRIVATE KEY", &authority.key().serialize_der()), 0o600)
 }
 
-/// Reads the key of an authority, and checks that the certificate is one that was created for it.
+/// Reads the key of a CA, and checks that the certificate is one that was created for it.
 fn read_authority(certificate_file: &Path, key_file: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, TlsError> {
     let key = KeyPair::try_from(&read_key(key_file)?);
     let authority = key.and_then(authority_with_key);
@@ -180,7 +180,7 @@ fn read_authority(certificate_file: &Path, key_file: &Path) -> Result<CertifiedI
     }
 }
 
-/// All authorities have the same name and differ in their keys.
+/// All CAs have the same name and differ in their keys.
 fn authority_with_key(key: KeyPair) -> Result<CertifiedIssuer<'static, KeyPair>, rcgen::Error> {
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name = common_name("Orana authority");

@@ -13,9 +13,9 @@ const FIELDS_BEFORE_VALIDITY: usize = 3;
 pub struct CertificateExpiry {
     /// The certificate of this member, or an intermediate one that expires before it.
     pub member: Option<i64>,
-    /// The authority of the members. Of several in its file, the one that lasts longest.
+    /// The CA of the members. Of several in its file, the one that lasts longest.
     pub authority: Option<i64>,
-    /// The same for the authority of clients.
+    /// The same for the CA of clients.
     pub client_authority: Option<i64>,
 }
 

@@ -36,7 +36,7 @@ pub struct TlsPolicy {
     pub timeout: Duration,
 }
 
-/// Why a client was refused.
+/// Why a client was rejected.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HandshakeError {

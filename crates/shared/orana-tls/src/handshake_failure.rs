@@ -8,7 +8,7 @@ use rustls::{CertificateError, Error};
 /// The cause of a failed handshake, as the client sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HandshakeFailure {
-    /// No trusted authority has signed the certificate of the server.
+    /// No trusted CA has signed the certificate of the server.
     UnknownAuthority,
     /// The certificate of the server lacks the expected name.
     WrongName,
@@ -30,7 +30,7 @@ impl HandshakeFailure {
             };
         };
         match error {
-            // Two authorities with the same name differ in their signatures only.
+            // Two CAs with the same name differ in their signatures only.
             Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
                 HandshakeFailure::UnknownAuthority
             }

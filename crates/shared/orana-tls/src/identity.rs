@@ -42,9 +42,9 @@ pub struct TlsIdentity {
 
 #[derive(Debug)]
 struct IdentityFiles {
-    /// The authority of the members.
+    /// The CA of the members.
     authority: PathBuf,
-    /// Without this file, clients have the authority of the members.
+    /// Without this file, clients have the CA of the members.
     client_authority: PathBuf,
     certificate: PathBuf,
     key: PathBuf,
@@ -55,7 +55,7 @@ struct IdentityFiles {
 pub enum ClientAuthentication {
     /// They need none, and none is requested.
     Off,
-    /// They need one of the authority for clients.
+    /// They need one of the CA for clients.
     Required,
 }
 
@@ -177,18 +177,18 @@ impl TlsIdentity {
     /// Accepts the connection of another member.
     ///
     /// # Errors
-    /// The other side has no certificate of a member of the same authority, or speaks no TLS.
+    /// The other side has no certificate of a member of the same CA, or speaks no TLS.
     pub async fn accept_member(&self, stream: TcpStream) -> io::Result<TlsStream> {
         let acceptor = TlsAcceptor::from(self.loaded.load().member_port.clone());
         let accepted = acceptor.accept(stream).await;
         accepted.map(TlsStream::from).map_err(explain)
     }
 
-    /// Encrypts a connection to another member. Its certificate must be of the same authority, but may have
+    /// Encrypts a connection to another member. Its certificate must be of the same CA, but may have
     /// any name, because members know each other by their ids and an address can lead through a proxy.
     ///
     /// # Errors
-    /// The other side has no certificate of the same authority, or speaks no TLS.
+    /// The other side has no certificate of the same CA, or speaks no TLS.
     pub async fn connect_member(&self, stream: TcpStream) -> io::Result<TlsStream> {
         let connector = TlsConnector::from(self.loaded.load().member_client.clone());
         let name = ServerName::IpAddress(stream.peer_addr()?.ip().into());
@@ -310,7 +310,7 @@ pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> 
     PrivateKeyDer::from_pem_file(path).map_err(|error| TlsError::pem(path, error))
 }
 
-/// Accepts the certificates of members. Clients can have certificates of the same authority, but those may
+/// Accepts the certificates of members. Clients can have certificates of the same CA, but those may
 /// not be used by servers, and a member is a server, too.
 #[derive(Debug)]
 struct IncomingMemberVerifier {
@@ -360,7 +360,7 @@ impl ClientCertVerifier for IncomingMemberVerifier {
     }
 }
 
-/// Accepts every certificate of the authority under any name.
+/// Accepts every certificate of the CA under any name.
 #[derive(Debug)]
 struct MemberVerifier {
     inner: Arc<WebPkiServerVerifier>,

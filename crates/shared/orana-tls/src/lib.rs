@@ -1,5 +1,5 @@
 //! TLS for the listeners of the server, for the connections between its members, and for clients. Connections
-//! on one machine can do without it: [`is_trusted_process`] tells the owner of the other end.
+//! on one host can do without it: [`is_trusted_process`] tells the owner of the other end.
 //!
 //! ```text
 //!  DIR/ca.pem            the authority that has signed the certificates of all members

@@ -1,4 +1,4 @@
-//! Recognises the process at the other end of a connection on this machine. Every user can connect to a port
+//! Recognizes the process at the other end of a connection on this host. Every user can connect to a port
 //! on loopback, so the address alone proves nothing.
 
 #[cfg(any(test, not(target_os = "linux")))]
@@ -14,7 +14,7 @@ use self::lsof::owner;
 #[cfg(target_os = "linux")]
 use self::proc_tables::owner;
 
-/// Whether the socket at `client`, which is connected to `server`, belongs to a process of this machine with
+/// Whether the socket at `client`, which is connected to `server`, belongs to a process of this host with
 /// the user of this process, or to root.
 ///
 /// # Errors

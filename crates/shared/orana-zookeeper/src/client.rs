@@ -36,7 +36,7 @@ pub struct NodeOptions {
     pub access: NodeAccess,
 }
 
-/// The access list of a new node.
+/// The ACL of a new node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeAccess {
     /// Every client has all permissions.
@@ -59,7 +59,7 @@ impl ZooKeeperClient {
     /// the connection in the current runtime.
     ///
     /// # Errors
-    /// The server is unreachable, or refuses the session or a login.
+    /// The server is unreachable, or rejects the session or a login.
     pub async fn connect(
         address: &str,
         options: &ConnectionOptions,

@@ -12,8 +12,8 @@ pub enum ConnectionError {
     /// The socket or TLS has failed.
     #[error("{0}")]
     Io(Arc<str>),
-    /// The server has closed the connection. Before the first reply, this is how ZooKeeper refuses a client: it
-    /// has no majority, has too many clients, or lacks a transaction that the session has seen.
+    /// The server has closed the connection. Before the first reply, this is how ZooKeeper rejects a client: it
+    /// has no quorum, has too many clients, or lacks a transaction that the session has seen.
     #[error("the server closed the connection")]
     ClosedByServer,
     /// Nothing has arrived for this time.
@@ -28,7 +28,7 @@ pub enum ConnectionError {
     /// The server does not know the session any more, or grants no new one.
     #[error("the server refuses the session")]
     SessionRefused,
-    /// The server refuses the login with this index in [`ConnectionOptions::logins`](crate::ConnectionOptions).
+    /// The server rejects the login with this index in [`ConnectionOptions::logins`](crate::ConnectionOptions).
     #[error("the server refuses the user and the password")]
     LoginRefused(usize),
     /// The server serves no client without a valid login.
@@ -57,7 +57,7 @@ pub enum ReplyError {
     /// No login of the connection has the permission.
     #[error("not authorized")]
     NoAuth,
-    /// The access list has an unknown scheme, or needs a login that the connection lacks.
+    /// The ACL has an unknown scheme, or needs a login that the connection lacks.
     #[error("the access list is invalid")]
     InvalidAcl,
     /// The path or another argument is invalid.

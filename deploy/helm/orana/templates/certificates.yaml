@@ -30,7 +30,7 @@ other, and clients keep their `ca.crt`.
 {{- $signed := genSignedCertWithKey $name $addresses $names $days $authority (genPrivateKey "ecdsa") }}
 {{- $files = dict "tls.crt" (b64enc $signed.Cert) "tls.key" (b64enc $signed.Key) "ca.crt" (b64enc $authority.Cert) }}
 {{- end }}
-# No pod mounts the key of the authority.
+# No pod mounts the key of the CA.
 apiVersion: v1
 kind: Secret
 type: kubernetes.io/tls

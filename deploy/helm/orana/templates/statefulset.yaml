@@ -79,7 +79,7 @@ spec:
             - {name: {{ $port }}, containerPort: {{ $number }}}
             {{- end }}
             - {name: peer, containerPort: 7711}
-          # Neither probe needs a leader. One that does would restart healthy members until no majority is left.
+          # Neither probe needs a leader. One that does would restart healthy members until no quorum is left.
           livenessProbe:
             httpGet: {path: /health/live, port: http, scheme: HTTPS}
             periodSeconds: 10

@@ -1,4 +1,4 @@
-//! Random operations through all front-ends and the API. After each one, the lists of all protocols, the counts
+//! Random operations through all protocol adapters and the API. After each one, the lists of all protocols, the counts
 //! of the API and the histories must equal a simple model, at every member.
 //!
 //! ```text

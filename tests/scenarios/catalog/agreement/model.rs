@@ -119,7 +119,7 @@ pub(super) struct Model {
 pub(super) struct ModelInstance {
     /// The mark of each client.
     pub registrations: BTreeMap<Client, usize>,
-    /// How it was switched off.
+    /// How it was disabled.
     pub switched_off: Option<Channel>,
     pub weight: Option<f64>,
     vacant_since: Option<Instant>,

@@ -253,7 +253,7 @@ impl ClientGroup {
         ClientGroup(protocols.iter().map(client).collect())
     }
 
-    /// Registers all instances. No request may be refused.
+    /// Registers all instances. No request may be rejected.
     pub(super) fn registered(mut self) -> Result<ClientGroup> {
         self.expect(LeasedClient::register, &[Answer::Done])?;
         Ok(self)
@@ -282,7 +282,7 @@ impl ClientGroup {
         Ok(())
     }
 
-    /// Each client sends a request once, which must not be refused.
+    /// Each client sends a request once, which must not be rejected.
     pub(super) fn send(&mut self, request: Request) -> Result<()> {
         for client in &mut self.0 {
             ensure!(request(client)? != Answer::Refused, "{:?} was refused", client.protocol);

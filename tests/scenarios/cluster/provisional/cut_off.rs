@@ -1,4 +1,4 @@
-//! One member is cut off, and the others have a majority. Its clients are sent there first.
+//! One member is cut off, and the others have quorum. Its clients are sent there first.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -58,7 +58,7 @@ fn each_client_is_sent_away_once_and_served_when_it_returns() {
         let mut returned = ClientGroup::new(&[Protocol::NacosGrpc], "shop", 20, LONG_LEASE, cut).registered()?;
         let expected = &new.ports() | &returned.ports();
         returned.renew_during(&[Done], || {
-            // These instances outlive their lease by a renewal that is refused.
+            // These instances outlive their lease by a renewal that is rejected.
             let mut rare = ClientGroup::new(OVER_HTTP, "pay", 10, SHORT_LEASE, cut);
             let renew_at = Instant::now() + SHORT_LEASE * 5 / 8;
             rare.expect(LeasedClient::register, &[Refused, Done])?;

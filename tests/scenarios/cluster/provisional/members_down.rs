@@ -1,4 +1,4 @@
-//! The other members are known to be down. So no client is refused or disconnected.
+//! The other members are known to be down. So no client is rejected or disconnected.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -122,7 +122,7 @@ fn unheard_instances_are_suspects_until_half_are_known_to_live() {
         let unheard = group(OVER_HTTP, "shop", 10, SHORT_LEASE)?;
         let mut late = group(OVER_HTTP, "cart", 10, SHORT_LEASE)?;
         stop(&mut cluster, &[2])?;
-        // An earlier registration can wait in the log, and gets a whole lease when the majority returns.
+        // An earlier registration can wait in the log, and gets a whole lease when quorum is restored.
         wait_for_outage(&mut cluster, 0)?;
         let expiring = group(OVER_HTTP, "mail", 10, SHORT_LEASE)?;
         ensure_listed(survivor, "mail", &expiring.ports())?;

@@ -1,4 +1,4 @@
-//! A member without a majority registers leased instances by itself. The scenarios are tables over all protocols:
+//! A member without quorum registers leased instances by itself. The scenarios are tables over all protocols:
 //! each has one instance for each of them, whose port tells the protocol and the role in the scenario.
 
 mod client;
@@ -26,12 +26,12 @@ const ELECTION_TIME: Duration = Duration::from_secs(5);
 /// wrongly restored cannot expire unnoticed.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Stops members as their machines would see a crash: their ports refuse connections.
+/// Stops members as their hosts would see a crash: their ports refuse connections.
 fn stop(cluster: &mut FrontendCluster, members: &[usize]) -> Result<()> {
     members.iter().try_for_each(|member| cluster.members.terminate(*member))
 }
 
-/// Waits until a member has been without a majority for longer than an election takes.
+/// Waits until a member has been without quorum for longer than an election takes.
 fn wait_for_outage(cluster: &mut FrontendCluster, member: usize) -> Result<()> {
     eventually(PATIENCE, || {
         let summary = cluster.members.server(member).four_letter_word("srvr")?;

@@ -1,4 +1,4 @@
-//! What holds without a majority as it does with one, and what a member refuses then.
+//! What holds without quorum as it does with one, and what a member rejects then.
 
 use std::collections::BTreeSet;
 
@@ -179,7 +179,7 @@ fn the_setting_ends_provisional_registrations() {
         old.expect(LeasedClient::leave, &[Answer::Refused])?;
         ensure_listed(survivor, "shop", &old.ports())?;
 
-        // The client of a refused registration is disconnected once, so that it registers again.
+        // The client of a rejected registration is disconnected once, so that it registers again.
         cluster.members.restart(&[1, 2])?;
         eventually(PATIENCE, || connected.expect(LeasedClient::renew, &[Answer::Unknown]))
     });

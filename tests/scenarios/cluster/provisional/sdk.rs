@@ -1,4 +1,4 @@
-//! The SDK on `orana://` at a member without a majority.
+//! The SDK on `orana://` at a member without quorum.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -166,7 +166,7 @@ fn a_client_repeats_the_changes_that_a_restarted_member_has_lost() {
         let _new = register(3)?;
         drop(leaving);
         wait_for_providers(survivor, [1, 3])?;
-        // A renewal without a majority must not confirm the changes.
+        // A renewal without quorum must not confirm the changes.
         thread::sleep(Duration::from_secs(6));
 
         stop(&mut cluster, &[0])?;

@@ -1,4 +1,4 @@
-//! The router, the load balancer and the back-end of `docs/sdk/extensions.md`.
+//! The router, the load balancer and the backend of `docs/sdk/extensions.md`.
 
 use std::sync::Arc;
 
@@ -88,7 +88,7 @@ impl RegistryBackend for FixedBackend {
     fn watch<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<SnapshotReceiver, RegistryError>> {
         let (sender, receiver) = SnapshotReceiver::channel();
         sender.send(self.snapshot(query));
-        // The watch lasts as long as its sender. A real back-end sends each changed list from this task.
+        // The watch lasts as long as its sender. A real backend sends each changed list from this task.
         tokio::spawn(async move { sender.closed().await });
         Box::pin(async { Ok(receiver) })
     }

@@ -15,7 +15,7 @@ use anyhow::{Result, ensure};
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
 use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, paths};
 
-/// Time in which a change must arrive on a busy machine.
+/// Time in which a change must arrive on a busy host.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Of the user `admin`.
 const PASSWORD: &str = "correct-horse";

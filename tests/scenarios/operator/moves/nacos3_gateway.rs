@@ -1,6 +1,6 @@
 //! Stands for a Nacos 3 with default settings, which is in no package registry. Orana's admin API of version 3
 //! gives the answers; `nacos_maintainer` checks that API with the real client. This gateway adds what the source of
-//! Nacos 3.0 does differently: it refuses versions 1 and 2, needs a login, names the public namespace, and decrypts
+//! Nacos 3.0 does differently: it rejects versions 1 and 2, needs a login, names the public namespace, and decrypts
 //! texts for administrators.
 
 use std::io::{BufRead, BufReader, Read, Write};

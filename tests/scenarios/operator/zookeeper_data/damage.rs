@@ -1,4 +1,4 @@
-//! Data directories after a crash, and damaged ones: the import has all acknowledged changes, or it fails.
+//! Data directories after a crash, and corrupted ones: the import has all acknowledged changes, or it fails.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -94,7 +94,7 @@ fn missing_transactions_are_refused() {
         fs::remove_file(&golden.list("log")?[1])?;
         ensure!(matches!(damage_of(golden.read())?, DataError::Gap { .. }));
 
-        // Only the name of the damaged snapshot tells how far the server had come.
+        // Only the name of the corrupted snapshot tells how far the server had come.
         let golden = GoldenDirectory::copy(scenario, "3.9", "short")?;
         for snapshot in &golden.list("snapshot")?[1..] {
             edit(snapshot, |bytes| bytes[100] ^= 1)?;

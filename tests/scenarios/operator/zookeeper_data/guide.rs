@@ -1,5 +1,5 @@
 //! Follows `docs/guides/move-from-zookeeper.md` with three members of each product, while Curator clients hold and
-//! await a lock. The scenario takes the place of systemd, and each machine is a directory.
+//! await a lock. The scenario takes the place of systemd, and each host is a directory.
 
 use std::fs;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ const LOCK_CLIENTS: JavaProgram = JavaProgram {
     with_sources_of: &["stage"],
 };
 
-/// The three machines, on which one product runs at a time.
+/// The three hosts, on which one product runs at a time.
 struct Machines<'s> {
     scenario: &'s TestScenario,
     shell: PageShell,
@@ -82,7 +82,7 @@ impl<'s> Machines<'s> {
         for machine in MACHINES {
             let directory = machines.path(machine, ZOOKEEPER_DATA);
             fs::create_dir_all(&directory)?;
-            // Without the space, the end of `zookeeper-data:` would name the machine a.
+            // Without the space, the end of `zookeeper-data:` would name the host a.
             let remote = format!(" {machine}:{ZOOKEEPER_DATA}");
             machines.shell.replace(&remote, format!(" {}", directory.display()));
         }

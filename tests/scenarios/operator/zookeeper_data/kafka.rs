@@ -10,7 +10,7 @@ use orana_tests::zookeeper_data::{
 };
 use orana_tests::{ServerProduct, ServerSetup, TreeClient, run_scenario, tier};
 
-/// Longer than Kafka's default, so that a busy machine starts a server in time.
+/// Longer than Kafka's default, so that a busy host starts a server in time.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tier(peers)]

@@ -1,4 +1,4 @@
-//! Instances and their callers in each of the four front-ends of Orana's server.
+//! Instances and their callers in each of the four protocol adapters of Orana's server.
 
 use std::collections::BTreeMap;
 

@@ -88,7 +88,7 @@ impl AxumShop {
     }
 }
 
-/// The address of one front-end of a server.
+/// The address of one protocol adapter of a server.
 pub(super) fn registry(ports: FrontendPorts, scheme: &str) -> String {
     match scheme {
         "orana" => format!("orana://127.0.0.1:{}", ports.http),

@@ -1,4 +1,4 @@
-//! One account, or an anonymous client, on all front-ends.
+//! One account, or an anonymous client, on all protocol adapters.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, TcpStream};

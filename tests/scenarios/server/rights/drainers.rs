@@ -193,7 +193,7 @@ fn a_drainer_drains_only_its_own_application_in_each_protocol() {
             check_drains(&drainer, &root, &host).with_context(|| format!("{kind:?}"))?;
         }
 
-        // Without a neighbour, a drain of the host would still hide the next one.
+        // Without a neighbor, a drain of the host would still hide the next one.
         writer.register(RegistrationKind::Http, "shop", "10.9.1.1", 1)?;
         drainer.expect(403, "POST /v1/drains", forced_drain("10.9.1.1"))?;
         let elsewhere = add_drainer(&rig, &["shop", "namespace:dev"])?.api();
@@ -238,7 +238,7 @@ fn a_drainer_has_no_other_right_even_within_its_patterns() {
             let subject = Subject::create(&mut session, kind, number)?;
             let before = subject.fingerprint(&root)?;
             let answer = client.send(route, &subject)?;
-            // A refusal can quote the address in its request.
+            // A rejection can quote the address in its request.
             let has_read = answer.contains(&subject.host) && !answer.starts_with("403 ");
             ensure!(
                 !has_read && subject.fingerprint(&root)? == before,

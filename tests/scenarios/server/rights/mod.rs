@@ -1,4 +1,4 @@
-//! Grants, access lists, logins and secrets, on all front-ends.
+//! Grants, ACLs, logins and secrets, on all protocol adapters.
 
 mod accounts;
 mod audit;

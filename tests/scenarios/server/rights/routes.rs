@@ -1,4 +1,4 @@
-//! The routes of all front-ends to each kind of data.
+//! The routes of all protocol adapters to each kind of data.
 
 use std::collections::BTreeMap;
 
@@ -190,7 +190,7 @@ impl RouteClient {
         })
     }
 
-    /// The answer as text, also if it is a refusal.
+    /// The answer as text, also if it is a rejection.
     pub(super) fn send(&mut self, route: Route, subject: &Subject) -> Result<String> {
         match route {
             Http(line, body) => self.send_http(&subject.fill(line), &subject.fill(body)),

@@ -1,4 +1,4 @@
-//! Grants and access lists hold on every route to the same data: each row of accounts meets each route of `routes.rs`.
+//! Grants and ACLs hold on every route to the same data: each row of accounts meets each route of `routes.rs`.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ struct AccountRow {
     name: &'static str,
     role: &'static str,
     patterns: &'static str,
-    /// Whether the subjects have an access list.
+    /// Whether the subjects have an ACL.
     is_protected: bool,
     may_read: bool,
     may_write: bool,
@@ -51,7 +51,7 @@ const ACCOUNTS: [AccountRow; 6] = [
 
 fn passes_access_list(kind: SubjectKind, route: Route) -> bool {
     match route {
-        // A drain changes no node, and an operator must be able to empty each machine.
+        // A drain changes no node, and an operator must be able to empty each host.
         Route::Http("POST /v1/drains", _) => true,
         // As in ZooKeeper, the list of the parent decides, and that of the group is open.
         Route::ZooKeeper(ZooKeeperCall::Delete | ZooKeeperCall::MultiDelete) => kind == SubjectKind::Config,
@@ -97,7 +97,7 @@ impl RouteWalk<'_> {
             let subject = self.subject(kind, row)?;
             let mut answer = client.send(route, &subject)?;
             if row.may_read {
-                // The journal and the list of Eureka follow the state with a delay.
+                // The event log and the list of Eureka follow the state with a delay.
                 let _ = eventually(TIMEOUT / 4, || {
                     answer = client.send(route, &subject)?;
                     answer.contains(&subject.host).then_some(()).context("hidden")

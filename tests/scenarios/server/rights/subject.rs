@@ -61,7 +61,7 @@ impl Subject {
         matches!(self.kind, SubjectKind::Instance | SubjectKind::Provider)
     }
 
-    /// Gives the node an access list; for a list of instances, also its directory.
+    /// Gives the node an ACL; for a list of instances, also its directory.
     pub(super) fn protect(&self, session: &mut RawClient, root: &AdminClient) -> Result<()> {
         // The server has the subject in its caches then.
         self.fingerprint(root)?;
@@ -79,7 +79,7 @@ impl Subject {
         template
             .replace("{name}", &self.name)
             .replace("{host}", &self.host)
-            // A refusal quotes the path of its request, which must not look like the secret.
+            // A rejection quotes the path of its request, which must not look like the secret.
             .replace("{escaped-host}", &self.host.replace('.', "%2E"))
             .replace("{node}", &self.node)
             .replace("{directory}", &percent::encode(self.directory()))

@@ -16,7 +16,7 @@ use crate::failure::{CommandError, FailureKind};
 use crate::print;
 use crate::table_cell::{TableCell, Time};
 
-/// The code of the finding that a write ends a gray release.
+/// The code of the finding that a write ends a canary release.
 const ENDS_RELEASE: &str = "ends-gray-release";
 
 #[derive(Subcommand)]
@@ -66,7 +66,7 @@ pub(in crate::command) struct StopArgs {
     reason: Option<String>,
 }
 
-/// A configuration that has a gray release.
+/// A configuration that has a canary release.
 struct OpenRelease {
     path: ConfigPath,
     stored: Config,

@@ -163,7 +163,7 @@ pub(super) fn history(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), Comm
     scope.client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
-/// The address by which a gray release selects a listener.
+/// The address by which a canary release selects a listener.
 pub(super) fn listener_host(listener: &ConfigListener) -> String {
     let connected = || listener.address.ip().to_canonical().to_string();
     listener.reported_address.clone().unwrap_or_else(connected)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::DemoAddresses;
 use crate::namespace_args::PUBLIC;
 
-/// No client writes a file, and each is patient with a busy machine.
+/// No client writes a file, and each is patient with a busy host.
 pub(super) const CLIENT_PARAMETERS: &str = "file-cache=false&timeout=30000";
 
 /// One namespace of the demo.
@@ -18,7 +18,7 @@ pub(super) struct Stage {
     pub(super) values: [(&'static str, &'static str); 6],
     /// The time between two calls of a consumer.
     pub(super) call_interval: Duration,
-    /// Its machines have the addresses after `127.0.0.NETWORK`.
+    /// Its hosts have the addresses after `127.0.0.NETWORK`.
     network: u8,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Environment<'a> {
         Environment { stage, server }
     }
 
-    /// The address of the machine with this number, below 50. Some systems have only 127.0.0.1.
+    /// The address of the host with this number, below 50. Some systems have only 127.0.0.1.
     pub(super) fn host(&self, machine: u8) -> Ipv4Addr {
         let host = Ipv4Addr::new(127, 0, 0, self.stage.network + machine);
         match TcpListener::bind((host, 0)) {

@@ -18,7 +18,7 @@ use super::{failure, with_restarts};
 use crate::failure::CommandError;
 use crate::server_args::SILENCE_TIMEOUT;
 
-/// The numbers of the machines, with their zones.
+/// The numbers of the hosts, with their zones.
 const SEARCH_MACHINES: [(u8, &str); 3] = [(21, "east"), (22, "east"), (23, "west")];
 const PAYMENT_MACHINES: [(u8, &str); 3] = [(31, "east"), (32, "east"), (33, "canary")];
 const REPORT_MACHINES: [(u8, &str); 2] = [(41, "east"), (42, "west")];

@@ -194,7 +194,7 @@ impl NacosExportArgs {
         Ok(())
     }
 
-    /// Returns the number of changes that Nacos has refused.
+    /// Returns the number of changes that Nacos has rejected.
     async fn carry_out(&self, plan: &ExportPlan, nacos: &NacosApi) -> Result<usize, CommandError> {
         let changes = plan.differences.iter();
         let changes = changes.filter(|planned| self.action(planned.status).is_change());

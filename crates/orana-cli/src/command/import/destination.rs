@@ -57,7 +57,7 @@ impl DestinationTree {
         for (part, reply) in transactions.into_iter().zip(&replies) {
             match self.read_transaction(part.len(), reply) {
                 true => outcomes.resize(outcomes.len() + part.len(), None),
-                // One node was refused, so none was created. Alone, the others succeed.
+                // One node was rejected, so none was created. Alone, the others succeed.
                 false => outcomes.extend(self.create_alone(part).await?),
             }
         }
@@ -101,7 +101,7 @@ impl DestinationTree {
         Ok(outcomes.collect())
     }
 
-    /// Writes data and access lists of nodes that exist.
+    /// Writes data and ACLs of nodes that exist.
     pub(super) async fn update(&mut self, writes: &[ClientRequest<'_>]) -> Result<Vec<WriteOutcome>, CommandError> {
         if self.is_dry_run || writes.is_empty() {
             return Ok(vec![None; writes.len()]);

@@ -4,7 +4,7 @@
 //! hundreds of nodes.
 //!
 //! The journal is stored in the destination, where it is as safe as the nodes and can be used from any
-//! machine.
+//! host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -36,7 +36,7 @@ pub(super) struct ImportJournal {
 
 #[derive(Default, Serialize, Deserialize)]
 struct JournalDocument {
-    /// Each one as the difference to the previous one, because most are neighbours.
+    /// Each one as the difference to the previous one, because most are neighbors.
     marks: Vec<u64>,
     lease: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -161,7 +161,7 @@ impl PolledRegistry for NacosRegistry {
     }
 }
 
-/// A refusal concerns one document. A lost connection ends the round.
+/// A rejection concerns one document. A lost connection ends the round.
 fn unless_unreachable<T>(result: Result<T, CommandError>) -> Result<Result<T, String>, CommandError> {
     match result {
         Ok(value) => Ok(Ok(value)),

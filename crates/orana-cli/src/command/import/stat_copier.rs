@@ -24,7 +24,7 @@ pub(super) struct CopiedNode {
     pub(super) content: CopiedContent,
 }
 
-/// How data and access list in the destination relate to those in the source.
+/// How data and ACL in the destination relate to those in the source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CopiedContent {
     /// The import has just written them.
@@ -108,7 +108,7 @@ impl StatCopier {
         }
     }
 
-    /// Fails if the server would refuse the stats. A tree without its counters is worse than none.
+    /// Fails if the server would reject the stats. A tree without its counters is worse than none.
     pub(super) async fn check_server(&self, server: &ServerArgs) -> Result<(), CommandError> {
         send_stats(server, &self.request(Vec::new())).await.map(drop)
     }

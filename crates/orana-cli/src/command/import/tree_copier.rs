@@ -79,7 +79,7 @@ struct ListedNode {
 struct NodeReplies {
     /// `None` if the node is ephemeral and has no data.
     data: Option<RawReply>,
-    /// Data, access list and children in the destination.
+    /// Data, ACL and children in the destination.
     existing: Option<((RawReply, RawReply), RawReply)>,
 }
 
@@ -88,7 +88,7 @@ enum NodePlan<'r> {
     /// Neither the node nor its children.
     Skip,
     Unchanged(CopiedContent),
-    /// A copy of a registration with these data.
+    /// A copy of a registration with this data.
     Register(&'r [u8]),
     Create(MultiOp<'r>),
     Update(Vec<ClientRequest<'r>>),

@@ -25,7 +25,7 @@ use crate::print;
 /// How often sessions and copies are renewed.
 const TICK: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How often everything is compared again: ZooKeeper does not report changes of access lists.
+/// How often everything is compared again: ZooKeeper does not report changes of ACLs.
 const FULL_COPY_INTERVAL: Duration = Duration::from_secs(3600);
 /// The stat that clients get has the owner 0 for both kinds.
 const HIDDEN_KINDS: &str = "note: ZooKeeper does not tell clients which nodes are containers or have a time to live, so \

@@ -18,7 +18,7 @@ use crate::server_target::Credentials;
 use crate::tls_args::client_of_url;
 use crate::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 
-/// The beginning of the ticket that `orana login` saves for a user.
+/// The beginning of the session token that `orana login` saves for a user.
 const SESSION_PREFIX: &str = "session.";
 
 /// Time for opening a session at one address.
@@ -66,8 +66,8 @@ impl ServerEndpoints {
         })
     }
 
-    /// The destination. It gets the credentials of the source, because nodes are copied with their access
-    /// lists, and the account of the command if no other machine can read it.
+    /// The destination. It gets the credentials of the source, because nodes are copied with their
+    /// ACLs, and the account of the command if no other host can read it.
     pub(super) fn destination(
         address: Option<&str>,
         server: &ServerArgs,
@@ -86,7 +86,7 @@ impl ServerEndpoints {
             _ if !is_private && !target.allows_plain => None,
             Credentials::Anonymous => None,
             Credentials::Password { user, password } => Some(format!("{user}:{password}")),
-            // An open port would ignore it, and then refuse single nodes for a reason that is hard to guess.
+            // An open port would ignore it, and then reject single nodes for a reason that is hard to guess.
             Credentials::Token(token) if token.starts_with(SESSION_PREFIX) => {
                 let message = "the import also logs in on the port for ZooKeeper clients, where the session of `orana \
                                login` is not valid; add `--user NAME`, or set ORANA_TOKEN";
@@ -139,7 +139,7 @@ impl ImportSession {
     async fn open_at(address: &str, endpoints: &ServerEndpoints) -> Result<ImportSession, CommandError> {
         let options = ConnectionOptions {
             tls: endpoints.tls.clone(),
-            // The first login of a connection selects its account. Later ones only count for access lists.
+            // The first login of a connection selects its account. Later ones only count for ACLs.
             logins: endpoints
                 .account
                 .iter()

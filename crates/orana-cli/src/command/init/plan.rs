@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 /// The plan of the latest run.
 pub(super) const PLAN_FILE: &str = "init.toml";
-/// The certificate of the authority, for clients.
+/// The certificate of the CA, for clients.
 pub(super) const AUTHORITY_FILE: &str = "ca.pem";
-/// The entries beside the directories of the machines.
+/// The entries beside the directories of the hosts.
 const RESERVED_NAMES: [&str; 4] = [PLAN_FILE, AUTHORITY_FILE, "authority", "clients"];
 
 /// The options of `orana init`.
@@ -22,7 +22,7 @@ pub(super) struct ClusterPlan {
 }
 
 impl ClusterPlan {
-    /// Checks the members, and takes the options from the `earlier` run, so that all machines agree. The error is a
+    /// Checks the members, and takes the options from the `earlier` run, so that all hosts agree. The error is a
     /// message for the operator.
     pub(super) fn complete(self, earlier: Option<&ClusterPlan>) -> Result<ClusterPlan, String> {
         self.check_members()?;
@@ -89,7 +89,7 @@ impl ClusterPlan {
     }
 }
 
-/// A machine as it stands before `:PORT`.
+/// A host as it stands before `:PORT`.
 pub(super) fn url_host(name: &str) -> String {
     if is_ipv6(name) {
         format!("[{name}]")

@@ -1,10 +1,10 @@
-//! The file `orana.toml` of one machine. It is a template, because its comments are for the operator to keep.
+//! The file `orana.toml` of one host. It is a template, because its comments are for the operator to keep.
 
 use super::plan::{ClusterPlan, is_ipv6, url_host};
 
 const TEMPLATE: &str = include_str!("orana.toml.template");
 
-/// The front-ends of applications whose protocol has passwords.
+/// The protocols of applications whose protocol has passwords.
 const APPLICATION_FRONTENDS: &str = "zookeeper,nacos,eureka";
 
 /// The settings of `machine`, which is one of the members.

@@ -1,8 +1,8 @@
-//! The connection status of a back-end.
+//! The connection status of a backend.
 
 use std::sync::Arc;
 
-/// The status of the connection between a back-end and its product.
+/// The status of the connection between a backend and its product.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConnectionStatus {
     /// The first connection attempt is running.
@@ -11,17 +11,17 @@ pub enum ConnectionStatus {
     ///
     /// - A new epoch is a new session: all registrations and watches must be repeated.
     /// - The same epoch after a disconnect is the same session: registrations still exist, and the
-    ///   back-end has already read its lists again.
+    ///   backend has already read its lists again.
     Connected {
         /// The number of the session. It only increases.
         epoch: u64,
     },
-    /// The connection is lost. The back-end reconnects.
+    /// The connection is lost. The backend reconnects.
     Disconnected {
         /// The known reason.
         reason: Arc<str>,
     },
-    /// The product rejects the client, for example because of wrong credentials. The back-end retries at
+    /// The product rejects the client, for example because of wrong credentials. The backend retries at
     /// long intervals.
     Refused {
         /// The reason given by the product.

@@ -1,4 +1,4 @@
-//! The help texts of `orana registries`. They only document the parameters; each back-end parses its
+//! The help texts of `orana registries`. They only document the parameters; each backend parses its
 //! own.
 
 use std::fmt;

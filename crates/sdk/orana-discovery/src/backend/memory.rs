@@ -1,5 +1,5 @@
 //! `memory://name`: a registry inside the process, shared by name. For tests, for programs that contain
-//! provider and consumer, and as the example of a back-end. It can simulate the failures of real
+//! provider and consumer, and as the example of a backend. It can simulate the failures of real
 //! registries.
 
 #[cfg(test)]
@@ -17,7 +17,7 @@ use crate::memory_server::{MemoryClient, MemoryContent, MemoryServer, MemoryServ
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "memory",
     connect: |url| Ok(Arc::new(MemoryBackend::from_url(url)?)),

@@ -1,6 +1,6 @@
-//! The back-ends: each implements the protocol of one registry product behind [`RegistryBackend`].
+//! The backends: each implements the protocol of one registry product behind [`RegistryBackend`].
 //!
-//! A back-end does not retry requests, cache results or judge them; [`Registry`](crate::Registry) does.
+//! A backend does not retry requests, cache results or judge them; [`Registry`](crate::Registry) does.
 //! It only maintains its connection and its watches.
 
 #[cfg(any(feature = "orana", feature = "zookeeper"))]
@@ -65,16 +65,16 @@ pub use table::{BackendTable, RegistryBackends};
 /// whose group, version and so on match the query.
 pub trait RegistryBackend: Send + Sync + 'static {
     /// Registers a URL. Repeating it has no effect. With `dynamic=false` the URL remains until it is
-    /// unregistered, otherwise until the session of this back-end ends.
+    /// unregistered, otherwise until the session of this backend ends.
     fn register<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>>;
 
     /// Removes a URL, identified by its complete text. A missing URL is no error.
     fn unregister<'a>(&'a self, url: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>>;
 
-    /// Returns when the registry lacks a dynamic URL that this back-end has registered, for example because an
+    /// Returns when the registry lacks a dynamic URL that this backend has registered, for example because an
     /// operator has deleted it. The caller then registers it again. A URL that a drain hides is not missing.
     ///
-    /// By default it never returns. That fits a product in which no other client can remove a URL, and a back-end
+    /// By default it never returns. That fits a product in which no other client can remove a URL, and a backend
     /// that restores its URLs by itself.
     fn wait_removed<'a>(&'a self, _url: &'a ServiceUrl) -> BoxFuture<'a, ()> {
         Box::pin(std::future::pending())
@@ -93,7 +93,7 @@ pub trait RegistryBackend: Send + Sync + 'static {
         None
     }
 
-    /// The connection status. The channel closes with the back-end.
+    /// The connection status. The channel closes with the backend.
     fn connection_status(&self) -> tokio::sync::watch::Receiver<ConnectionStatus>;
 
     /// Ends the session immediately, which removes all dynamic URLs. Later requests fail with
@@ -122,18 +122,18 @@ pub(crate) fn service_location<'u>(
     Ok((interface, category))
 }
 
-/// Creates a back-end for the URL of a registry. It returns without waiting for the connection; see
+/// Creates a backend for the URL of a registry. It returns without waiting for the connection; see
 /// [`RegistryBackend::connection_status`]. Called in a tokio runtime.
 pub type ConnectFn<B = dyn RegistryBackend> = fn(&ServiceUrl) -> Result<Arc<B>, RegistryError>;
 
 /// Checks the servers and the parameters of a URL as [`ConnectFn`] does, without a connection or a runtime.
 pub type CheckFn = fn(&ServiceUrl) -> Result<(), RegistryError>;
 
-/// A URL scheme and its back-end.
+/// A URL scheme and its backend.
 pub struct BackendEntry<B: ?Sized + 'static = dyn RegistryBackend> {
     /// The scheme: `zookeeper`, `memory`, …
     pub scheme: &'static str,
-    /// Creates the back-end.
+    /// Creates the backend.
     pub connect: ConnectFn<B>,
     /// Checks an address.
     pub check: CheckFn,
@@ -141,7 +141,7 @@ pub struct BackendEntry<B: ?Sized + 'static = dyn RegistryBackend> {
     pub description: BackendDescription,
 }
 
-/// The built-in back-ends: those whose cargo feature is enabled.
+/// The built-in backends: those whose cargo feature is enabled.
 pub const BACKENDS: &[BackendEntry] = &[
     #[cfg(feature = "eureka")]
     eureka::ENTRY,

@@ -1,4 +1,4 @@
-//! Keeps a back-end connected to its product: connects, serves the session until it ends, and reconnects.
+//! Keeps a backend connected to its product: connects, serves the session until it ends, and reconnects.
 //! A [`SessionProtocol`] implements the product. The retry policy is the same for all products.
 
 use std::sync::Arc;
@@ -291,7 +291,7 @@ async fn run<P: SessionProtocol>(
 }
 
 /// Connects to the first of `servers` that accepts the client, and returns its index. The client counts as
-/// refused only if all servers refuse it.
+/// rejected only if all servers reject it.
 pub(crate) async fn connect_first<'s, C, F: Future<Output = Result<C, SessionError>>>(
     servers: impl Iterator<Item = (usize, &'s ServerAddress)>,
     connect: impl Fn(&'s ServerAddress) -> F,

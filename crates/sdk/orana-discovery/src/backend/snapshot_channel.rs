@@ -15,7 +15,7 @@ pub struct SnapshotReceiver {
     pending: Arc<SnapshotChannel>,
 }
 
-/// The sender, held by the back-end. After it is dropped, the receiver gets the pending snapshots and
+/// The sender, held by the backend. After it is dropped, the receiver gets the pending snapshots and
 /// then the end of the stream.
 pub struct SnapshotSender {
     pending: Arc<SnapshotChannel>,

@@ -1,4 +1,4 @@
-//! The table of back-ends by URL scheme.
+//! The table of backends by URL scheme.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,7 +9,7 @@ use orana_core::ServiceUrl;
 use super::{BACKENDS, BackendEntry, CheckFn, RegistryBackend};
 use crate::error::{RegistryError, RegistryErrorKind};
 
-/// Schemes whose back-end is a cargo feature of the same name.
+/// Schemes whose backend is a cargo feature of the same name.
 const OPTIONAL_SCHEMES: [&str; 8] = [
     "dubbo",
     "eureka",
@@ -23,10 +23,10 @@ const OPTIONAL_SCHEMES: [&str; 8] = [
 
 type SharedConnectFn<B> = Arc<dyn Fn(&ServiceUrl) -> Result<Arc<B>, RegistryError> + Send + Sync>;
 
-/// The registry back-ends: [`BACKENDS`] and those added by the program.
+/// The registry backends: [`BACKENDS`] and those added by the program.
 pub type RegistryBackends = BackendTable<dyn RegistryBackend>;
 
-/// Back-ends by URL scheme. Cheap to clone. `B` is the trait of the back-ends.
+/// Backends by URL scheme. Cheap to clone. `B` is the trait of the backends.
 pub struct BackendTable<B: ?Sized + 'static>(Arc<BTreeMap<String, BackendRow<B>>>);
 
 struct BackendRow<B: ?Sized> {
@@ -35,7 +35,7 @@ struct BackendRow<B: ?Sized> {
 }
 
 impl RegistryBackends {
-    /// The built-in back-ends.
+    /// The built-in backends.
     pub fn built_in() -> RegistryBackends {
         BackendTable::from_entries(BACKENDS)
     }
@@ -54,7 +54,7 @@ impl<B: ?Sized + 'static> BackendTable<B> {
         BackendTable(Arc::new(rows.iter().map(row).collect()))
     }
 
-    /// Adds a back-end, or replaces the one for this scheme.
+    /// Adds a backend, or replaces the one for this scheme.
     pub fn with<C>(self, scheme: &str, connect: C) -> BackendTable<B>
     where
         C: Fn(&ServiceUrl) -> Result<Arc<B>, RegistryError> + Send + Sync + 'static,
@@ -68,20 +68,20 @@ impl<B: ?Sized + 'static> BackendTable<B> {
         BackendTable(Arc::new(table))
     }
 
-    /// Whether there is a back-end for `scheme`.
+    /// Whether there is a backend for `scheme`.
     pub fn supports(&self, scheme: &str) -> bool {
         self.0.contains_key(scheme)
     }
 
-    /// Creates the back-end for `url`, which starts to connect.
+    /// Creates the backend for `url`, which starts to connect.
     ///
     /// # Errors
-    /// [`RegistryErrorKind::Invalid`] if the scheme is unknown, and the errors of the back-end.
+    /// [`RegistryErrorKind::Invalid`] if the scheme is unknown, and the errors of the backend.
     pub fn connect(&self, url: &ServiceUrl) -> Result<Arc<B>, RegistryError> {
         (self.row(url)?.connect)(url)
     }
 
-    /// Checks `url` without a connection. Of an added back-end, only the scheme is known.
+    /// Checks `url` without a connection. Of an added backend, only the scheme is known.
     ///
     /// # Errors
     /// [`RegistryErrorKind::Invalid`] if the scheme is unknown, or a server or a parameter is invalid.

@@ -90,7 +90,7 @@ impl CacheFile {
         &self.path
     }
 
-    /// Reads the file. A missing file is empty. A damaged file is renamed to `….damaged` with a warning
+    /// Reads the file. A missing file is empty. A corrupted file is renamed to `….damaged` with a warning
     /// and treated as empty. It is not renamed while another process holds the lock, because that
     /// process may still be writing.
     ///
@@ -144,7 +144,7 @@ impl CacheFile {
         file.sync_all().map_err(failed)
     }
 
-    /// Calls `each` for every entry. Without the lock, a damaged file is not renamed, because another
+    /// Calls `each` for every entry. Without the lock, a corrupted file is not renamed, because another
     /// process may be writing it.
     fn for_each_entry(
         &self,

@@ -1,4 +1,4 @@
-//! The policy of a configuration center, the same for every product: keeps subscriptions alive across
+//! The policy of a config center, the same for every product: keeps subscriptions alive across
 //! failures and remembers the last values. Knows no protocol and does not interpret the texts.
 
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::backend::ConnectionStatus;
 use crate::error::{RegistryError, RegistryErrorKind};
 use crate::policy_state::PolicyHandle;
 
-/// A configuration center at one address. Cheap to clone. The connection closes with the last clone and
+/// A config center at one address. Cheap to clone. The connection closes with the last clone and
 /// subscription.
 #[derive(Clone)]
 pub struct ConfigCenter(pub(super) Arc<ConfigCenterHandle>);
@@ -40,9 +40,9 @@ impl ConfigCenter {
         }
     }
 
-    /// The configuration center at the address of a registry, for programs that configure no other. As
+    /// The config center at the address of a registry, for programs that configure no other. As
     /// in Dubbo, the group of the registry becomes namespace and group of the center. Returns `None` if
-    /// the product is no configuration center or `use-as-config-center` is `false`.
+    /// the product is no config center or `use-as-config-center` is `false`.
     pub fn url_from_registry(registry: &ServiceUrl) -> Option<ServiceUrl> {
         let url = settings::from_registry(registry);
         let supported = ConfigBackends::built_in().supports(url.protocol().unwrap_or_default());
@@ -62,7 +62,7 @@ impl ConfigCenter {
         let (guard, watch) = self
             .0
             .subscribe(key.clone(), shared.policy.settings.retry, SharedConfigValue::new)?;
-        // If this future is cancelled, dropping the subscription removes the key.
+        // If this future is canceled, dropping the subscription removes the key.
         let mut subscription = ConfigSubscription {
             values: watch.value.value.subscribe(),
             key,

@@ -1,4 +1,4 @@
-//! The subscribed keys of a configuration center, and the tasks that watch them.
+//! The subscribed keys of a config center, and the tasks that watch them.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::driver::{self, TaskOutput};
 use crate::policy_state::{PolicyState, ProductPolicy, WatchItem};
 use crate::reconciler::ReconcileStep;
 
-/// A configuration center: keeps subscriptions to keys.
+/// A config center: keeps subscriptions to keys.
 pub(super) struct ConfigPolicy {
     pub(super) settings: ConfigSettings,
     pub(super) backend: Arc<dyn ConfigBackend>,

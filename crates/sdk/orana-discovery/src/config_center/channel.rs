@@ -15,7 +15,7 @@ pub struct ConfigReceiver {
     updates: watch::Receiver<Option<ConfigUpdate>>,
 }
 
-/// The sender, held by the back-end. After it is dropped, the receiver gets the pending update and then
+/// The sender, held by the backend. After it is dropped, the receiver gets the pending update and then
 /// the end of the stream.
 pub struct ConfigSender {
     updates: watch::Sender<Option<ConfigUpdate>>,

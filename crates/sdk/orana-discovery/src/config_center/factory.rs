@@ -7,7 +7,7 @@ use super::{ConfigBackends, ConfigCenter};
 use crate::error::RegistryError;
 use crate::weak_cache::WeakCache;
 
-/// Creates configuration centers and shares them by address. It holds weak references, so a center
+/// Creates config centers and shares them by address. It holds weak references, so a center
 /// closes with its last user.
 pub struct ConfigCenterFactory {
     backends: ConfigBackends,

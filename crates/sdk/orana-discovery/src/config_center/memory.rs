@@ -1,5 +1,5 @@
-//! `memory://name`: a configuration center inside the process, shared by name. For tests, for programs
-//! that set their own rules, and as the example of a back-end. It can simulate the failures of real
+//! `memory://name`: a config center inside the process, shared by name. For tests, for programs
+//! that set their own rules, and as the example of a backend. It can simulate the failures of real
 //! products.
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus};
 use crate::error::{RegistryError, RegistryErrorKind};
 use crate::memory_server::{MemoryClient, MemoryContent, MemoryServer, MemoryServers, MemoryState};
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "memory",
     connect: |url| Ok(Arc::new(MemoryConfigBackend::from_url(url)?)),
@@ -25,10 +25,10 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     },
 };
 
-/// A configuration center in memory, with methods that simulate failures.
+/// A config center in memory, with methods that simulate failures.
 pub type MemoryConfigCenter = MemoryServer<MemoryTexts>;
 
-/// A client session of a configuration center in memory.
+/// A client session of a config center in memory.
 pub type MemoryConfigBackend = MemoryClient<MemoryTexts>;
 
 /// The texts by key.

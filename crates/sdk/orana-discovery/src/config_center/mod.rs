@@ -1,4 +1,4 @@
-//! The configuration center: texts with a group and a key, for example governance rules.
+//! The config center: texts with a group and a key, for example governance rules.
 //!
 //! - A [`ConfigBackend`] implements the protocol of one product and nothing else.
 //! - A [`ConfigCenter`] implements the policy once for all products: it keeps subscriptions alive across
@@ -66,10 +66,10 @@ pub const DEFAULT_GROUP: &str = "dubbo";
 /// exist.
 pub type ConfigContent = Option<Arc<str>>;
 
-/// The protocol of one configuration center product, the part of Dubbo's `DynamicConfiguration` that
+/// The protocol of one config center product, the part of Dubbo's `DynamicConfiguration` that
 /// differs between products.
 ///
-/// A back-end does not retry requests or cache results. It only maintains its connection and its
+/// A backend does not retry requests or cache results. It only maintains its connection and its
 /// watches.
 pub trait ConfigBackend: Send + Sync + 'static {
     /// Reads a text.
@@ -84,8 +84,8 @@ pub trait ConfigBackend: Send + Sync + 'static {
     /// Watches a key, whether it exists or not. Returns when the channel contains the first update.
     fn watch<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<ConfigReceiver, RegistryError>>;
 
-    /// The connection status. The channel closes with the back-end. After a reconnect in the same epoch,
-    /// the back-end reads the watched keys again. With the epoch, all watches end.
+    /// The connection status. The channel closes with the backend. After a reconnect in the same epoch,
+    /// the backend reads the watched keys again. With the epoch, all watches end.
     fn connection_status(&self) -> tokio::sync::watch::Receiver<ConnectionStatus>;
 
     /// Ends the session. Later requests fail with
@@ -93,7 +93,7 @@ pub trait ConfigBackend: Send + Sync + 'static {
     fn close(&self) -> BoxFuture<'_, ()>;
 }
 
-/// The built-in back-ends: those whose cargo feature is enabled.
+/// The built-in backends: those whose cargo feature is enabled.
 pub const CONFIG_BACKENDS: &[BackendEntry<dyn ConfigBackend>] = &[
     memory::ENTRY,
     #[cfg(feature = "nacos")]
@@ -104,11 +104,11 @@ pub const CONFIG_BACKENDS: &[BackendEntry<dyn ConfigBackend>] = &[
     zookeeper::ENTRY,
 ];
 
-/// The configuration center back-ends: [`CONFIG_BACKENDS`] and those added by the program.
+/// The config center backends: [`CONFIG_BACKENDS`] and those added by the program.
 pub type ConfigBackends = BackendTable<dyn ConfigBackend>;
 
 impl ConfigBackends {
-    /// The built-in back-ends.
+    /// The built-in backends.
     pub fn built_in() -> ConfigBackends {
         BackendTable::from_entries(CONFIG_BACKENDS)
     }

@@ -1,4 +1,4 @@
-//! The configuration centre of `orana server` over its HTTP API. The texts are those of ZooKeeper clients:
+//! The config center of `orana server` over its HTTP API. The texts are those of ZooKeeper clients:
 //! `/NAMESPACE/config/GROUP/KEY`.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::backend::tls::TLS_PARAMETERS;
 use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus, parameter};
 use crate::error::{RegistryError, RegistryErrorKind};
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "orana",
     connect,

@@ -1,4 +1,4 @@
-//! Settings of a configuration center, read from the parameters of its URL. The parameters have the
+//! Settings of a config center, read from the parameters of its URL. The parameters have the
 //! names that Dubbo uses.
 
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::error::{RegistryError, RegistryErrorKind};
 use crate::reconciler::RetryPolicy;
 use crate::settings::parse_retry;
 
-/// The policy of one configuration center.
+/// The policy of one config center.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigSettings {
     /// Whether subscribing fails if the center is unreachable. `check`, default `true`.
@@ -46,7 +46,7 @@ impl ConfigSettings {
     }
 }
 
-/// The URL of the configuration center at the address of a registry. As in Dubbo, the group of the
+/// The URL of the config center at the address of a registry. As in Dubbo, the group of the
 /// registry becomes namespace and group of the center, unless the address names a namespace.
 pub(super) fn from_registry(registry: &ServiceUrl) -> ServiceUrl {
     let mut url = registry.edit();

@@ -1,5 +1,5 @@
-//! The test suite for configuration centers: every product must pass the same scenarios, with its
-//! back-end alone and with the policy above it. Works like [`crate::suite`].
+//! The test suite for config centers: every product must pass the same scenarios, with its
+//! backend alone and with the policy above it. Works like [`crate::suite`].
 
 mod client;
 mod failures;
@@ -16,7 +16,7 @@ use crate::error::RegistryError;
 use crate::suite::client::CheckResult;
 use crate::suite::{SCENARIO_TIMEOUT, Scenario, ScenarioResult, TestCapability, TestLogin};
 
-/// A configuration center under test.
+/// A config center under test.
 pub trait ConfigCenterUnderTest: Send + Sync {
     /// Creates a client with its own session. All clients with the same login see each other's texts.
     fn connect(&self, login: TestLogin) -> Result<Arc<dyn ConfigTestClient>, RegistryError>;
@@ -30,7 +30,7 @@ pub trait ConfigCenterUnderTest: Send + Sync {
 
 /// A client of the product, and the failures that can happen to it.
 pub trait ConfigTestClient: Send + Sync {
-    /// The back-end.
+    /// The backend.
     fn backend(&self) -> Arc<dyn ConfigBackend>;
 
     /// Disconnects the client, and possibly others, until [`ConfigTestClient::reconnect`].
@@ -43,7 +43,7 @@ pub trait ConfigTestClient: Send + Sync {
     fn expire_session(&self) -> BoxFuture<'_, Result<(), String>>;
 }
 
-/// A scenario for configuration centers.
+/// A scenario for config centers.
 pub type ConfigScenario = Scenario<for<'p> fn(&'p dyn ConfigCenterUnderTest) -> BoxFuture<'p, CheckResult>>;
 
 impl ConfigScenario {

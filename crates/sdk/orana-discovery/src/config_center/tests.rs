@@ -1,4 +1,4 @@
-//! The policy of a configuration center with simulated failures and a paused clock.
+//! The policy of a config center with simulated failures and a paused clock.
 
 use std::sync::Arc;
 use std::time::Duration;

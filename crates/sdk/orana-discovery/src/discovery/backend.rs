@@ -1,4 +1,4 @@
-//! Application-level discovery as a registry back-end: the same URLs go in and come out as with a registry
+//! Application-level discovery as a registry backend: the same URLs go in and come out as with a registry
 //! that lists every interface.
 
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub struct ApplicationBackend {
     report: Arc<dyn MetadataReport>,
     publisher: Arc<Publisher>,
     requests: mpsc::Sender<DiscoveryRequest>,
-    /// The tasks of both sides. `None` once the back-end is closed.
+    /// The tasks of both sides. `None` once the backend is closed.
     tasks: Mutex<Option<JoinSet<()>>>,
 }
 

@@ -8,7 +8,7 @@ use orana_rpc::{MethodDefinition, ServiceDefinition};
 use parking_lot::Mutex;
 use serde_json::json;
 
-/// The methods of the interfaces that this process exports. A back-end gets only URLs, which have no types.
+/// The methods of the interfaces that this process exports. A backend gets only URLs, which have no types.
 static INTERFACES: Mutex<BTreeMap<String, Vec<MethodDefinition>>> = Mutex::new(BTreeMap::new());
 
 /// Makes the methods of an interface known, so that its registrations come with a service definition.

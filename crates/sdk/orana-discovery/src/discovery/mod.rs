@@ -1,4 +1,4 @@
-//! Application-level discovery of Dubbo 3, as one more registry back-end.
+//! Application-level discovery of Dubbo 3, as one more registry backend.
 //!
 //! ```text
 //!   provider:  URLs ─▶ publisher ─▶ mapping, document, instance

@@ -57,7 +57,7 @@ impl PlainServices {
     /// channel keeps its last list while the registry is unreachable. The watch ends with the last receiver.
     ///
     /// # Errors
-    /// The registry is unreachable, refuses the name, or has no plain services.
+    /// The registry is unreachable, rejects the name, or has no plain services.
     pub async fn watch(
         &self,
         registry: &ServiceUrl,
@@ -83,7 +83,7 @@ impl PlainServices {
     /// service per connection.
     ///
     /// # Errors
-    /// One of the registries is unreachable, refuses the instance, or has no plain services.
+    /// One of the registries is unreachable, rejects the instance, or has no plain services.
     pub async fn register(
         registries: &[ServiceUrl],
         instance: &ServiceInstance,

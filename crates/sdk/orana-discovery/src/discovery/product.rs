@@ -25,7 +25,7 @@ use crate::error::{RegistryError, RegistryErrorKind};
 /// The scheme of application-level discovery.
 pub const SCHEME: &str = "service-discovery-registry";
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(crate) const ENTRY: BackendEntry = BackendEntry {
     scheme: SCHEME,
     connect,

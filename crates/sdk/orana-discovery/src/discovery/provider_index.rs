@@ -57,7 +57,7 @@ pub(super) struct ProviderIndex {
     names: HashMap<DiscoverySource, Vec<Arc<str>>>,
     applications: HashMap<Arc<str>, ApplicationState>,
     /// How the subscribers of each application reach its metadata service; `None` stands for the connectors of the
-    /// back-end. An application without subscribers keeps its entry, so that it is not read without TLS meanwhile.
+    /// backend. An application without subscribers keeps its entry, so that it is not read without TLS meanwhile.
     connectors: HashMap<Arc<str>, Vec<Option<MetadataConnector>>>,
     /// Sources whose subscribers may need a notification.
     changed: HashSet<DiscoverySource>,
@@ -411,7 +411,7 @@ fn snapshots(
     lists.into_iter().map(snapshot).collect()
 }
 
-/// Only providers exist here. Rules are in a configuration centre, and consumers are not registered.
+/// Only providers exist here. Rules are in a config center, and consumers are not registered.
 fn empty_snapshot(query: &ServiceQuery, interface: &Arc<str>) -> ServiceSnapshot {
     let mut snapshot = ServiceSnapshot::new(Arc::clone(interface));
     for category in query.categories() {

@@ -88,7 +88,7 @@ impl RedisReportClient {
         Ok(connection)
     }
 
-    /// Takes the connection out of `kept`, or opens one. So a failed or cancelled request leaves none behind.
+    /// Takes the connection out of `kept`, or opens one. So a failed or canceled request leaves none behind.
     async fn take_connection(&self, kept: &mut Option<RedisConnection>) -> Result<RedisConnection, RegistryError> {
         match kept.take() {
             Some(connection) => Ok(connection),

@@ -24,7 +24,7 @@ pub(crate) type CheckError = Box<dyn std::error::Error + Send + Sync>;
 
 pub(crate) type CheckResult<T = ()> = Result<T, CheckError>;
 
-/// A connected client with its back-end.
+/// A connected client with its backend.
 pub(super) struct RegistryClient {
     pub(super) client: Arc<dyn RegistryTestClient>,
     pub(super) backend: Arc<dyn RegistryBackend>,
@@ -37,7 +37,7 @@ pub(super) struct SnapshotCollector {
     pub(super) known: HashMap<Arc<str>, ServiceSnapshot>,
 }
 
-/// How long to wait for a state that must be reached eventually. Other load on the machine can delay it.
+/// How long to wait for a state that must be reached eventually. Other load on the host can delay it.
 pub(super) fn wait_limit(product: &dyn RegistryUnderTest) -> Duration {
     CONNECT_TIMEOUT.max(product.notification_time())
 }

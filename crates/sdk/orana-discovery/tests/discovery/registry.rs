@@ -1,4 +1,4 @@
-//! The behaviour of a working registry and its handles.
+//! The behavior of a working registry and its handles.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -216,7 +216,7 @@ async fn an_unknown_scheme_is_reported_with_the_supported_ones() {
     );
 }
 
-/// A back-end of another crate that never responds.
+/// A backend of another crate that never responds.
 struct Silent(watch::Sender<ConnectionStatus>);
 
 impl RegistryBackend for Silent {

@@ -15,7 +15,7 @@ const DEFAULT_FORKS: i64 = 2;
 const MAX_FORKS: usize = 64;
 
 /// Calls `forks` providers in parallel. The first answer, which can be an exception of the service, is
-/// the result, and the other calls are cancelled. Fails if all calls fail or the timeout expires.
+/// the result, and the other calls are canceled. Fails if all calls fail or the timeout expires.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ForkingCluster;
 

@@ -208,7 +208,7 @@ async fn attempts_continue_until_the_total_timeout_and_the_error_names_it() {
     let started_at = Instant::now();
     let error = say(&invoker).await.unwrap_err();
     assert!(started_at.elapsed() >= Duration::from_millis(100), "{error}");
-    // At most four attempts fit into the time; a busy machine makes fewer.
+    // At most four attempts fit into the time; a busy host makes fewer.
     let attempts = network.called.lock().len();
     assert!((1..=4).contains(&attempts), "{attempts}");
     let reason = "not retried: the total time of the call is over";

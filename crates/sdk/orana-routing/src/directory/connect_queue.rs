@@ -13,7 +13,7 @@ pub(super) struct ConnectQueue {
     connector: Arc<dyn Connector>,
     max_concurrent: usize,
     tasks: JoinSet<ConnectResult>,
-    /// Running attempts by task. The result of a cancelled attempt is ignored, because it is no longer
+    /// Running attempts by task. The result of a canceled attempt is ignored, because it is no longer
     /// in this map. It cannot be mistaken for the result of a later attempt to the same URL.
     running: HashMap<Id, ConnectAttempt>,
     /// Number of running attempts that are retries.
@@ -95,7 +95,7 @@ impl ConnectQueue {
     fn finish(&mut self, joined: Result<(Id, ConnectResult), JoinError>) -> Option<(ServiceUrl, ConnectResult)> {
         let (id, outcome) = match joined {
             Ok(result) => result,
-            // Cancelled attempts are already removed. What remains is a panic in protocol code;
+            // Canceled attempts are already removed. What remains is a panic in protocol code;
             // reporting it as a failure lets the URL be retried.
             Err(error) => {
                 let message = format!("the connection attempt panicked: {error}");

@@ -170,7 +170,7 @@ impl CircuitBreaker {
         })
     }
 
-    /// Ends a call without a result, for example because it was cancelled. A probe call can then be
+    /// Ends a call without a result, for example because it was canceled. A probe call can then be
     /// repeated.
     pub(super) fn release(&mut self, permit: BreakerPermit) {
         if permit.probe && permit.generation == self.generation {

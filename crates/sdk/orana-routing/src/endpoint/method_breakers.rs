@@ -18,7 +18,7 @@ use crate::retained_state::RetainedState;
 /// The circuit breakers of an endpoint, by method.
 ///
 /// The picker skips endpoints whose breaker does not admit the call. An attempt is reported when it
-/// starts and when it ends. If it is cancelled, a probe call can be repeated.
+/// starts and when it ends. If it is canceled, a probe call can be repeated.
 pub(crate) struct MethodBreakers {
     url: ServiceUrl,
     /// Survive a change of the URL.
@@ -34,7 +34,7 @@ struct SharedBreaker {
     packed_state: AtomicU64,
 }
 
-/// A call that a breaker let through. Dropping it without [`BreakerCall::finish`] counts as cancelled.
+/// A call that a breaker let through. Dropping it without [`BreakerCall::finish`] counts as canceled.
 #[must_use = "a call that is dropped counts as cancelled"]
 pub(crate) struct BreakerCall {
     /// `None` if the method has no breaker, or if the call has finished.

@@ -79,7 +79,7 @@ impl EndpointStatistics {
     /// Stores the load that the provider reported, in percent. Ignores invalid numbers.
     pub fn set_reported_load(&self, load: f64) {
         if load.is_finite() && load >= 0.0 {
-            // An idle machine reports 0, which must differ from no report.
+            // An idle host reports 0, which must differ from no report.
             self.reported_load
                 .store(load.max(f64::MIN_POSITIVE).to_bits(), Ordering::Relaxed);
         }
@@ -126,7 +126,7 @@ impl MethodStatistics {
         self.sliding_average.average(totals, now, period)
     }
 
-    /// Whether calls currently fail here, so that other providers are preferred. The back-off starts at
+    /// Whether calls currently fail here, so that other providers are preferred. The backoff starts at
     /// 100 ms, doubles with each consecutive failure up to 10 s, and ends with a successful call.
     pub fn is_backing_off(&self, now: EpochMillis) -> bool {
         self.backoff.is_active(now)
@@ -153,7 +153,7 @@ impl ActiveCall<'_> {
     }
 }
 
-/// A cancelled call counts neither as success nor as failure.
+/// A canceled call counts neither as success nor as failure.
 impl Drop for ActiveCall<'_> {
     fn drop(&mut self) {
         self.0.active.fetch_sub(1, Ordering::Relaxed);
@@ -196,7 +196,7 @@ impl FailureBackoff {
             return false;
         }
         let duration = BACKOFF.delay(failures - 1);
-        // If the clock was set back, the back-off ends.
+        // If the clock was set back, the backoff ends.
         now.0
             .checked_sub(self.failed_at.load(Ordering::Relaxed))
             .is_some_and(|since| Duration::from_millis(since) < duration)

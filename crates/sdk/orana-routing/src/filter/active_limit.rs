@@ -2,8 +2,8 @@
 //! (`org.apache.dubbo.rpc.filter.ActiveLimitFilter`).
 //!
 //! Waiting calls are served in order of arrival. Two faults of Dubbo are avoided: a call that ended
-//! with error code 7 never returned its permit, and a call without a configured time-out waited
-//! forever. Here, such a call waits for the default time-out.
+//! with error code 7 never returned its permit, and a call without a configured timeout waited
+//! forever. Here, such a call waits for the default timeout.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl ActiveLimitFilter {
         }
     }
 
-    /// How long a call may wait: the time-out of an attempt, but not beyond the deadline of the call.
+    /// How long a call may wait: the timeout of an attempt, but not beyond the deadline of the call.
     fn wait_timeout(&self, invocation: &Invocation, method: &str, now: Instant) -> Duration {
         let configured = || self.url.method_timeout(method);
         let timeout = invocation.options.timeout.unwrap_or_else(configured);

@@ -1,7 +1,7 @@
 //! A counter of running calls that never exceeds a limit.
 //!
 //! Each running call holds a guard. The counter is decremented when the guard is dropped, whether the
-//! call returned, failed or was cancelled.
+//! call returned, failed or was canceled.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,4 +1,4 @@
-//! `profiler-server`, the provider side of the load balancer `adaptive`: reports the load of the machine to
+//! `profiler-server`, the provider side of the load balancer `adaptive`: reports the load of the host to
 //! consumers that request it (part of `ProfilerServerFilter`).
 
 use std::fmt::Write as _;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::call_context::CallContext;
 use crate::clock::EpochMillis;
 
-/// The attachment that requests and returns the load of the machine.
+/// The attachment that requests and returns the load of the host.
 pub(crate) const LOAD_ATTACHMENT: &str = "lb_adaptive";
 
 /// File in which Linux reports the load averages over one, five and fifteen minutes.

@@ -1,5 +1,5 @@
 //! `adaptive`: samples two candidates and selects the one with the lower load, based on the load of the
-//! machine, response times and running calls (`AdaptiveLoadBalance`, `AdaptiveMetrics`).
+//! host, response times and running calls (`AdaptiveLoadBalance`, `AdaptiveMetrics`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::candidates::Candidates;
 use crate::endpoint::{Endpoint, EndpointStatistics, MethodStatistics};
 use crate::filter::LOAD_ATTACHMENT;
 
-/// Minimum load of a machine, and the value for machines without a report. A load of 0 would cancel all
+/// Minimum load of a host, and the value for hosts without a report. A load of 0 would cancel all
 /// other factors.
 const MIN_MACHINE_LOAD: f64 = 1.0;
 
@@ -25,15 +25,15 @@ const MIN_MACHINE_LOAD: f64 = 1.0;
 ///
 /// `machine` is the load that the provider reported in the attachment `lb_adaptive`, `latency` is in
 /// milliseconds, and the numbers of calls belong to this method. If both loads are equal, the weights
-/// decide. A provider without a call for twice the time-out has load 0, so that it can show whether it
+/// decide. A provider without a call for twice the timeout has load 0, so that it can show whether it
 /// has recovered. As in Dubbo, weight 0 increases the load but does not exclude a provider.
 ///
 /// Deliberate differences from Dubbo:
 ///
-/// - A machine without a report has load 1 instead of 0, so that the other factors also count.
-/// - The success factor is 1 as long as no call fails. In Dubbo it grows with each call, which favours
+/// - A host without a report has load 1 instead of 0, so that the other factors also count.
+/// - The success factor is 1 as long as no call fails. In Dubbo it grows with each call, which favors
 ///   the provider that was called most.
-/// - The latency is halved with each time-out without a response, not with each read.
+/// - The latency is halved with each timeout without a response, not with each read.
 /// - A provider with failing calls loses against one without.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AdaptiveLoadBalance;

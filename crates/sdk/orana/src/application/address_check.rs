@@ -1,4 +1,4 @@
-//! Checks the addresses of registries, configuration centres and metadata reports where they are given. No
+//! Checks the addresses of registries, config centers and metadata reports where they are given. No
 //! connection is opened.
 
 use orana_core::ServiceUrl;

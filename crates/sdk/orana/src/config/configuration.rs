@@ -115,7 +115,7 @@ impl Configuration {
     /// without.
     ///
     /// If `code` has exactly one registry, a property, an environment variable or a document of the
-    /// configuration centre without identifier replaces it. A file without identifier is weaker and only
+    /// config center without identifier replaces it. A file without identifier is weaker and only
     /// counts if `code` is empty.
     ///
     /// # Errors
@@ -171,7 +171,7 @@ impl Configuration {
         Ok(found)
     }
 
-    /// The configuration centres.
+    /// The config centers.
     ///
     /// # Errors
     /// None after a successful [`Configuration::load`].
@@ -351,7 +351,7 @@ impl Configuration {
         identifiers
     }
 
-    /// Warns of settings without identifier if others have identifiers, and refuses too many
+    /// Warns of settings without identifier if others have identifiers, and rejects too many
     /// identifiers.
     fn check_identifiers(&self, warnings: &mut WarningList) -> Result<(), ConfigError> {
         for section in REPEATABLE_SECTIONS {

@@ -1,4 +1,4 @@
-//! Registries, configuration centres and metadata reports: combines an address and its settings into a
+//! Registries, config centers and metadata reports: combines an address and its settings into a
 //! URL.
 
 use std::fmt;
@@ -10,7 +10,7 @@ use super::origin::Origin;
 use super::secret::redacted;
 use super::settings::{Setting, Settings};
 
-/// A registry, a configuration centre or a metadata report.
+/// A registry, a config center or a metadata report.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct EndpointConfig {
     /// The identifier, from `dubbo.registries.ID.address`.

@@ -12,7 +12,7 @@ use super::source::{self, SourceEntry, TextFormat};
 /// wins; the order of different kinds is fixed.
 ///
 /// Strongest first: [properties](Layers::property), [environment variables](Layers::environment), the
-/// configuration centre's document for the [application](Layers::external), its document for all
+/// config center's document for the [application](Layers::external), its document for all
 /// applications, settings in code, and [files](Layers::file). This is Dubbo's order
 /// (`Environment.getPrefixedConfiguration`).
 #[derive(Clone, Default)]
@@ -62,14 +62,14 @@ impl Layers {
         self
     }
 
-    /// Ignores the keys of the configuration centre's documents that `accepts` rejects. For tools whose
-    /// command line names a registry, which the configuration centre must not replace.
+    /// Ignores the keys of the config center's documents that `accepts` rejects. For tools whose
+    /// command line names a registry, which the config center must not replace.
     pub fn filter_external(mut self, accepts: fn(&str) -> bool) -> Layers {
         self.external_filter = Some(accepts);
         self
     }
 
-    /// Adds a document of the configuration centre in `.properties` format: `dubbo.properties` for the
+    /// Adds a document of the config center in `.properties` format: `dubbo.properties` for the
     /// application or for all applications.
     ///
     /// # Errors

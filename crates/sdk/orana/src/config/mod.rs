@@ -1,4 +1,4 @@
-//! Dubbo's configuration keys from files, environment variables and the configuration centre.
+//! Dubbo's configuration keys from files, environment variables and the config center.
 //!
 //! ```no_run
 //! use orana::config::Layers;
@@ -15,7 +15,7 @@
 //!
 //! 1. a property that the program sets
 //! 2. an environment variable
-//! 3. the configuration centre's document for the application, then its document for all applications
+//! 3. the config center's document for the application, then its document for all applications
 //! 4. a setting in code, such as [`timeout`](crate::consumer::ReferenceBuilder::timeout)
 //! 5. a file
 //!
@@ -26,7 +26,7 @@
 //                                                        settings in code ─────────┘   its Origin
 //
 // Except for the functions that read variables and files, everything here is a function of its arguments. The
-// documents of a configuration centre are passed as strings.
+// documents of a config center are passed as strings.
 
 mod attribute;
 mod check;

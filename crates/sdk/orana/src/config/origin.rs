@@ -11,7 +11,7 @@ pub enum Origin {
     Property(Arc<str>),
     /// An environment variable.
     Variable(Arc<str>),
-    /// A document of the configuration centre.
+    /// A document of the config center.
     External {
         /// The scope of the document.
         scope: ExternalScope,
@@ -35,7 +35,7 @@ pub enum Origin {
     },
 }
 
-/// The scope of a document in the configuration centre.
+/// The scope of a document in the config center.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExternalScope {
     /// This application only.

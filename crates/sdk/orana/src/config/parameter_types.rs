@@ -122,12 +122,12 @@ fn type_of(key: &str, methods: &[&str]) -> AttributeType {
 }
 
 impl Settings {
-    /// Refuses a value that the SDK could not read. `methods` can have settings of their own.
+    /// Rejects a value that the SDK could not read. `methods` can have settings of their own.
     pub(crate) fn check(&self, methods: &[&str]) -> Result<(), ConfigError> {
         self.check_except(&[], methods)
     }
 
-    /// The same for the settings of a registry, a configuration centre or a metadata report.
+    /// The same for the settings of a registry, a config center or a metadata report.
     pub(super) fn check_of_address(&self) -> Result<(), ConfigError> {
         self.check_except(TEXTS_OF_ADDRESSES, &[])
     }
@@ -154,7 +154,7 @@ impl Settings {
     }
 }
 
-/// Refuses a parameter of an address that the SDK could not read. The error is a sentence.
+/// Rejects a parameter of an address that the SDK could not read. The error is a sentence.
 pub(crate) fn check_parameters(address: &ServiceUrl) -> Result<(), String> {
     for (key, value) in address.parameters() {
         if value.trim().is_empty() || TEXTS_OF_ADDRESSES.contains(&key) {

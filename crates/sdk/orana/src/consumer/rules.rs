@@ -7,7 +7,7 @@ use orana_routing::Router;
 use super::ReferenceBuilder;
 use crate::setup_error::{SetupError, SetupResult};
 
-/// Rules in the format of a configuration centre's documents. An invalid rule fails the creation of the
+/// Rules in the format of a config center's documents. An invalid rule fails the creation of the
 /// reference, with its line.
 impl<C> ReferenceBuilder<C> {
     /// Restricts the providers by conditions, in the format of a `….condition-router` document. They

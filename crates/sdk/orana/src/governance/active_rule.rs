@@ -39,7 +39,7 @@ impl<T> ActiveRule<T> {
         parse: impl FnOnce(&str, &str) -> Result<ParsedRule<T>, RuleError>,
     ) -> Vec<String> {
         if let Some(problem) = &change.value.problem {
-            // The configuration centre has already logged a warning.
+            // The config center has already logged a warning.
             self.notes = vec![format!("{}: {problem}", change.key)];
             return Vec::new();
         }

@@ -34,7 +34,7 @@ pub(crate) struct ConsumerRules {
     conditions: ActiveRules<ConditionRule>,
     tags: ActiveRule<TagRule>,
     migration: ActiveRule<MigrationRule>,
-    /// Rule kinds that are recognised but never run.
+    /// Rule kinds that are recognized but never run.
     unsupported: ActiveRules<Infallible>,
     /// The overrides as they apply to this consumer. Replaced only on a change, because a new
     /// configurator makes the directory merge all provider URLs again.
@@ -167,7 +167,7 @@ impl ConsumerRules {
     }
 }
 
-/// Refuses tag rules whose patterns are invalid, which parsing alone does not detect. Adds remarks on addresses
+/// Rejects tag rules whose patterns are invalid, which parsing alone does not detect. Adds remarks on addresses
 /// that match nothing.
 pub(super) fn check_tag_patterns(mut parsed: ParsedRule<TagRule>) -> Result<ParsedRule<TagRule>, RuleError> {
     if let Some(problem) = parsed.rule().and_then(TagRouter::problem) {

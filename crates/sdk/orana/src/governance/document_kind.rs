@@ -1,8 +1,8 @@
-//! Kinds of rule documents and their keys in a configuration centre.
+//! Kinds of rule documents and their keys in a config center.
 
 use orana_core::ServiceKey;
 
-/// The configuration centre's group for rule documents.
+/// The config center's group for rule documents.
 const RULE_GROUP: &str = "dubbo";
 
 /// The group for migration rules.
@@ -46,7 +46,7 @@ impl RuleDocumentKind {
         RuleDocumentKind::ProviderAffinity,
     ];
 
-    /// The group of the document in the configuration centre.
+    /// The group of the document in the config center.
     pub(crate) fn group(self) -> &'static str {
         match self {
             RuleDocumentKind::Migration => MIGRATION_GROUP,

@@ -1,4 +1,4 @@
-//! Watches rule documents in a configuration centre. A failed subscription is retried until it succeeds.
+//! Watches rule documents in a config center. A failed subscription is retried until it succeeds.
 //! Does not parse rules.
 
 use std::sync::Arc;
@@ -65,7 +65,7 @@ pub(crate) async fn watch_documents(
 }
 
 /// Yields each change of a document. Without a `subscription`, subscribes first and then also yields the
-/// current content. Ends if the configuration centre has been closed.
+/// current content. Ends if the config center has been closed.
 fn changes_of(
     config_center: ConfigCenter,
     kind: RuleDocumentKind,
@@ -93,7 +93,7 @@ fn changes_of(
     stream::unfold(subscription, next).boxed()
 }
 
-/// Repeats a failed subscription until it succeeds. `None` if the configuration centre has been closed.
+/// Repeats a failed subscription until it succeeds. `None` if the config center has been closed.
 async fn retry_subscribe(config_center: &ConfigCenter, group: &str, key: &str) -> Option<ConfigSubscription> {
     loop {
         sleep(RETRY_DELAY).await;

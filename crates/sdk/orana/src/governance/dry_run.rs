@@ -21,7 +21,7 @@ use crate::explain::OfflineConnector;
 /// The directory opens no connections, so only a stalled runtime reaches this limit.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The content of a registry and its configuration centre for one service.
+/// The content of a registry and its config center for one service.
 pub struct RegistrySnapshot<'a> {
     /// The service.
     pub service: ServiceKey,

@@ -81,7 +81,7 @@ where
     T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     if let Some(socket) = (&stream as &dyn Any).downcast_ref::<TcpStream>() {
-        // The small frames of gRPC would wait for acknowledgements. The connection works without the option, too.
+        // The small frames of gRPC would wait for acknowledgments. The connection works without the option, too.
         let _ = socket.set_nodelay(true);
     }
     let has_request = AtomicBool::new(false);

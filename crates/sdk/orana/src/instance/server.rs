@@ -44,7 +44,7 @@ const DEFAULT_MAX_CONNECTIONS: usize = 8192;
 /// 3. At [SIGTERM](Self::shutdown_on) it unregisters, and goes on serving for the [drain time](Self::drain_time).
 /// 4. It closes its port, and finishes the running requests within the [stop limit](Self::stop_limit).
 ///
-/// Awaiting it fails if the application has no registry, if other machines can reach no address of the server, or if
+/// Awaiting it fails if the application has no registry, if other hosts can reach no address of the server, or if
 /// the first registration fails. Dropping the future stops the server at once.
 #[must_use = "the server runs only when it is awaited"]
 pub struct InstanceServer<L = TcpListener> {
@@ -134,7 +134,7 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
     /// Sets the address for callers: `HOST` or `HOST:PORT`.
     ///
     /// The default host is that of a provider: `DUBBO_IP_TO_REGISTRY`, else the address of the listener, else the
-    /// address from which this machine reaches the registry. The default port is that of the listener.
+    /// address from which this host reaches the registry. The default port is that of the listener.
     /// `DUBBO_PORT_TO_REGISTRY` does not apply, because it names the Dubbo port of the same process.
     pub fn advertise(mut self, address: impl Into<String>) -> InstanceServer<L> {
         self.advertise = Some(address.into());

@@ -1,4 +1,4 @@
-//! An exported service that follows the rules of registries and configuration centre.
+//! An exported service that follows the rules of registries and config center.
 //!
 //! ```text
 //!   configuration documents ─┐                                    ┌─▶ ExportedService: filters

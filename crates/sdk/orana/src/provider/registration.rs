@@ -123,7 +123,7 @@ fn registry_error(url: &ServiceUrl, error: RegistryError) -> SetupError {
 
 fn register_error(url: &ServiceUrl, why: &str) -> SetupError {
     const FAILURE: &str = "cannot register";
-    // Most back-ends begin with these words themselves.
+    // Most backends begin with these words themselves.
     let message = if why.starts_with(FAILURE) {
         why.to_owned()
     } else {
@@ -137,7 +137,7 @@ fn register_error(url: &ServiceUrl, why: &str) -> SetupError {
 ///
 /// A changed URL is registered first. The old URL is removed after the registry has accepted the new
 /// one, so that consumers never see a list without the service. (Dubbo removes the old URL first.) While
-/// the registry refuses or does not answer, the old URL stays registered. The registry client retries
+/// the registry rejects or does not answer, the old URL stays registered. The registry client retries
 /// both steps.
 pub(super) async fn maintain(
     registry: Registry,

@@ -75,7 +75,7 @@ impl opentelemetry_http::HttpClient for CollectorClient {
 
 impl Drop for CollectorClient {
     fn drop(&mut self) {
-        // A plain drop panics in asynchronous code, where a failed set-up drops the client.
+        // A plain drop panics in asynchronous code, where a failed setup drops the client.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }

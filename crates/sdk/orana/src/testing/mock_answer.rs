@@ -48,7 +48,7 @@ impl<'a> AnswerBuilder<'a> {
         }
     }
 
-    /// Answers only after `delay`, for example to cause a time-out.
+    /// Answers only after `delay`, for example to cause a timeout.
     pub fn after(mut self, delay: Duration) -> AnswerBuilder<'a> {
         self.delay = delay;
         self

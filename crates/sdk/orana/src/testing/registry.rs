@@ -13,7 +13,7 @@ use crate::{Application, Export, Protocol, Provider, SetupError};
 /// The group in which Dubbo keeps its rules.
 const RULE_GROUP: &str = "dubbo";
 
-/// A registry and configuration centre in memory that no other test sees. It has providers, consumers, rules
+/// A registry and config center in memory that no other test sees. It has providers, consumers, rules
 /// and the instances of plain services.
 ///
 /// A new client starts with the current providers and rules. A running client learns of a change a moment
@@ -76,7 +76,7 @@ impl TestRegistry {
     /// `org.example.Stock::.condition-router` or `test-provider.tag-router`.
     ///
     /// # Panics
-    /// If no configuration centre would accept the key.
+    /// If no config center would accept the key.
     #[track_caller]
     pub fn set_rule(&self, key: &str, document: &str) {
         if let Err(error) = self.rules.put(RULE_GROUP, key, document) {
@@ -87,7 +87,7 @@ impl TestRegistry {
     /// Removes a rule, if it exists.
     ///
     /// # Panics
-    /// If no configuration centre would accept the key.
+    /// If no config center would accept the key.
     #[track_caller]
     pub fn remove_rule(&self, key: &str) {
         if let Err(error) = self.rules.delete(RULE_GROUP, key) {

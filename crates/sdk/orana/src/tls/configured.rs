@@ -9,7 +9,7 @@ use crate::setup_error::SetupResult;
 struct ConfiguredFiles<'a> {
     /// The certificate and its private key.
     identity: Option<(&'a str, &'a str)>,
-    /// The authorities of the other side.
+    /// The CAs of the other side.
     authorities: Option<&'a str>,
 }
 

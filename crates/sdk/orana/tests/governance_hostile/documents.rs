@@ -1,4 +1,4 @@
-//! Malicious documents in the configuration centre.
+//! Malicious documents in the config center.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The test environment: providers, a consumer, a registry, a configuration centre, and a recorder for
+//! The test environment: providers, a consumer, a registry, a config center, and a recorder for
 //! warnings.
 
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ pub(crate) const CONFIGURATORS: &str = "org.example.Stock::.configurators";
 /// The key of the tags of the providing application.
 pub(crate) const TAGS: &str = "stock.tag-router";
 
-/// Time limit for every step, long enough for a debug build on a busy machine.
+/// Time limit for every step, long enough for a debug build on a busy host.
 pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[orana::service(interface = "org.example.Stock")]

@@ -1,4 +1,4 @@
-//! `Reference::explain` with rules and settings from all sources. Registry and configuration centre are
+//! `Reference::explain` with rules and settings from all sources. Registry and config center are
 //! in memory.
 
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Rules that change while a consumer makes calls. Registry and configuration centre are in memory.
+//! Rules that change while a consumer makes calls. Registry and config center are in memory.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

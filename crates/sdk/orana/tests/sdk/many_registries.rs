@@ -1,4 +1,4 @@
-//! Several in-memory registries that are disconnected, refuse clients or lose their data.
+//! Several in-memory registries that are disconnected, reject clients or lose their data.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -163,7 +163,7 @@ async fn a_registry_that_has_never_answered_does_not_keep_a_removed_provider() {
 async fn a_registry_that_is_down_at_the_start_is_used_as_soon_as_it_returns() {
     let two = Two::of("down");
     two.centres[0].disconnect();
-    // Nothing may wait for this time-out.
+    // Nothing may wait for this timeout.
     const PATIENT: &str = "&timeout=3600000";
     let _both = provide(&two.application("office", [PATIENT, ""]), "both").await;
     assert_eq!(two.listed(), [0, 1]);

@@ -1,4 +1,4 @@
-//! Overrides for providers that change while calls are served. Registry and configuration centre are in
+//! Overrides for providers that change while calls are served. Registry and config center are in
 //! memory.
 
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Registration of interfaces and of whole applications, with a registry in memory that also is the
-//! configuration centre.
+//! config center.
 
 use std::time::{Duration, Instant};
 

@@ -28,7 +28,7 @@ impl Stock for Warehouse {
     }
 }
 
-/// An authority with the server `stock.internal`, also at 127.0.0.1, and the client `shop`.
+/// A CA with the server `stock.internal`, also at 127.0.0.1, and the client `shop`.
 struct Certificates {
     stock: PathBuf,
     shop: PathBuf,

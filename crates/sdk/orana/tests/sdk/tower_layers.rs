@@ -37,7 +37,7 @@ struct Gate {
     held: watch::Sender<usize>,
 }
 
-/// Counts a call also if it is cancelled.
+/// Counts a call also if it is canceled.
 struct HeldCall<'a>(&'a Gate);
 
 impl Drop for HeldCall<'_> {

@@ -27,7 +27,7 @@ use crate::CatalogError;
 const CONFIG_ROOT: &str = "/dubbo/config";
 pub(super) const MAPPING_ROOT: &str = "/dubbo/mapping";
 pub(super) const METADATA_ROOT: &str = "/dubbo/metadata";
-/// The area of the gray releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
+/// The area of the canary releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
 pub(super) const GRAY_AREA: &str = "nacos-config-releases";
 const GRAY_AREA_PATH: &str = "\0/nacos-config-releases/";
 
@@ -183,7 +183,7 @@ impl ConfigId {
         }
     }
 
-    /// The nodes and records whose changes belong to it. Its gray releases are below the last one.
+    /// The nodes and records whose changes belong to it. Its canary releases are below the last one.
     pub(super) fn watched_paths(&self) -> Vec<String> {
         let mut paths = match self.place() {
             ConfigPlace::Record => vec![format!("{CONFIG_AREA_PATH}{self}")],
@@ -244,7 +244,7 @@ impl ConfigId {
         ids.into_iter().collect()
     }
 
-    /// [`ConfigId::all`], and the configurations of which only a gray release is left.
+    /// [`ConfigId::all`], and the configurations of which only a canary release is left.
     pub fn all_in_use(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = ConfigId::all(state, namespace);
         ids.extend(ConfigId::with_gray_release(state, namespace));
@@ -253,7 +253,7 @@ impl ConfigId {
         ids
     }
 
-    /// The configurations that have a gray release, in one namespace or in all.
+    /// The configurations that have a canary release, in one namespace or in all.
     pub fn with_gray_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = Vec::new();
         let is_wanted = |name: &&str| namespace.is_none_or(|wanted| wanted == *name);

@@ -80,7 +80,7 @@ pub struct ConfigAttributes {
     pub claimed_user: String,
 }
 
-/// The clients that get a gray release.
+/// The clients that get a canary release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Audience {
     /// Those with one of these IP addresses. A configuration has one such release.

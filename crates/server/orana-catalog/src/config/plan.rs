@@ -1,4 +1,4 @@
-//! The one path that writes configurations: rights, access lists, the limit of size, and one command with its
+//! The one path that writes configurations: rights, ACLs, the limit of size, and one command with its
 //! entry in the audit log. It does not look at the syntax of a text.
 
 use std::sync::Arc;
@@ -29,7 +29,7 @@ const MAX_ATTRIBUTE_BYTES: usize = 64 << 10;
 pub enum Access {
     /// Read it or its history.
     Read,
-    /// Change it or one of its gray releases.
+    /// Change it or one of its canary releases.
     Write,
 }
 
@@ -38,11 +38,11 @@ pub enum Access {
 pub struct ConfigWrite {
     /// The configuration.
     pub id: ConfigId,
-    /// The clients of a gray release; `None` for all clients.
+    /// The clients of a canary release; `None` for all clients.
     pub audience: Option<Audience>,
-    /// `None` deletes the configuration or ends the gray release.
+    /// `None` deletes the configuration or ends the canary release.
     pub version: Option<Version>,
-    /// The write is refused unless [`Config::changed`], or that of the gray release, still has this value.
+    /// The write is rejected unless [`Config::changed`], or that of the canary release, still has this value.
     pub expected: Option<Zxid>,
 }
 
@@ -66,11 +66,11 @@ pub struct ConfigPlan {
     needs_audit: bool,
 }
 
-/// Checks the patterns of a caller, and the access lists of the configuration and its history. An account that
+/// Checks the patterns of a caller, and the ACLs of the configuration and its history. An account that
 /// may read or change one of `services` may do the same with the rules of that service.
 ///
 /// # Errors
-/// [`CatalogError::Denied`]. The refusal is audited.
+/// [`CatalogError::Denied`]. The rejection is audited.
 pub fn check_rights(
     state: &State,
     services: &[Arc<Service>],
@@ -139,7 +139,7 @@ impl ConfigId {
         caller.sees(&self.namespace, &self.path()) || is_rule_of_granted_service(services, caller, self, Access::Read)
     }
 
-    /// Whether an access list hides the configuration or one of its versions.
+    /// Whether an ACL hides the configuration or one of its versions.
     pub fn is_protected(&self, state: &State) -> bool {
         !is_permitted_by_access_lists(state, self, Access::Read)
     }
@@ -343,7 +343,7 @@ impl Catalog {
             }
             let note = AuditNote {
                 action: publication.action().to_owned(),
-                // The entry of a gray release names no text, so its subject has the namespace.
+                // The entry of a canary release names no text, so its subject has the namespace.
                 subject: publication
                     .audience
                     .as_ref()
@@ -363,7 +363,7 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError::Replaced`] if another client has changed one of the configurations since the plan was
-    /// made. Also if an access list refuses a write, or this member cannot write.
+    /// made. Also if an ACL rejects a write, or this member cannot write.
     pub async fn commit(&self, author: Author<'_>, note: AuditNote, plan: ConfigPlan) -> Result<Zxid, CatalogError> {
         let subject = note.subject.clone();
         let is_routine =

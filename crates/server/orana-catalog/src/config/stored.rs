@@ -25,7 +25,7 @@ pub struct Config {
     pub gray: Vec<GrayRelease>,
     /// The command that has last written its node or record; 0 if there is none.
     pub changed: Zxid,
-    /// Whether an access list hides it from clients without a ZooKeeper password.
+    /// Whether an ACL hides it from clients without a ZooKeeper password.
     pub is_protected: bool,
     /// Whether it is a mapping or metadata that Dubbo applications write by themselves.
     pub is_generated: bool,
@@ -64,16 +64,16 @@ pub struct Release<'c> {
     pub stored: &'c StoredVersion,
 }
 
-/// A whole version in a record: a configuration without a node, or a gray release.
+/// A whole version in a record: a configuration without a node, or a canary release.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct VersionRecord {
     #[serde(skip_serializing_if = "ContentBytes::is_empty")]
     pub(crate) content: ContentBytes,
-    /// Of a gray release by address.
+    /// Of a canary release by address.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<String>,
-    /// Of a gray release by label.
+    /// Of a canary release by label.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) label: String,
     #[serde(flatten)]
@@ -152,7 +152,7 @@ impl Config {
                 }
             }
         }
-        // Nacos clients name no format for a gray release.
+        // Nacos clients name no format for a canary release.
         if let Some(current) = &config.current {
             for gray in &mut config.gray {
                 let format = &mut gray.stored.version.attributes.format;
@@ -187,7 +187,7 @@ impl Config {
         Ok(())
     }
 
-    /// Whether it has a version for all clients, or a gray release.
+    /// Whether it has a version for all clients, or a canary release.
     pub fn exists(&self) -> bool {
         self.current.is_some() || !self.gray.is_empty()
     }
@@ -218,7 +218,7 @@ impl Config {
         select(self.releases().map(|release| (release.audience, release)), client)
     }
 
-    /// The gray release by address, the one by label, or the one for the same tag.
+    /// The canary release by address, the one by label, or the one for the same tag.
     pub fn gray_like(&self, audience: &Audience) -> Option<&GrayRelease> {
         let name = audience.record_name();
         self.gray.iter().find(|gray| gray.audience.record_name() == name)

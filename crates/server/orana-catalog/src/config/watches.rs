@@ -54,7 +54,7 @@ struct WatchedConfig {
 struct Watcher {
     /// Must not block.
     on_change: Box<dyn Fn() + Send + Sync>,
-    /// `None` if its front-end describes it.
+    /// `None` if its protocol adapter describes it.
     listener: Option<Arc<ConfigListener>>,
 }
 
@@ -95,7 +95,8 @@ impl ConfigWatches {
             .for_each(|config| self.make_stale(config));
     }
 
-    /// Adds the clients that no front-end describes. Their requests are open only while they have the present text.
+    /// Adds the clients that no protocol adapter describes. Their requests are open only while they have the present
+    /// text.
     pub(crate) fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
         let configs = Vec::from_iter(self.table.lock().by_id.values().cloned());
         for config in configs {

@@ -17,7 +17,7 @@ use super::reach::CheckReach;
 /// Time for a connection, and then for an answer.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A look-up blocks a thread beyond the time-out of its check.
+/// A lookup blocks a thread beyond the timeout of its check.
 static LOOKUPS: Semaphore = Semaphore::const_new(128);
 
 /// The result of one check.
@@ -30,7 +30,7 @@ pub(super) enum CheckResult {
     Refused,
     /// The check may not connect to this address.
     OutOfReach,
-    /// The server has made no check, because too many look-ups are running.
+    /// The server has made no check, because too many lookups are running.
     Postponed,
 }
 

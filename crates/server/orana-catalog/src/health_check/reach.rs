@@ -16,7 +16,7 @@ pub(super) enum CheckReach {
 }
 
 impl CheckReach {
-    /// `address` is the result of the look-up, because any name can lead to loopback.
+    /// `address` is the result of the lookup, because any name can lead to loopback.
     pub(super) fn includes(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         match self {
@@ -29,7 +29,7 @@ impl CheckReach {
 
 fn is_ordinary(address: IpAddr) -> bool {
     let is_special = match address {
-        // Linux connects `0.0.0.0` to this machine.
+        // Linux connects `0.0.0.0` to this host.
         IpAddr::V4(address) => address.is_link_local() || address.is_broadcast() || matches!(address.octets(), [0, ..]),
         IpAddr::V6(address) => address.is_unicast_link_local() || address.is_unspecified(),
     };

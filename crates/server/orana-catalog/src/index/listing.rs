@@ -42,7 +42,7 @@ pub struct Listing {
     pub read_at: i64,
     /// Whether the directory exists, with or without instances.
     pub is_known: bool,
-    /// Whether an access list hides the directory from ZooKeeper clients without a password.
+    /// Whether an ACL hides the directory from ZooKeeper clients without a password.
     pub is_protected: bool,
     /// The instances. A directory of an interface has a group for each version and group of its URLs.
     pub groups: Vec<InstanceGroup>,

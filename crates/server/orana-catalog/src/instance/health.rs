@@ -1,4 +1,4 @@
-//! The only place that decides whether an instance takes calls, and why not.
+//! The only place that decides whether an instance is serving, and why not.
 
 use std::fmt;
 
@@ -9,11 +9,11 @@ use super::{Instance, Registration};
 /// The health of an instance. It displays as a sentence with the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Health {
-    /// It takes calls.
+    /// It is serving.
     Up,
     /// It has just started.
     Starting(StartPhase),
-    /// Its lease is overdue. It stays listed, because many clients fell silent together.
+    /// Its lease is overdue. It stays listed, because many clients missed heartbeats at the same time.
     Suspect,
     /// Its client has lost its connection. It stays listed, because too few other instances remain.
     Disconnected,
@@ -30,7 +30,7 @@ pub enum Health {
 /// How far a new instance is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartPhase {
-    /// Its client reports that it takes no calls yet.
+    /// Its client reports that it is not serving yet.
     NotReady,
     /// Dubbo's consumers send it a growing share of the calls.
     WarmingUp,
@@ -48,7 +48,7 @@ pub enum UnhealthyCause {
     FailedCheck(String),
 }
 
-/// Why an instance is switched off.
+/// Why an instance is disabled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SwitchCause {
     /// Its client has registered it so.

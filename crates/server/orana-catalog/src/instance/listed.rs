@@ -36,7 +36,7 @@ pub struct ListedEntry<'i> {
     reader: ListReader,
 }
 
-/// The entries that a reader gets, also those that take no calls: each protocol has a field that says so.
+/// The entries that a reader gets, also those that are not serving: each protocol has a field that says so.
 ///
 /// A reader gets all instances that were registered through its own protocol, and of the others the kind that is
 /// there already. An instance appears once. Only where a protocol identifies instances by ids does each id of

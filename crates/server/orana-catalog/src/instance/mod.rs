@@ -145,7 +145,7 @@ impl Instance {
         persistent.any(|registration| health::is_healthy(self, registration))
     }
 
-    /// Whether an access list hides its primary registration from clients without a password.
+    /// Whether an ACL hides its primary registration from clients without a password.
     pub fn is_protected(&self) -> bool {
         self.primary().is_protected
     }

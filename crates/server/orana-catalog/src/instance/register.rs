@@ -40,15 +40,15 @@ impl Catalog {
     /// instance or its lease.
     ///
     /// # Errors
-    /// If the client must look for the majority first. The same request is admitted when it is repeated.
+    /// If the client must look for quorum first. The same request is admitted when it is repeated.
     pub fn admit_registration(&self, caller: &Caller, subject: impl Hash) -> Result<(), CatalogError> {
         Ok(self.member.admit_poll(("register", caller.origin().address, subject))?)
     }
 
-    /// As [`Catalog::admit_registration`], but called after a renewal, so that a refused one counts, too.
+    /// As [`Catalog::admit_registration`], but called after a renewal, so that a rejected one counts, too.
     ///
     /// # Errors
-    /// If the client must look for the majority first.
+    /// If the client must look for quorum first.
     pub fn admit_renewal(&self, caller: &Caller, subject: impl Hash) -> Result<(), CatalogError> {
         Ok(self.member.admit_poll(("renew", caller.origin().address, subject))?)
     }
@@ -88,7 +88,7 @@ impl Catalog {
             owner,
         });
         if !is_ephemeral {
-            // A refused registration must leave nothing behind.
+            // A rejected registration must leave nothing behind.
             self.member.check_admission(&caller.command(action.clone()))?;
             self.note_author_of_checks(caller, &directory).await?;
         }
@@ -124,12 +124,12 @@ impl Catalog {
     /// Checks that the caller may renew or remove a registration.
     ///
     /// # Errors
-    /// [`CatalogError::Denied`]. The refusal is audited.
+    /// [`CatalogError::Denied`]. The rejection is audited.
     pub fn check_own_registration(&self, caller: &Caller, key: &RegistrationKey) -> Result<(), CatalogError> {
         check_rights(caller, key, 0, !self.is_persistent(caller, key))
     }
 
-    /// Whether a caller that may only read would touch a persistent registration. Other callers cost no look-up.
+    /// Whether a caller that may only read would touch a persistent registration. Other callers cost no lookup.
     fn is_persistent(&self, caller: &Caller, key: &RegistrationKey) -> bool {
         !caller.may_write(&key.namespace, &key.directory)
             && self

@@ -40,7 +40,7 @@ pub struct Registration {
     pub started_at: i64,
     /// Differs after each change of its data, or of the setting that is laid over them.
     pub version: EntryVersion,
-    /// Whether only members without a majority have it.
+    /// Whether only members without quorum have it.
     pub is_provisional: bool,
     pub(crate) is_enabled: bool,
     pub(crate) is_healthy: bool,
@@ -57,7 +57,7 @@ pub struct Registration {
     pub(crate) is_disconnected: bool,
     /// Whether lists leave it out, because its client may have ended.
     pub(crate) is_hidden: bool,
-    /// Whether an access list hides it from clients of other protocols.
+    /// Whether an ACL hides it from clients of other protocols.
     pub(crate) is_protected: bool,
     /// 0 if it is unknown.
     pub(crate) process_id: u32,
@@ -68,7 +68,7 @@ pub struct Registration {
 /// What an entry of a directory is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EntryRole {
-    /// An instance that takes calls.
+    /// An instance that is serving.
     Provider,
     /// A process that calls an interface.
     Consumer,

@@ -51,7 +51,7 @@ pub fn application_directory(name: &str) -> ServiceDirectory {
 }
 
 impl ServiceId {
-    /// The service with these names. The front-end has checked them by the rules of its protocol.
+    /// The service with these names. The protocol adapter has checked them by the rules of its protocol.
     pub fn new(namespace: &str, group: &str, name: &str) -> ServiceId {
         let namespace = Arc::<str>::from(namespace);
         let (path, key) = match parse_interface(name) {

@@ -54,11 +54,11 @@ pub struct Service {
     pub registered_consumers: Arc<[Instance]>,
     /// The entries in its directories that are neither providers nor consumers.
     pub ignored: Vec<IgnoredEntry>,
-    /// Whether an access list hides its instances from ZooKeeper clients without a password.
+    /// Whether an ACL hides its instances from ZooKeeper clients without a password.
     pub is_protected: bool,
     /// Whether it has [`ServiceSettings`].
     pub has_settings: bool,
-    /// The number of its providers that take calls, as far as no rule says otherwise.
+    /// The number of its providers that are serving, as far as no rule says otherwise.
     pub taking_calls: usize,
     /// The part of `taking_calls` for which the mapping is the only evidence.
     pub unconfirmed: usize,

@@ -1,4 +1,4 @@
-//! The right to lay settings over a service or its instances. They are no nodes, so the state checks no access list
+//! The right to lay settings over a service or its instances. They are no nodes, so the state checks no ACL
 //! for them.
 
 use orana_access::{AccessDenied, Caller, Role};
@@ -11,7 +11,7 @@ use crate::{Catalog, CatalogError};
 const NEEDED: [Permission; 3] = [Permission::Read, Permission::Create, Permission::Delete];
 
 impl Catalog {
-    /// Checks the role, the grants, and the access list of the directory. A refusal is audited with `action`.
+    /// Checks the role, the grants, and the ACL of the directory. A rejection is audited with `action`.
     ///
     /// # Errors
     /// [`CatalogError::Denied`].

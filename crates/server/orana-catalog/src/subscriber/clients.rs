@@ -91,7 +91,7 @@ pub struct MemberClients {
     pub report: Option<ClientReport>,
 }
 
-/// Collects the report of this member from its front-ends.
+/// Collects the report of this member from its protocol adapters.
 pub struct ClientCollector<'s> {
     scope: &'s ClientScope,
     report: ClientReport,

@@ -1,4 +1,4 @@
-//! Shows entries of the journal: when and why instances came, changed and went.
+//! Shows entries of the event log: when and why instances came, changed and went.
 
 use askama::Template;
 use orana_api::Side;
@@ -76,7 +76,7 @@ impl TimelineTemplate<'_> {
         }
     }
 
-    /// The journal knows the interface, which several services can have, so the link is a search.
+    /// The event log knows the interface, which several services can have, so the link is a search.
     fn subject(&self, entry: &JournalEntry) -> Sentence {
         let address = Link::new("/addresses")
             .segment(&entry.address)

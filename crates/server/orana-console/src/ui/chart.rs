@@ -133,7 +133,7 @@ impl ChartTemplate<'_> {
                 data.push_str(&format!("{}{x} {y:.1}", if index == 0 { 'M' } else { 'L' }));
             }
             if run.len() == 1 {
-                // A point without neighbours needs a length to be seen.
+                // A point without neighbors needs a length to be seen.
                 data.push_str("h6");
             }
             if is_area && let Some((start, _)) = run.first() {

@@ -12,7 +12,7 @@ use crate::request::PageRequest;
 /// More instances than this share the cells in proportion.
 const MAX_CELLS: usize = 12;
 
-/// Colours a component. It is displayed as its class. The worst level sorts first.
+/// Colors a component. It is displayed as its class. The worst level sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Level {
     Down,

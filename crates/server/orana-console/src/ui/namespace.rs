@@ -1,4 +1,4 @@
-//! Shows a namespace by its name and in its colour.
+//! Shows a namespace by its name and in its color.
 
 use std::fmt::Display;
 
@@ -38,7 +38,7 @@ impl PageRequest {
         known.map_or(id, |namespace| distinct_name(namespace, &self.namespaces))
     }
 
-    /// A single namespace needs no colour.
+    /// A single namespace needs no color.
     pub(crate) fn namespace_colour(&self, id: impl Display) -> &'static str {
         let id = id.to_string();
         match self.namespaces.iter().position(|namespace| namespace.id == id) {

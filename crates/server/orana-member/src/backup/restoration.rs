@@ -17,13 +17,13 @@ const BUFFER_BYTES: usize = 256 << 10;
 const LOST_FILES: &str = "lost+found";
 
 /// Creates the data directory of a new cluster with one member, and returns the id of the cluster.
-/// `directory` must be empty or missing. A damaged backup changes nothing on the disk.
+/// `directory` must be empty or missing. A corrupted backup changes nothing on the disk.
 ///
 /// Leases stay in force. They get their full period when the member starts, so that running applications
 /// resume their sessions.
 ///
 /// # Errors
-/// [`BackupError`] if the backup is damaged, or if the directory cannot be used.
+/// [`BackupError`] if the backup is corrupted, or if the directory cannot be used.
 pub fn restore_backup(
     backup: &mut (impl Read + Seek),
     directory: &Path,
@@ -73,7 +73,7 @@ fn create_directory(directory: &Path, cluster: ClusterId, state: State) -> Resul
 /// Decodes a backup. Reads the file twice: first the checksum, then the state.
 ///
 /// # Errors
-/// [`BackupError`] if the backup is damaged.
+/// [`BackupError`] if the backup is corrupted.
 pub fn read_backup(file: &mut (impl Read + Seek)) -> Result<(BackupHeader, State), BackupError> {
     let mut checker = BackupChecker::default();
     let mut buffer = vec![0; BUFFER_BYTES];

@@ -13,7 +13,7 @@ use crate::membership::{ChangeRequest, MemberReport, MemberRole, check_change};
 use crate::peer::{ConnectionPurpose, MemberId};
 use crate::raft::{Leadership, method};
 
-/// Maximum time for a majority to confirm a change.
+/// Maximum time for a quorum to confirm a change.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time after which a new leader knows the state of the others.
 const LEARNING_TIME: Duration = Duration::from_millis(500);
@@ -35,9 +35,9 @@ impl ClusterMember {
     /// Changes the members, or makes another one the leader.
     ///
     /// # Errors
-    /// The reason to refuse the change, or for which it has failed.
+    /// The reason to reject the change, or for which it has failed.
     pub(crate) async fn change(&self, change: ChangeRequest) -> Result<(), String> {
-        // After a hand-over, the previous leader can know its successor before the successor itself does.
+        // After a handover, the previous leader can know its successor before the successor itself does.
         let mut leadership = self.raft.leadership();
         let _ = tokio::time::timeout(CALL_TIMEOUT, leadership.wait_for(|leader| leader.is_known())).await;
         match self.raft.leader() {
@@ -102,7 +102,7 @@ impl ClusterMember {
         loop {
             let refusal = match (check_change(&self.ask_members().await, change), change) {
                 (Err(refusal), _) => refusal.to_string(),
-                // The engine refuses entries until a majority has answered a new leader.
+                // The engine rejects entries until a quorum has answered a new leader.
                 (Ok(()), _) if !self.raft.has_majority() => {
                     "the leader has no contact to a majority of the members; repeat the change".to_owned()
                 }

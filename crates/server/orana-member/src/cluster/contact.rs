@@ -1,5 +1,5 @@
 //! Contact with the leader: tells it which leases were renewed here, and replaces it when its process has
-//! ended. If the contact is lost, clients must try other members in time, and writes are refused.
+//! ended. If the contact is lost, clients must try other members in time, and writes are rejected.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,11 +15,11 @@ use crate::membership::MemberRole;
 use crate::peer::{ConnectionEnd, ConnectionPurpose, LinkState, MemberId};
 use crate::raft::{Leadership, method};
 
-/// Time with a majority in which the members have written the commands that waited for it.
+/// Time with quorum in which the members have written the commands that waited for it.
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
 /// Maximum time between two reports. After more, this member was paused, and the majority may have been lost.
 const MAX_REPORT_GAP: Duration = Duration::from_millis(1500);
-/// Time without a majority after which writes are refused. During an election, they wait.
+/// Time without quorum after which writes are rejected. During an election, they wait.
 const MAX_ELECTION_TIME: Duration = Duration::from_secs(4);
 /// Time after which a follower that the leader does not reach counts as cut off. A new leader needs a moment.
 const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
@@ -27,7 +27,7 @@ const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
 /// The leader's answer to a report of renewals.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct RenewalAnswer {
-    /// The time since a majority has last answered the leader; `None` if it has no majority.
+    /// The time since a quorum has last answered the leader; `None` if it has no quorum.
     pub(super) majority_age: Option<Duration>,
     /// The reported leases that the leader has ended. A member that receives no log learns it only from here.
     pub(super) ended: Vec<LeaseId>,
@@ -37,7 +37,7 @@ pub(super) struct RenewalAnswer {
     pub(super) permit: Option<ForwardPermit>,
 }
 
-/// The time in which each report has found a majority.
+/// The time in which each report has found a quorum.
 #[derive(Clone, Copy)]
 pub(super) struct MajorityContact {
     first: Instant,
@@ -45,7 +45,7 @@ pub(super) struct MajorityContact {
 }
 
 impl MajorityContact {
-    /// A report has found a majority.
+    /// A report has found a quorum.
     fn confirmed(previous: Option<MajorityContact>, now: Instant) -> MajorityContact {
         let continued = previous.filter(|previous| previous.is_current(now));
         MajorityContact {
@@ -87,7 +87,7 @@ impl ReplicationState {
     }
 }
 
-/// Sends the leases that were renewed at this member to the leader, and learns whether it has a majority.
+/// Sends the leases that were renewed at this member to the leader, and learns whether it has quorum.
 pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Duration) {
     let mut timer = tokio::time::interval(interval);
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -154,13 +154,13 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
 }
 
 impl ClusterMember {
-    /// Whether a majority has been connected for so long that no member has commands left from an outage.
+    /// Whether a quorum has been connected for so long that no member has commands left from an outage.
     pub(crate) fn has_stable_majority(&self) -> bool {
         let contact = *self.majority_contact.lock();
         contact.is_some_and(|contact| contact.is_stable(Instant::now()))
     }
 
-    /// Tells the leader of the renewals since this time at once. Returns whether a leader with a majority has them.
+    /// Tells the leader of the renewals since this time at once. Returns whether a leader with quorum has them.
     pub(crate) async fn report_renewals_since(&self, since: Instant) -> bool {
         match self.raft.leader() {
             Leadership::Own { .. } => self.raft.has_majority(),
@@ -169,7 +169,7 @@ impl ClusterMember {
         }
     }
 
-    /// A leader that does not answer counts as one without a majority.
+    /// A leader that does not answer counts as one without quorum.
     pub(super) async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalAnswer {
         let renewed = self.replica.lease_deadlines.renewed_since(since);
         let answer = self.call_member(leader, method::RENEW, &renewed).await;
@@ -229,7 +229,7 @@ impl ClusterMember {
         }
     }
 
-    /// Whether the other voters that are not known to be down are enough for a majority.
+    /// Whether the other voters that are not known to be down are enough for a quorum.
     pub(crate) fn can_others_lead(&self) -> bool {
         self.is_majority(|voter| voter != self.member && !self.links.is_down(voter))
     }

@@ -108,7 +108,7 @@ impl ClusterMember {
             tokio::time::sleep(LEADER_RETRY_DELAY).await;
         }
         // The entry that adds this member may have been lost with its leader. With its cluster, it would then
-        // be refused like a member that was removed.
+        // be rejected like a member that was removed.
         if self.raft.has_member(self.member) && !self.has_joined() {
             self.links.set_cluster(None);
         }

@@ -13,9 +13,9 @@ use crate::error::StartError;
 use crate::peer::{ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerService};
 use crate::raft::method;
 
-/// Interval at which the refusals of other members are counted.
+/// Interval at which the rejections of other members are counted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// Number of successive checks that must have the same result. A member that has just joined is refused until
+/// Number of successive checks that must have the same result. A member that has just joined is rejected until
 /// the others know it.
 const REQUIRED_CHECKS: usize = 3;
 /// A server that starts later than this one finds the conflict within this time, and ends.
@@ -49,7 +49,7 @@ impl ClusterMember {
         members.iter().any(|(one, _)| self.find_exclusion(one.member).is_some())
     }
 
-    /// The refusal that proves the removal. A single member may lag behind and not know this one yet. It is
+    /// The rejection that proves the removal. A single member may lag behind and not know this one yet. It is
     /// right if its list of members is newer than the one of this member, or if this member knows the same
     /// list.
     fn find_removal(&self) -> Option<HandshakeRefusal> {
@@ -95,7 +95,7 @@ impl ClusterMember {
             return Ok(());
         }
         for connection in self.links.open_configured().await {
-            // The members that a recovery has left behind have no majority.
+            // The members that a recovery has left behind have no quorum.
             if let Err(refusal @ HandshakeRefusal::Cluster { .. }) = connection.peer().check(&self.hello())
                 && let Ok(answer) = connection.call(method::HAS_MAJORITY, Vec::new(), ANSWER_TIMEOUT).await
                 && decode(&answer) == Ok(true)

@@ -19,7 +19,7 @@ pub struct ClusterReport {
     pub cluster: Option<ClusterId>,
     /// The member that has written the report.
     pub member: MemberId,
-    /// `None` during an election, and if there is no majority.
+    /// `None` during an election, and if there is no quorum.
     pub leader: Option<MemberId>,
     /// All members.
     pub members: Vec<MemberSummary>,
@@ -53,7 +53,7 @@ pub struct MemberLoad {
     pub connections: u64,
     /// Free bytes on the file system of its data.
     pub free_bytes: Option<u64>,
-    /// Whether it refuses writes, because free space is below the reserve.
+    /// Whether it rejects writes, because free space is below the reserve.
     pub refuses_writes: bool,
     /// Whether its disk has failed, so that it only answers reads.
     pub has_disk_failed: bool,

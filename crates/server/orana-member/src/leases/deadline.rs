@@ -193,7 +193,7 @@ impl LeaseDeadline {
     }
 
     /// The secret of a lease that is not part of the state yet. Its client can read, and write once there is
-    /// a majority.
+    /// a quorum.
     pub fn unwritten_secret(&self) -> Option<[u8; 16]> {
         *self.unwritten_secret.lock()
     }

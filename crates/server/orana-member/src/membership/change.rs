@@ -1,4 +1,4 @@
-//! Checks whether a change of the members is safe. A change that would cost the majority is refused, because
+//! Checks whether a change of the members is safe. A change that would cost quorum is rejected, because
 //! the cluster could then neither write nor undo the change.
 
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ pub enum ChangeRequest {
     Transfer(MemberId),
 }
 
-/// Why a change is refused.
+/// Why a change is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ChangeRefusal {
     /// The cluster has no such member.
@@ -100,7 +100,7 @@ const MAX_PROMOTION_LAG: u64 = 1000;
 /// Checks a change against the present members.
 ///
 /// # Errors
-/// The reason to refuse the change.
+/// The reason to reject the change.
 pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(), ChangeRefusal> {
     let find = |id: MemberId| {
         let found = members.iter().find(|member| member.member == id);

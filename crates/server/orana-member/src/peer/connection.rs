@@ -35,10 +35,10 @@ pub enum PeerError {
         address: String,
         /// The error of the system.
         reason: String,
-        /// Whether the machine answered that nothing listens at the address.
+        /// Whether the host answered that nothing listens at the address.
         is_refused: bool,
     },
-    /// One of the members refuses the other.
+    /// One of the members rejects the other.
     #[error("refused: {0}")]
     Refused(#[from] HandshakeRefusal),
     /// The connection ended before the response.
@@ -53,7 +53,7 @@ pub enum PeerError {
 }
 
 impl PeerError {
-    /// Whether the machine has answered that nothing listens at the address.
+    /// Whether the host has answered that nothing listens at the address.
     pub fn is_refused_by_system(&self) -> bool {
         matches!(self, PeerError::Unreachable { is_refused: true, .. })
     }
@@ -72,7 +72,7 @@ pub enum ConnectionEnd {
 const CLOSED: &str = "closed";
 
 impl ConnectionEnd {
-    /// Whether the other machine has ended the connection. After a time-out or a reset, the network may have.
+    /// Whether the other host has ended the connection. After a timeout or a reset, the network may have.
     pub(super) fn is_orderly(&self) -> bool {
         match self {
             ConnectionEnd::Goodbye => true,
@@ -156,7 +156,7 @@ impl PeerConnection {
         &self.peer
     }
 
-    /// Repeats the statement of this member about itself. If the other member refuses it now, it closes the
+    /// Repeats the statement of this member about itself. If the other member rejects it now, it closes the
     /// connection.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Version of the peer protocol. Members of different versions refuse each other, except for the versions
+/// Version of the peer protocol. Members of different versions reject each other, except for the versions
 /// that a release names as compatible.
 pub const PROTOCOL_VERSION: u16 = 5;
 
@@ -50,15 +50,15 @@ pub struct PeerHello {
     pub purpose: Option<ConnectionPurpose>,
 }
 
-/// Why a member refuses a connection.
+/// Why a member rejects a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum HandshakeRefusal {
     /// The protocol versions differ.
     #[error("peer protocol {theirs} is not compatible with {ours}; upgrade the older member")]
     Protocol {
-        /// Version of the refusing member.
+        /// Version of the rejecting member.
         ours: u16,
-        /// Version of the refused member.
+        /// Version of the rejected member.
         theirs: u16,
     },
     /// The members belong to different clusters.
@@ -67,13 +67,13 @@ pub enum HandshakeRefusal {
          away to add it as a new member"
     )]
     Cluster {
-        /// Cluster of the refusing member.
+        /// Cluster of the rejecting member.
         ours: ClusterId,
-        /// Cluster of the refused member.
+        /// Cluster of the rejected member.
         theirs: ClusterId,
-        /// The refused member.
+        /// The rejected member.
         member: MemberId,
-        /// The refusing member.
+        /// The rejecting member.
         by: MemberId,
     },
     /// The member was removed from the cluster.
@@ -83,9 +83,9 @@ pub enum HandshakeRefusal {
     Removed {
         /// The cluster.
         cluster: ClusterId,
-        /// The refused member.
+        /// The rejected member.
         member: MemberId,
-        /// Position in the log of the latest list of members that the refusing member knows.
+        /// Position in the log of the latest list of members that the rejecting member knows.
         since: u64,
     },
     /// The log contains entries that one of the members cannot read.
@@ -102,7 +102,7 @@ pub enum HandshakeRefusal {
 }
 
 impl HandshakeRefusal {
-    /// The refused member, if the refusal names it.
+    /// The rejected member, if the rejection names it.
     pub(super) fn member(&self) -> Option<MemberId> {
         match self {
             HandshakeRefusal::Cluster { member, .. } | HandshakeRefusal::Removed { member, .. } => Some(*member),

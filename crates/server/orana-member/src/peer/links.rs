@@ -1,4 +1,4 @@
-//! Keeps connections to all other members. A member that is not reachable is dialled again until it is
+//! Keeps connections to all other members. A member that is not reachable is dialed again until it is
 //! removed.
 
 use std::collections::{BTreeMap, HashMap};
@@ -53,7 +53,7 @@ struct SharedLinks {
     transport: Arc<dyn PeerTransport>,
     hello: watch::Sender<PeerHello>,
     /// The addresses that the operator gave to this member, with the member that answered there last. They
-    /// come before addresses that other members report, because they are known to work from this machine.
+    /// come before addresses that other members report, because they are known to work from this host.
     configured: Mutex<BTreeMap<String, Option<MemberId>>>,
 }
 
@@ -101,7 +101,7 @@ impl PeerLinks {
         hello.send_if_modified(|hello| std::mem::replace(&mut hello.cluster, cluster) != cluster);
     }
 
-    /// Sets the newest format that the log may contain. Members that cannot read it are refused.
+    /// Sets the newest format that the log may contain. Members that cannot read it are rejected.
     pub fn set_used_log_format(&self, format: u32) {
         let hello = &self.shared.hello;
         hello.send_if_modified(|hello| std::mem::replace(&mut hello.used_log_format, format) != format);
@@ -169,7 +169,7 @@ impl PeerLinks {
         Some(members.get(&member)?.links.get(at)?.state.clone())
     }
 
-    /// Whether the process of a member does not run, as far as this one can know: its machine refuses connections. A
+    /// Whether the process of a member does not run, as far as this one can know: its host refuses connections. A
     /// firewall can do that, too, but it does not close the connections that were open.
     pub(crate) fn is_down(&self, member: MemberId) -> bool {
         let members = self.members.lock();
@@ -255,7 +255,7 @@ impl MemberLinks {
 /// Repeats the statement of this member about itself regularly, and at once if it has changed. A member that
 /// was removed before the others knew its cluster learns it in this way, because they close the connection.
 ///
-/// Returns when the other member no longer responds. The system keeps a connection to a machine that has lost
+/// Returns when the other member no longer responds. The system keeps a connection to a host that has lost
 /// its power for a quarter of an hour.
 async fn renew_handshakes(connection: &PeerConnection, mut hello: watch::Receiver<PeerHello>) {
     loop {
@@ -331,7 +331,7 @@ impl SharedLinks {
                 .filter(|(_, last)| last.is_none_or(|last| last == member));
             candidates.map(|(address, _)| address.clone()).collect()
         };
-        // A refusal tells the operator what to do, above all one by the member itself. Otherwise the reported
+        // A rejection tells the operator what to do, above all one by the member itself. Otherwise the reported
         // address has the cause: the first attempt also dials this member and the other ones.
         let priority = |address: &str, error: &PeerError| match error {
             PeerError::Refused(HandshakeRefusal::Cluster { by, .. }) => 3 + u8::from(*by == member),

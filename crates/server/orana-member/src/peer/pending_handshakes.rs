@@ -1,5 +1,5 @@
 //! Bounds the connections to the peer port that have not shown yet that they come from a member. A new connection
-//! is never refused: it displaces an old one, so silent connections cannot keep a member out.
+//! is never rejected: it displaces an old one, so silent connections cannot keep a member out.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

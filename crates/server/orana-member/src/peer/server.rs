@@ -42,7 +42,7 @@ pub trait PeerService: Send + Sync + 'static {
     /// Decides whether another member may connect, and whether it may stay connected.
     ///
     /// # Errors
-    /// The reason for a refusal. The other member receives it when it connects.
+    /// The reason for a rejection. The other member receives it when it connects.
     fn admit(&self, other: &PeerHello) -> Result<(), HandshakeRefusal> {
         self.hello().check(other)
     }

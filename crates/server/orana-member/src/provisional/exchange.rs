@@ -70,7 +70,7 @@ struct Statement {
     actions: Vec<Option<ClientAction>>,
     /// The leases of the question whose clients it has heard within their periods.
     heard: Vec<LeaseId>,
-    /// Zero if it has no majority.
+    /// Zero if it has no quorum.
     majority_for: Duration,
     /// If it leads: the members that it reaches.
     reached: Option<Vec<MemberId>>,
@@ -81,7 +81,7 @@ struct Statement {
 pub(super) struct Testimony {
     actions: BTreeMap<Subject, ClientAction>,
     pub(super) heard: BTreeSet<LeaseId>,
-    /// The longest time for which one of them has had a majority.
+    /// The longest time for which one of them has had quorum.
     pub(super) majority_for: Duration,
     witnesses: BTreeSet<MemberId>,
     reached: Option<Vec<MemberId>>,
@@ -327,7 +327,7 @@ async fn question_member<'s>(
     Some(statements)
 }
 
-/// Called at the start. If this member has restored the majority, it would serve lists without the provisional
+/// Called at the start. If this member has restored quorum, it would serve lists without the provisional
 /// registrations of the others.
 pub(crate) async fn wait_for_merges(member: &LocalMember) {
     let wait_for = async |other: MemberId| {

@@ -1,4 +1,4 @@
-//! Writes the provisional changes to the log when the majority has returned.
+//! Writes the provisional changes to the log when quorum has been restored.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -21,7 +21,7 @@ const MAX_ROUNDS: usize = 4;
 const MAX_LISTING_WAIT: Duration = Duration::from_millis(1500);
 /// The commands that wait for the log together.
 const BATCH_SIZE: usize = 1000;
-/// A member that has had a majority for longer did not lose it with this one. Its leader has ended silent leases.
+/// A member that has had quorum for longer did not lose it with this one. Its leader has ended silent leases.
 const MAX_COMMON_RETURN: Duration = Duration::from_secs(15);
 
 /// One attempt.
@@ -31,7 +31,7 @@ struct Merge<'m> {
     began_at: i64,
     /// The subjects of earlier rounds.
     written: BTreeSet<Subject>,
-    /// Those that need no further attempt, because they were refused or superseded.
+    /// Those that need no further attempt, because they were rejected or superseded.
     settled: BTreeSet<Subject>,
     applied: u64,
     refused: u64,
@@ -54,7 +54,7 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
         applied: 0,
         refused: 0,
     };
-    // Registrations must not wait for a majority that has gone again.
+    // Registrations must not wait for a quorum that has gone again.
     let result = tokio::select! {
         biased;
         result = merge.write_all() => result,

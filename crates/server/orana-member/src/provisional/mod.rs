@@ -1,4 +1,4 @@
-//! Provisional registrations: the leased instances that a member accepts while it has no majority. Decision 0005
+//! Provisional registrations: the leased instances that a member accepts while it has no quorum. Decision 0005
 //! explains the design.
 //!
 //! ```text
@@ -48,14 +48,14 @@ const CLEANING_INTERVAL: Duration = Duration::from_secs(10);
 /// The shortest time between two forks. A member that only receives the log makes one after another.
 const REBASE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What a member without a majority keeps for itself.
+/// What a member without quorum keeps for itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProvisionalStatus {
     /// When it began to do so, in milliseconds since 1970.
     pub since: i64,
-    /// Whether the majority has returned, and the member writes its changes to the log.
+    /// Whether quorum has been restored, and the member writes its changes to the log.
     pub is_merging: bool,
-    /// Whether the other members may have a majority. Clients are sent there first.
+    /// Whether the other members may have quorum. Clients are sent there first.
     pub others_may_lead: bool,
     /// New and changed registrations.
     pub registrations: usize,
@@ -167,12 +167,12 @@ async fn follow_outage(member: &Arc<LocalMember>) {
 }
 
 impl LocalMember {
-    /// Whether this member would make an overlay if it lost its majority.
+    /// Whether this member would make an overlay if it lost quorum.
     fn may_have_overlay(&self) -> bool {
         self.provisional.is_enabled && self.raft.has_other_members()
     }
 
-    /// Makes the overlay if waiting for a majority is of no use. Returns whether there is one.
+    /// Makes the overlay if waiting for a quorum is of no use. Returns whether there is one.
     fn begin_overlay_if_due(&self) -> bool {
         let registry = &self.provisional;
         if registry.has_overlay() {

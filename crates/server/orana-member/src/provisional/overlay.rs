@@ -1,4 +1,4 @@
-//! The fork of a member without a majority, with the changes and renewals that it has got since. This file reads no
+//! The fork of a member without quorum, with the changes and renewals that it has got since. This file reads no
 //! clock. Times are in milliseconds since 1970.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -182,7 +182,7 @@ impl Overlay {
         is_leased && Subject::of(action).is_some()
     }
 
-    /// Applies the command of a client of this member, which [`Overlay::accepts`]. It may have waited for a majority
+    /// Applies the command of a client of this member, which [`Overlay::accepts`]. It may have waited for a quorum
     /// since its [`Command::client_time`].
     pub(super) fn write(&mut self, command: &Command, now: i64, observers: &Observers) -> CommandOutcome {
         let heard_at = command.client_time().unwrap_or(now);
@@ -200,7 +200,7 @@ impl Overlay {
     }
 
     /// Applies a change of another member, unless this one or its log has a later change of the subject. The other
-    /// member can have lost the majority long before this one.
+    /// member can have lost quorum long before this one.
     pub(super) fn receive(&mut self, change: Change, actions: &RecentActions, observers: &Observers) {
         let Some(subject) = Subject::of(&change.command.action) else {
             return;

@@ -49,7 +49,7 @@ impl MergeStep {
         match &self.kind {
             StepKind::Grant(times) => last.is_ending || (is_missed && !times.contains(&last.at)),
             StepKind::Create if !last.is_ending => is_missed && last.at > self.at,
-            // With equal times, an older command that had waited for a majority has overwritten this one.
+            // With equal times, an older command that had waited for a quorum has overwritten this one.
             StepKind::Update => last.at > self.at,
             StepKind::Create | StepKind::Repeat | StepKind::End => last.at >= self.at,
         }

@@ -1,4 +1,4 @@
-//! What front-ends use for leased instances. The same calls work with and without a majority.
+//! What protocol adapters use for leased instances. The same calls work with and without quorum.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -99,7 +99,7 @@ impl MemberHandle {
         }
     }
 
-    /// Waits for capacity and proposes a command. Without a majority, one that registers or ends a leased instance, or
+    /// Waits for capacity and proposes a command. Without quorum, one that registers or ends a leased instance, or
     /// its lease, is applied provisionally.
     ///
     /// # Errors

@@ -17,7 +17,7 @@ const PERIOD_MS: i64 = 3000;
 /// The beginning of the outage.
 const CUT: i64 = 10_000;
 
-/// The state of the members that still have a majority.
+/// The state of the members that still have quorum.
 #[derive(Default)]
 struct Majority {
     state: State,

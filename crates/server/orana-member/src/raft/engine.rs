@@ -31,7 +31,7 @@ use crate::store::{DurableContent, MemberStore, StoreError};
 const CAMPAIGN_DELAY_MS: std::ops::Range<u64> = 15..40;
 /// Time after which a member stops replacing a lost leader at once.
 const MAX_CAMPAIGN: Duration = Duration::from_secs(3);
-/// The longest time without an answer of a majority after which a leader still trusts its clock.
+/// The longest time without an answer of a quorum after which a leader still trusts its clock.
 const MAX_QUORUM_SILENCE: Duration = Duration::from_millis(500);
 
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -169,7 +169,7 @@ impl RaftEngine {
         Some(store.close().await)
     }
 
-    /// Starts an election without waiting for a time-out. For the only voter.
+    /// Starts an election without waiting for a timeout. For the only voter.
     pub(crate) async fn elect(&self) -> Result<(), StartError> {
         self.raft().trigger().elect(false).await.map_err(start_error)
     }
@@ -213,7 +213,7 @@ impl RaftEngine {
     }
 
     /// Passes an entry to the engine of the leader. Entries are applied in the order of these calls. The
-    /// returned future has the reason if the entry was refused.
+    /// returned future has the reason if the entry was rejected.
     pub(crate) async fn propose(&self, entry: CommandEntry) -> BoxFuture<Result<(), String>> {
         let (responder, outcome) = ProgressResponder::complete_only();
         if let Err(error) = self.raft().client_write_ff(entry, Some(responder)).await {
@@ -264,12 +264,12 @@ impl RaftEngine {
         *self.context.leadership.borrow()
     }
 
-    /// Whether this member leads and a majority has answered lately.
+    /// Whether this member leads and a quorum has answered lately.
     pub(crate) fn has_majority(&self) -> bool {
         self.majority_age().is_some()
     }
 
-    /// The time since a majority has last answered this leader. `None` if it does not lead, or that is too long ago.
+    /// The time since a quorum has last answered this leader. `None` if it does not lead, or that is too long ago.
     pub(crate) fn majority_age(&self) -> Option<Duration> {
         let metrics = self.metrics();
         if metrics.state != ServerState::Leader {
@@ -282,7 +282,7 @@ impl RaftEngine {
         (age < MAX_QUORUM_SILENCE).then_some(age)
     }
 
-    /// Asks a majority for the index up to which a member must apply the log to see all acknowledged writes.
+    /// Asks a quorum for the index up to which a member must apply the log to see all acknowledged writes.
     /// Only the leader can answer.
     ///
     /// # Errors
@@ -310,17 +310,17 @@ impl RaftEngine {
     }
 
     /// The process of the leader is gone. Starts elections until there is another leader, without waiting for
-    /// the time-out. The preliminary votes keep a member with an incomplete log from disturbing the others.
+    /// the timeout. The preliminary votes keep a member with an incomplete log from disturbing the others.
     pub(crate) async fn replace_leader(&self, lost: MemberId) {
         let vote = self.metrics().vote;
         let mut leadership = self.leadership();
         let is_lost = |now: &Leadership| matches!(now, Leadership::Other { leader, .. } if *leader == lost);
-        // No member has the id 0, so this only ends the time in which votes are refused.
+        // No member has the id 0, so this only ends the time in which votes are rejected.
         let request = TransferLeaderRequest::new(vote, 0, None);
         if !is_lost(&leadership.borrow()) || self.raft().handle_transfer_leader(request).await.is_err() {
             return;
         }
-        // Without a majority, the time-outs of the engine are enough.
+        // Without quorum, the timeouts of the engine are enough.
         let deadline = Instant::now() + MAX_CAMPAIGN;
         while is_lost(&leadership.borrow_and_update()) && Instant::now() < deadline {
             if self.raft().trigger().elect(true).await.is_err() {
@@ -428,7 +428,7 @@ pub(super) fn config() -> Config {
         election_timeout_max: 500,
         // A member whose connections were lost does not disturb the others when it returns.
         enable_pre_vote: Some(true),
-        // Writes wait for this delay after a majority has returned. The default grows to one second.
+        // Writes wait for this delay after a quorum has returned. The default grows to one second.
         backoff: "50ms 100ms ...200ms".into(),
         // Each entry is already a batch.
         max_payload_entries: 64,

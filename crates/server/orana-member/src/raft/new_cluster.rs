@@ -83,7 +83,7 @@ impl LogEnd {
     /// Makes `state` the beginning of a new cluster, whose only member is `identity`. Its log continues after
     /// this end and after the last entry in `state`.
     ///
-    /// If the process ends before the last step, the member has no majority, and the caller can try again.
+    /// If the process ends before the last step, the member has no quorum, and the caller can try again.
     pub(crate) fn start_cluster(
         &self,
         store: &MemberStore,

@@ -95,7 +95,7 @@ impl EngineContext {
         completed.await.map_err(start_error)?.map_err(start_error)
     }
 
-    /// Asks the follower with the longest log to lead, so that the others do not wait for the time-out. This
+    /// Asks the follower with the longest log to lead, so that the others do not wait for the timeout. This
     /// does not need the log of this member. `last` is the status of the engine at its end.
     pub(super) async fn resign(&self, last: RaftMetrics<TypeConfig>) {
         let voters: Vec<u64> = last.membership_config.membership().voter_ids().collect();

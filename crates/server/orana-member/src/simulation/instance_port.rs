@@ -1,4 +1,5 @@
-//! What the front-ends do with the requests of clients with leased instances. It runs in the process of a member.
+//! What the protocol adapters do with the requests of clients with leased instances. It runs in the process of a
+//! member.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,7 +42,7 @@ pub(super) struct Receipt {
     pub(super) zxid: Zxid,
     /// The last command of the log in the fork, if a fork has answered.
     pub(super) fork_base: Option<Zxid>,
-    /// Whether the command has waited for a majority before. It can still reach the log then.
+    /// Whether the command has waited for a quorum before. It can still reach the log then.
     pub(super) has_late_copy: bool,
     pub(super) lease: Option<LeaseId>,
     pub(super) connection: Option<Arc<InstanceConnection>>,

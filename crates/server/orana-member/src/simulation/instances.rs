@@ -43,7 +43,7 @@ enum LeaseKind {
 enum Mobility {
     /// It is on the same side of each cut as its member.
     Never,
-    /// Also when it is refused, or gets no answer.
+    /// Also when it is rejected, or gets no answer.
     WhenRefused,
     /// Also without a reason, as behind a load balancer.
     AtRandom,
@@ -312,7 +312,7 @@ impl InstanceClient {
     }
 }
 
-/// Keeps one ZooKeeper session after the other at a member. Its connection renews it also without a majority.
+/// Keeps one ZooKeeper session after the other at a member. Its connection renews it also without quorum.
 async fn hold_sessions(access: Arc<ClientAccess>, member: usize) {
     let call = |request| {
         access.call(member, LONG_PATIENCE, |response| {

@@ -23,7 +23,7 @@ use crate::MemberHandle;
 
 /// A member collects the renewals of connections some time after it has answered them.
 const RENEWAL_DELAY: Duration = Duration::from_millis(200);
-/// The end of a connection has no answer. After this time with a majority, it is in the log.
+/// The end of a connection has no answer. After this time with quorum, it is in the log.
 const CLOSING_TIME: Duration = Duration::from_secs(2);
 
 /// One lease of a client, or all leases that one instance gets after another.

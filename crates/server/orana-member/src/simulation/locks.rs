@@ -55,7 +55,7 @@ impl LeaseHolder for SessionConnection {
     }
 }
 
-/// What the ZooKeeper front-end does with a connect request. `None` if the session is unknown.
+/// What the ZooKeeper protocol adapter does with a connect request. `None` if the session is unknown.
 pub(super) fn connect(member: &MemberHandle, lease: LeaseId) -> Option<Arc<SessionConnection>> {
     let deadline = member.lease_deadline(lease)?;
     let connection = Arc::new(SessionConnection {
@@ -69,7 +69,7 @@ pub(super) fn connect(member: &MemberHandle, lease: LeaseId) -> Option<Arc<Sessi
     Some(connection)
 }
 
-/// What the ZooKeeper front-end does with a ping. Returns whether the connection is open.
+/// What the ZooKeeper protocol adapter does with a ping. Returns whether the connection is open.
 pub(super) fn answer(access: &ClientAccess, member: &MemberHandle, ping: &Ping) -> bool {
     let connection = &ping.connection;
     let Some(deadline) = member.lease_deadline(connection.lease) else {

@@ -55,11 +55,11 @@ pub(crate) enum Bug {
     EarlyAcknowledgement,
     /// A leader ends leases even if another one leads since.
     DeposedRevocation,
-    /// A member serves the holder of a lock although no majority confirms its lease.
+    /// A member serves the holder of a lock although no quorum confirms its lease.
     UnfencedLock,
     /// A merge ignores what the same clients have done at the majority later.
     BlindMerge,
-    /// A member drops its provisional registrations when the majority returns.
+    /// A member drops its provisional registrations when quorum is restored.
     DroppedOverlay,
     /// A merge grants a ZooKeeper session again that the majority has expired.
     RevivedSession,

@@ -50,7 +50,7 @@ impl WatchingClient {
         let Some((read_at, before)) = self.previous.replace((state.zxid(), changed)) else {
             return Ok(());
         };
-        // A front-end closes its connections then, and the clients set their watches again.
+        // A protocol adapter closes its connections then, and the clients set their watches again.
         if events.iter().any(|(_, path)| path == SNAPSHOT_MARKER) {
             return Ok(());
         }

@@ -56,7 +56,7 @@ struct Member {
 enum Event {
     /// The next fault.
     Fault,
-    /// The next loss of a majority.
+    /// The next loss of a quorum.
     Outage,
     Start(usize),
     End(usize),

@@ -20,7 +20,7 @@ const MAX_REMOVALS_PER_BATCH: u64 = 4096;
 
 /// Describes damage in the log.
 pub(super) struct LogDamage {
-    /// The first damaged or missing entry.
+    /// The first corrupted or missing entry.
     pub(super) at: u64,
     /// Description of the data found instead.
     pub(super) found: String,

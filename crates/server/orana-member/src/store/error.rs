@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Advice for a damaged data directory.
+/// Advice for a corrupted data directory.
 const REMEDY: &str = "restore the data directory from a backup, or move it away to start empty (a member of a cluster then \
      fetches all data from the others)";
 

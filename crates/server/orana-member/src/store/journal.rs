@@ -215,7 +215,7 @@ impl JournalBatch {
         Ok(true)
     }
 
-    /// Reads until `bytes` has the length `end`. Grows in steps, because a damaged length may be far
+    /// Reads until `bytes` has the length `end`. Grows in steps, because a corrupted length may be far
     /// larger than the file.
     fn extend(&mut self, reader: &mut JournalReader<'_>, end: usize) -> io::Result<()> {
         while self.bytes.len() < end {

@@ -1,6 +1,6 @@
 //! Checks the tables of a database against their manifests before fjall opens them. fjall trusts the
 //! manifest: one wrong byte can make it allocate gigabytes of memory, and it deletes tables that a
-//! damaged manifest no longer names.
+//! corrupted manifest no longer names.
 //!
 //! This module knows the file layout of lsm-tree 3: `current` names a manifest and its checksum, and the
 //! manifest names each table and its checksum. The damage tests fail if a later version changes it.

@@ -167,7 +167,7 @@ fn encode_slot(content: &MarkerContent) -> Result<[u8; SLOT_BYTES], &'static str
     Ok(slot)
 }
 
-/// Reads one slot. `None` if it is missing, incomplete or damaged.
+/// Reads one slot. `None` if it is missing, incomplete or corrupted.
 fn read_slot(file: &File, slot: u64) -> std::io::Result<Option<MarkerContent>> {
     let mut bytes = [0; SLOT_BYTES];
     match file.read_exact_at(&mut bytes, slot * SLOT_STRIDE) {

@@ -11,7 +11,7 @@
 //! DIR/restoring  exists until a backup is restored completely
 //! ```
 //!
-//! A damaged or incomplete directory is never opened. All entries up to the index in the marker must
+//! A corrupted or incomplete directory is never opened. All entries up to the index in the marker must
 //! exist with a valid checksum. Only an incomplete tail after that index, left by a power failure, is
 //! removed and reported.
 //!
@@ -120,7 +120,7 @@ pub(crate) struct MemberStore {
 
 impl MemberStore {
     /// Opens the data directory, or creates it if it does not exist. Fails if a file is missing or
-    /// damaged.
+    /// corrupted.
     pub(crate) fn open(directory: &Path, options: StoreOptions) -> Result<(Self, RecoveryReport), StoreError> {
         let restoring = directory.join(RESTORING);
         if restoring.try_exists().context("inspect", &restoring)? {
@@ -332,7 +332,7 @@ impl MemberStore {
         self.snapshots.readers()
     }
 
-    /// Deletes the newest `count` snapshots, because they are damaged. The next one becomes current.
+    /// Deletes the newest `count` snapshots, because they are corrupted. The next one becomes current.
     pub(crate) fn remove_newest_snapshots(&self, count: usize) -> Result<(), StoreError> {
         self.snapshots.remove_newest(count)
     }

@@ -1,4 +1,4 @@
-//! Checks a data directory at start and refuses to open it if anything is missing or damaged.
+//! Checks a data directory at start and refuses to open it if anything is missing or corrupted.
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -116,7 +116,7 @@ pub(super) fn open(
         RecordStore::newest_number_after,
         &mut cut,
     )?;
-    // Only after the checks, so that a refused directory is left unchanged.
+    // Only after the checks, so that a rejected directory is left unchanged.
     for (name, _) in DATABASES {
         let removed = temp_files::remove_temp_files(&directory.join(name))?;
         if removed > 0 {
@@ -177,7 +177,7 @@ pub(super) fn open(
 }
 
 /// Creates a new data directory. The identity file is written last: without it, an interrupted creation
-/// is started over. A used directory that lost its identity file is refused.
+/// is started over. A used directory that lost its identity file is rejected.
 fn create(directory: &Path, options: &StoreOptions) -> Result<DirectoryIdentity, StoreError> {
     let creating = directory.join(CREATING);
     let parts = DATABASES.map(|(name, _)| directory.join(name));

@@ -1,5 +1,5 @@
 //! Stores each snapshot in a file of its own. A finished snapshot becomes current in one atomic step. The
-//! previous one is kept: together with the log since then, it replaces a current snapshot that is damaged.
+//! previous one is kept: together with the log since then, it replaces a current snapshot that is corrupted.
 //!
 //! ```text
 //! DIR/snapshots/7     blocks of snapshot 7, each with its length, its number and a checksum
@@ -148,7 +148,7 @@ impl SnapshotStore {
         Ok(())
     }
 
-    /// Removes the newest `count` snapshots, because they are damaged and were replaced.
+    /// Removes the newest `count` snapshots, because they are corrupted and were replaced.
     pub(super) fn remove_newest(&self, count: usize) -> Result<(), StoreError> {
         let mut kept = self.kept.lock();
         let newest = count.min(kept.len());

@@ -1,4 +1,4 @@
-//! Tests the public interface of the store. Tests with damaged files are in `damage.rs`.
+//! Tests the public interface of the store. Tests with corrupted files are in `damage.rs`.
 mod damage;
 mod reopening;
 mod snapshot;

@@ -7,5 +7,5 @@ mod single;
 
 use std::time::Duration;
 
-/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy host.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);

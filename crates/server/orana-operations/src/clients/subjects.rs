@@ -160,7 +160,7 @@ impl<'s> SubjectResolver<'s> {
         if !id.is_visible(&self.snapshot.services, self.caller) {
             return None;
         }
-        // A damaged record exists, too.
+        // A corrupted record exists, too.
         let is_missing = Config::read(&self.snapshot.state, id).is_ok_and(|config| !config.exists());
         let row = ClientUse {
             group: Some(id.group.to_string()),
@@ -171,7 +171,7 @@ impl<'s> SubjectResolver<'s> {
             }),
             ..plain_use(UseKind::Listens, &id.namespace, id.shown_key())
         };
-        // Front-ends name a revision only for a listener that is behind.
+        // Protocol adapters name a revision only for a listener that is behind.
         Some(ResolvedSubject::new(row, i64::MAX))
     }
 

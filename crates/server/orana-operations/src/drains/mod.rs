@@ -77,7 +77,7 @@ pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWri
     }
 }
 
-/// Audits a refusal, except that of an unknown address, and returns it.
+/// Audits a rejection, except that of an unknown address, and returns it.
 fn refuse(caller: &Caller, address: &str, refusal: DrainRefusal) -> OperationError {
     let detail = refusal.explain(address);
     let audit = || caller.refuse("drain", address, AccessDenied::Forbidden(detail.text.clone()));
@@ -187,7 +187,7 @@ impl Operations {
                 return Err(caller.refuse_change(&address).into());
             }
             Ok(drain) => drain.is_some_and(|drain| drain.is_writable(caller)),
-            // A damaged record still hides its instances.
+            // A corrupted record still hides its instances.
             Err(_) => caller.patterns().is_none(),
         };
         if !may_end {

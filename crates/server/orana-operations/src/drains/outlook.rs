@@ -20,7 +20,7 @@ pub(super) struct DrainOutlook {
     drained: BTreeMap<ServiceId, Arc<Service>>,
 }
 
-/// The providers that take calls. A mapping outlives the providers of an interface, so it is no proof of one.
+/// The providers that are serving. A mapping outlives the providers of an interface, so it is no proof of one.
 pub(super) fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
     let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
     let known = service.instances.iter().chain(confirmed.map(|one| one.instance()));
@@ -88,7 +88,7 @@ impl DrainOutlook {
             actions.push(CommandAction::Audited(change.into()));
         }
         for action in actions {
-            // Only the end of a lease that has ended already can be refused.
+            // Only the end of a lease that has ended already can be rejected.
             state.apply_command(&Command::of_server(action), &mut Vec::new());
         }
 
@@ -113,7 +113,7 @@ impl DrainOutlook {
     }
 
     /// The service with the copies that the drain would bring into its list. Without links, it is the present one,
-    /// in which the covered providers still take calls.
+    /// in which the covered providers are still serving.
     pub(super) fn with_copies<'s>(&'s self, service: &'s Service) -> &'s Service {
         match self.drained.get(&service.id) {
             Some(drained) => drained,
@@ -121,7 +121,7 @@ impl DrainOutlook {
         }
     }
 
-    /// Whether the service loses a provider, and no other local one is known to take calls.
+    /// Whether the service loses a provider, and no other local one is known to serve calls.
     fn needs_other_site(&self, service: &Service) -> bool {
         let is_covered = |provider: &Instance| self.covers(service, provider);
         proven_providers(service).any(is_covered)
@@ -151,7 +151,7 @@ impl DrainOutlook {
         Vec::from_iter(sites)
     }
 
-    /// Whether the consumers of the service would have no provider that is known to take calls.
+    /// Whether the consumers of the service would have no provider that is known to serve calls.
     pub(super) fn empties(&self, service: &Service) -> bool {
         self.needs_other_site(service) && self.taken_over_by(service).is_empty()
     }

@@ -78,7 +78,7 @@ impl DrainTimes {
         self.silent_since.values().any(|since| now - since < MOVE_MS)
     }
 
-    /// Without a majority, the clients of the silent members need not move.
+    /// Without quorum, the clients of the silent members need not move.
     pub(super) fn progress(
         &mut self,
         drain: &DrainRecord,

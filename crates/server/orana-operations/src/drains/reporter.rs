@@ -24,7 +24,7 @@ use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// The pause between two reports.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// The other site audits each refusal.
+/// The other site audits each rejection.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(15);
 /// The time in which the other site learns of a new token.
 const HANDOVER_TIME: Duration = Duration::from_secs(4);
@@ -90,7 +90,7 @@ fn forgive_unchanged_lists(state: &State, arrived: &DrainRecord, report: &mut Su
     }
 }
 
-/// The first services in these directories in which no instance takes calls.
+/// The first services in these directories in which no instance is serving.
 fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirectory]) -> Vec<String> {
     let mut unlisted: BTreeSet<&ServiceDirectory> = directories.iter().copied().collect();
     let mut services: Vec<_> = snapshot.services.iter().collect();
@@ -166,7 +166,7 @@ impl DrainReporter {
                 // The drains of the other site matter until the copies are gone.
                 Ok(None) if self.has_copies() => {}
                 Ok(None) => return self.leave(self.contact.as_ref()).await,
-                // The state of the link says that its record is damaged.
+                // The state of the link says that its record is corrupted.
                 Err(_) => {}
             }
             sleep(Backoff::new(INTERVAL, MAX_RETRY_DELAY).delay(failures)).await;

@@ -85,7 +85,7 @@ impl DrainTarget {
         found
     }
 
-    /// The other namespaces in which the address takes calls, as far as the caller sees them. Sorted.
+    /// The other namespaces in which the address is serving, as far as the caller sees them. Sorted.
     pub(super) fn serves_elsewhere(&self, snapshot: &Snapshot, caller: &Caller) -> Vec<String> {
         let mut namespaces = Vec::new();
         for (service, instance) in snapshot.instances_at(&self.address) {

@@ -155,7 +155,7 @@ impl IntentScope {
     }
 }
 
-/// The caller must be able to read all configurations of a change. It has named only a number, so a refusal does
+/// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does
 /// not name a configuration outside its patterns.
 fn check_change_rights(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
     for config in audit::configs_of(entry) {
@@ -253,7 +253,7 @@ impl Operations {
     pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> OperationResult<ChangeResult> {
         let id = parse_change_id(&request.id)?;
         let snapshot = self.catalog.snapshot().await?;
-        // Before the plan, whose refusals name the configurations.
+        // Before the plan, whose rejections name the configurations.
         check_change_rights(&snapshot, caller, &find_change(&snapshot.state, id)?)?;
         let undo = plan_undo(&snapshot.state, id)?;
         self.publish(

@@ -39,10 +39,10 @@ impl Precondition<'_> {
         }
     }
 
-    /// Refuses a write that is not based on the present text.
+    /// Rejects a write that is not based on the present text.
     pub(super) fn check(self, write: &PlannedWrite, caller: &Caller) -> OperationResult<()> {
         let tag = write.before.as_ref().map(|_| etag(write.changed));
-        // A configuration with only a gray release has a tag, but no version for all clients.
+        // A configuration with only a canary release has a tag, but no version for all clients.
         let has_own_tag = matches!(self, Precondition::Matches(known) if known == etag(write.changed));
         if has_own_tag || self.holds(tag.as_deref()) {
             return Ok(());
@@ -210,7 +210,7 @@ impl Operations {
         })
     }
 
-    /// Deletes a configuration, and ends its gray releases.
+    /// Deletes a configuration, and ends its canary releases.
     pub async fn delete_config(
         self: &Arc<Self>,
         caller: &Caller,

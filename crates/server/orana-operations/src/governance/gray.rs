@@ -1,9 +1,9 @@
-//! The listeners of a configuration, and its gray release: a text for the Nacos clients with some addresses or
+//! The listeners of a configuration, and its canary release: a text for the Nacos clients with some addresses or
 //! with a label.
 //!
-//! A gray release selects the address that a client has reported, as in Nacos, because many clients share the
+//! A canary release selects the address that a client has reported, as in Nacos, because many clients share the
 //! address of a proxy. Operators also see the address of the connection, so that one is translated here.
-//! A text for a tag is no gray release in this sense: Nacos clients publish it, and it is meant to stay.
+//! A text for a tag is no canary release in this sense: Nacos clients publish it, and it is meant to stay.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -47,7 +47,7 @@ pub(super) fn open_since(config: &Config) -> Option<i64> {
     open_release(config).map(|release| release.stored.modified_at)
 }
 
-/// The gray releases that the caller may see, each with its start in milliseconds since 1970.
+/// The canary releases that the caller may see, each with its start in milliseconds since 1970.
 pub(crate) fn open_gray_releases(state: &State, caller: &Caller, namespace: Option<&str>) -> Vec<(ConfigName, i64)> {
     let ids = ConfigId::with_gray_release(state, namespace);
     let visible = ids.iter().filter(|id| id.is_visible(&[], caller));
@@ -84,7 +84,7 @@ fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> Co
     }
 }
 
-/// The writes that end the gray releases by address and by label.
+/// The writes that end the canary releases by address and by label.
 fn endings(config: &Config) -> Vec<ConfigWrite> {
     let open = config.gray.iter().filter(|release| is_gray(&release.audience));
     open.map(|release| gray_write(&config.id, release.audience.clone(), None))
@@ -92,7 +92,7 @@ fn endings(config: &Config) -> Vec<ConfigWrite> {
 }
 
 impl PlannedChange {
-    /// The clients of a gray release would otherwise keep its text.
+    /// The clients of a canary release would otherwise keep its text.
     pub(super) fn end_gray_release(&mut self, config: &Config) {
         self.gray_writes.extend(endings(config));
     }
@@ -105,7 +105,7 @@ impl PlannedChange {
         }
     }
 
-    /// Warns of each gray release that the change ends, and of each whose clients it does not reach.
+    /// Warns of each canary release that the change ends, and of each whose clients it does not reach.
     pub(super) fn report_gray_releases(&mut self, state: &State) -> OperationResult<()> {
         let mut ended = BTreeSet::new();
         for write in &self.gray_writes {
@@ -319,7 +319,7 @@ impl Operations {
         })
     }
 
-    /// Ends the gray release. Its clients get the present version again.
+    /// Ends the canary release. Its clients get the present version again.
     pub async fn end_gray_release(
         self: &Arc<Self>,
         caller: &Caller,

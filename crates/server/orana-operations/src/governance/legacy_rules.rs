@@ -1,5 +1,5 @@
 //! Copies the rules of a service as `override://` and `route://` entries for Dubbo 2.6, which has no
-//! configuration centre. Later versions ignore entries with `compatible_config`.
+//! config center. Later versions ignore entries with `compatible_config`.
 
 use std::collections::BTreeSet;
 

@@ -124,7 +124,7 @@ impl PlannedChange {
         }
     }
 
-    /// Adds the writes, their copies for Dubbo 2.6 and the timers. The plan is refused if another client
+    /// Adds the writes, their copies for Dubbo 2.6 and the timers. The plan is rejected if another client
     /// writes one of the configurations in the meantime.
     pub(crate) fn add_to(
         &self,

@@ -36,7 +36,7 @@ pub(crate) struct RoutedConsumer {
     /// `APPLICATION@HOST`.
     pub(crate) name: String,
     pub(crate) url: ServiceUrl,
-    /// Dubbo 2.6 has no configuration centre, and reads only the rules that are URLs.
+    /// Dubbo 2.6 has no config center, and reads only the rules that are URLs.
     pub(crate) reads_only_urls: bool,
 }
 

@@ -158,7 +158,7 @@ fn item_text(text: &str, key: &str, item: &RuleValue) -> Option<String> {
 fn overlap(one: &RuleValue, other: &RuleValue) -> bool {
     let has_same_subject = match (one.condition(), other.condition()) {
         (None, None) => true,
-        // All access lists concern each other, whichever hosts they name.
+        // All ACLs concern each other, whichever hosts they name.
         (Some(one), Some(other)) if one.then.is_empty() || other.then.is_empty() => one.then == other.then,
         (Some(one), Some(other)) => one.when == other.when,
         _ => false,

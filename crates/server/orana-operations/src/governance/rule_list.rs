@@ -115,7 +115,7 @@ pub(crate) fn summarize_rules(
     rows
 }
 
-/// Adds the clauses, unless an access list hides the text from the caller.
+/// Adds the clauses, unless an ACL hides the text from the caller.
 fn add_clauses(rule: &mut RuleSummary, book: &RuleBook, caller: &Caller) {
     let name = &rule.config.name;
     let Ok(id) = ConfigId::of_rule(&name.namespace, &name.key) else {

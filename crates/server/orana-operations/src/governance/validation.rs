@@ -59,7 +59,7 @@ fn tag_problems(rule: &TagRule) -> Vec<String> {
         .collect()
 }
 
-/// Whether Dubbo would refuse the text of a rule.
+/// Whether Dubbo would reject the text of a rule.
 pub(super) fn is_invalid_rule(key: &str, text: &str) -> bool {
     match rule_subject_of(key).1 {
         // Lists of rules ask this, and need no compiled patterns.

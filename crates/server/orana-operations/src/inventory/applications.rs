@@ -103,7 +103,7 @@ fn texts<'a>(items: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     BTreeSet::from_iter(items).into_iter().map(str::to_owned).collect()
 }
 
-/// The services between an application and one of its neighbours.
+/// The services between an application and one of its neighbors.
 #[derive(Default)]
 struct GraphEdge {
     services: usize,

@@ -154,7 +154,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
 }
 
 impl Operations {
-    /// Lists the providers of a service. Those that take no calls come first.
+    /// Lists the providers of a service. Those that are not serving come first.
     pub async fn list_instances(
         self: &Arc<Self>,
         caller: &Caller,

@@ -95,7 +95,7 @@ pub(crate) fn visible_services(snapshot: &Snapshot, caller: &Caller, namespace: 
     snapshot.services.iter().filter(is_wanted).cloned().collect()
 }
 
-/// Whether no ZooKeeper access list hides the instances from the caller.
+/// Whether no ZooKeeper ACL hides the instances from the caller.
 pub(crate) fn may_read_details(service: &Service, caller: &Caller) -> bool {
     !service.is_protected || caller.overrides_access_lists()
 }

@@ -1,7 +1,7 @@
-//! Lists, creates, renames and deletes namespaces, and refuses requests that name an unknown one.
+//! Lists, creates, renames and deletes namespaces, and rejects requests that name an unknown one.
 //!
 //! A namespace exists if it was created, or while it has services or configurations. Applications may use any.
-//! Operators may not, because a misspelt name would show an empty list or write where no client reads.
+//! Operators may not, because a misspelled name would show an empty list or write where no client reads.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ fn unknown_namespace(id: &str) -> OperationError {
     ))
 }
 
-/// Nacos clients refuse other ids.
+/// Nacos clients reject other ids.
 pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
     if (1..=MAX_ID_BYTES).contains(&id.len()) && id.chars().all(is_legal) {
@@ -131,7 +131,7 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
 }
 
 impl Operations {
-    /// Refuses a request that names an unknown namespace, by its id or in the id of a service. A namespace outside
+    /// Rejects a request that names an unknown namespace, by its id or in the id of a service. A namespace outside
     /// the patterns of the caller passes, so that the answer does not tell whether it exists.
     ///
     /// # Errors

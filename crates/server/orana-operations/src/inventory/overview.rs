@@ -20,7 +20,7 @@ use crate::journal::{self, JournalQuery};
 use crate::{OperationResult, Operations};
 
 const LATEST_CHANGES: usize = 6;
-/// The events after which an instance takes no calls.
+/// The events after which an instance is not serving.
 const DEPARTURES: [InstanceEvent; 8] = [
     InstanceEvent::Removed,
     InstanceEvent::Closed,

@@ -75,7 +75,7 @@ fn service_for(
             service = id
         )));
     }
-    // The registration of a protected service is refused later.
+    // The registration of a protected service is rejected later.
     let is_local = |service: &Service| provider_at(service, address).is_ok_and(|provider| !provider.is_remote());
     if existing.is_some_and(|service| may_read_details(service, caller) && is_local(service)) {
         return Err(OperationError::conflict(message!(

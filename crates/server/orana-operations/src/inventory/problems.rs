@@ -160,7 +160,7 @@ fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     degraded.filter_map(describe).take(MAX_PROBLEMS_OF_A_KIND).collect()
 }
 
-/// Why an instance takes no calls, unless that is intended.
+/// Why an instance is not serving, unless that is intended.
 fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
     let address = &instance.address;
     Some(match instance.health(now) {
@@ -188,8 +188,8 @@ fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
     })
 }
 
-/// When the latest instance stopped to take calls. A change of its status or its setting is no departure in the
-/// journal, but its registration has the time.
+/// When the latest instance stopped serving. A change of its status or its setting is no departure in the
+/// event log, but its registration has the time.
 fn last_departure(service: &Service, departures: &[JournalEntry]) -> Option<i64> {
     let key = service.id.key();
     let name = key.as_ref().map_or(&*service.id.name, |key| key.interface());

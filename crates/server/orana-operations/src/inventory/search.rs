@@ -52,7 +52,7 @@ fn address_hit(services: &[Arc<Service>], text: &str) -> Option<SearchHit> {
         .iter()
         .filter(|service| registrations_at(service, &address).next().is_some())
         .count();
-    // An address without registrations still has its journal.
+    // An address without registrations still has its event log.
     let is_address = count > 0 || address.port != 0 || address.host.parse::<IpAddr>().is_ok();
     is_address.then(|| SearchHit {
         count: Some(count),

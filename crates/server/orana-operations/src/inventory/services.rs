@@ -27,7 +27,7 @@ use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// `orana services` fetches all services at once.
 const MAX_SERVICES_OF_PAGE: u32 = 100 * MAX_PAGE_SIZE;
-/// The journal also has the departures of consumers, so the newest entry may not be the wanted one.
+/// The event log also has the departures of consumers, so the newest entry may not be the wanted one.
 const MAX_DEPARTURES: usize = 50;
 /// The value of `sort` that is no field.
 const WORST_FIRST: &str = "worst";
@@ -275,7 +275,7 @@ impl Operations {
         }
     }
 
-    /// How the last provider went, if none takes calls.
+    /// How the last provider went, if none is serving.
     async fn last_departure(&self, caller: &Caller, service: &Service) -> Option<JournalEntry> {
         if service.taking_calls > 0 {
             return None;

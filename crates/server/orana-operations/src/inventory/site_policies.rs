@@ -78,7 +78,7 @@ fn shared_interfaces<'s>(snapshot: &'s Snapshot, caller: &Caller, application: &
 
 fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
     let id = &service.id;
-    // Without a majority, only the catalog knows which copies this member shows.
+    // Without quorum, only the catalog knows which copies this member shows.
     let remote = service.instances.iter().filter(|instance| instance.is_remote());
     let listed = remote.filter(|instance| instance.health(i64::MAX).is_listed());
     let listed: BTreeSet<String> = listed.map(|instance| instance.address.to_string()).collect();

@@ -49,7 +49,7 @@ struct CachedVerdict {
 #[derive(Clone, Copy, Debug, Default)]
 struct ServiceCounts {
     providers: usize,
-    /// The providers that take calls as far as the registry knows.
+    /// The providers that are serving as far as the registry knows.
     healthy: usize,
     /// The part of `healthy` that no override disables.
     taking_calls: usize,

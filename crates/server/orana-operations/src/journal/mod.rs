@@ -1,4 +1,4 @@
-//! The journal: when and why instances came, changed and went. Each member keeps its own, and a request joins
+//! The event log: when and why instances came, changed and went. Each member keeps its own, and a request joins
 //! them.
 
 mod order;
@@ -63,7 +63,7 @@ pub(crate) fn describe(entry: &StoredEvent<String>) -> JournalEntry {
     }
 }
 
-/// The journal knows directories, so the id of a service also stands for its name or its interface.
+/// The event log knows directories, so the id of a service also stands for its name or its interface.
 fn subjects_of(text: &str) -> Vec<String> {
     let TextList(mut subjects) = TextList::split(text);
     for subject in subjects.clone() {
@@ -90,7 +90,7 @@ fn namespace_of(text: &str) -> Option<String> {
     }
 }
 
-/// Whether an access list hides the instances in the directory of the entry.
+/// Whether an ACL hides the instances in the directory of the entry.
 fn is_protected(state: &State, entry: &StoredEvent<String>) -> bool {
     let directory = state
         .node(&entry.directory)
@@ -99,7 +99,7 @@ fn is_protected(state: &State, entry: &StoredEvent<String>) -> bool {
 }
 
 impl Operations {
-    /// Lists the newest entries of the journal.
+    /// Lists the newest entries of the event log.
     pub async fn list_journal(self: &Arc<Self>, caller: &Caller, request: ListJournal) -> OperationResult<Journal> {
         let pages = self.pages(&request);
         let now = unix_ms();

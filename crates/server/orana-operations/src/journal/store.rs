@@ -1,4 +1,4 @@
-//! The files of the journal.
+//! The files of the event log.
 //!
 //! Each member writes the changes that it applies into numbered files, and deletes the oldest file at the
 //! limit. The files are not flushed, because the other members have the same entries.
@@ -25,7 +25,7 @@ const MAX_PENDING_BYTES: usize = 16 << 20;
 
 /// Stands for the revision of a provisional change, which belongs to no log.
 const NO_REVISION: i64 = 0;
-/// Stands for the client of a copy from another site. No front-end has this name.
+/// Stands for the client of a copy from another site. No protocol adapter has this name.
 const OTHER_SITE: [&str; 3] = ["", "site", ""];
 
 /// One entry. Stored by position. `T` is `&str` in files and `String` between members.
@@ -38,7 +38,7 @@ pub(crate) struct StoredEvent<T> {
     pub(crate) directory: T,
     pub(crate) host: T,
     pub(crate) port: u16,
-    /// User, front-end and address.
+    /// User, protocol adapter and address.
     pub(super) client: [T; 3],
 }
 

@@ -58,7 +58,7 @@ pub(crate) struct SeriesStore {
     series: Mutex<BTreeMap<SeriesKey, SeriesCells>>,
 }
 
-/// The series in a file; none if it is missing or damaged.
+/// The series in a file; none if it is missing or corrupted.
 fn read_file<T: DeserializeOwned>(path: &Path) -> Vec<(SeriesKey, T)> {
     type EarlierKey = (bool, String, String, String, String);
     let bytes = fs::read(path).unwrap_or_default();

@@ -187,7 +187,7 @@ impl CopyPlanner {
         plan
     }
 
-    /// By the name of the copy. An instance that is refused loses its earlier copy.
+    /// By the name of the copy. An instance that is rejected loses its earlier copy.
     fn changes(
         &self,
         directory: &ServiceDirectory,

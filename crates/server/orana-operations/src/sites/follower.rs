@@ -24,7 +24,7 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 const MIN_ROUND: Duration = Duration::from_millis(10);
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
-/// The other site audits each refusal.
+/// The other site audits each rejection.
 const MAX_DELAY_AFTER_REFUSAL: Duration = Duration::from_secs(15);
 /// Behind a load balancer, the next request may reach the member that knows the cursor.
 const MAX_CURSOR_ATTEMPTS: usize = 6;

@@ -60,7 +60,7 @@ impl Operations {
     /// Removes all copies of a site.
     pub(super) async fn end_link_lease(&self, name: &str) -> OperationResult<()> {
         if let Some(lease) = self.member.read(|state| LinkRecord::lease(state, name)) {
-            // A refusal means that it has expired.
+            // A rejection means that it has expired.
             self.member
                 .propose(Command::of_server(CommandAction::Revoke(lease)))
                 .await?;
@@ -76,7 +76,7 @@ impl Operations {
     }
 
     async fn write_link_record(&self, write: RecordWrite) -> OperationResult<()> {
-        // The state refuses only to remove a record that is gone.
+        // The state rejects only to remove a record that is gone.
         self.member
             .propose(Command::of_server(CommandAction::WriteRecord(write)))
             .await?;

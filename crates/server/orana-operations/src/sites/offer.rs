@@ -1,4 +1,4 @@
-//! Answers the followers of this site from [`OfferLog`]. Any member with a majority can.
+//! Answers the followers of this site from [`OfferLog`]. Any member with quorum can.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -134,7 +134,7 @@ impl Operations {
     /// For sites only: reads the instances that were registered here, or waits for their next change.
     ///
     /// # Errors
-    /// If this site has no name, or this member no majority.
+    /// If this site has no name, or this member no quorum.
     pub async fn read_offer(self: &Arc<Self>, caller: &Caller, request: ReadOffer) -> OperationResult<OfferPage> {
         let nameless = || OperationError::conflict("this site has no name; start its members with `--site NAME`");
         let site = self.catalog.site().ok_or_else(nameless)?;

@@ -249,7 +249,7 @@ impl Operations {
         .await
     }
 
-    /// Shows a node of the tree with its data, its access list, its owner and its watchers.
+    /// Shows a node of the tree with its data, its ACL, its owner and its watchers.
     pub async fn get_node(self: &Arc<Self>, caller: &Caller, request: GetNode) -> OperationResult<Node> {
         let shown = requested_path(request.path.as_deref())?;
         // The members are asked only about a node that the caller may read.

@@ -1,4 +1,4 @@
-//! Decides what a caller sees of the tree: grants, access lists, and secrets in names and data.
+//! Decides what a caller sees of the tree: grants, ACLs, and secrets in names and data.
 
 use std::borrow::Cow;
 use std::fmt::Write;
@@ -21,7 +21,7 @@ pub(super) fn is_visible(caller: &Caller, path: &str) -> bool {
     is_granted(caller, path) || path == "/" || caller.patterns().is_some_and(|patterns| patterns.lead_through(path))
 }
 
-/// Whether its access list lets the caller read a node. As on all other routes, only an administrator has more
+/// Whether its ACL lets the caller read a node. As on all other routes, only an administrator has more
 /// rights than a ZooKeeper client without a password.
 pub(super) fn is_readable(caller: &Caller, node: NodeRef<'_>) -> bool {
     caller.overrides_access_lists() || node.permits(Permission::Read, &[])

@@ -1,5 +1,5 @@
-//! One admitted connection, as its front-end sees it: where it comes from, how far it has got with its login, and
-//! whether it must close.
+//! One admitted connection, as its protocol adapter sees it: where it comes from, how far it has got with its login,
+//! and whether it must close.
 
 use std::fmt::{self, Display};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use futures_util::task::AtomicWaker;
 use super::limits::LimitReached;
 use super::{AddressGroup, Admission, ClientRoute, PortKind};
 
-/// Time in which a refused client must send its request to learn the reason.
+/// Time in which a rejected client must send its request to learn the reason.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection on a client port.

@@ -17,7 +17,7 @@ pub(super) enum SpokenProtocol {
 }
 
 impl SpokenProtocol {
-    /// `None` if the bytes show no known protocol. The front-end then reports what is wrong with them.
+    /// `None` if the bytes show no known protocol. The protocol adapter then reports what is wrong with them.
     pub(super) fn of(first: &[u8]) -> Option<SpokenProtocol> {
         Some(match first {
             [0x16, 3, ..] => SpokenProtocol::Tls,

@@ -57,7 +57,7 @@ impl Admission {
         self.ledger.lock().by_port[port as usize]
     }
 
-    /// Whether so many displaced connections are still closing that the next one would be refused.
+    /// Whether so many displaced connections are still closing that the next one would be rejected.
     pub(super) fn is_overdrawn(&self) -> bool {
         self.ledger.lock().is_overdrawn(&self.limits)
     }

@@ -23,11 +23,11 @@ pub(super) struct AdmissionLimits {
     requests_per_address: usize,
     pub(super) handshake_timeout: Duration,
     pub(super) login_timeout: Duration,
-    /// Replaces the other time-outs for `dubbo://`, whose clients are silent until the server sends a heartbeat.
+    /// Replaces the other timeouts for `dubbo://`, whose clients are silent until the server sends a heartbeat.
     pub(super) dubbo_timeout: Duration,
 }
 
-/// Why a connection, a request or a session is refused.
+/// Why a connection, a request or a session is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LimitReached {
     #[error("the limit `max-connections` ({0}) is reached")]
@@ -77,7 +77,7 @@ impl AdmissionLimits {
         }
     }
 
-    /// The refusal when all places are taken.
+    /// The rejection when all places are taken.
     pub(super) fn exhausted(&self) -> LimitReached {
         if self.is_limited_by_files {
             LimitReached::OpenFiles(self.connections)

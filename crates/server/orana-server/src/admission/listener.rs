@@ -1,4 +1,4 @@
-//! Accepts the connections of one client port, and prepares each for its front-end. Each connection has its own
+//! Accepts the connections of one client port, and prepares each for its protocol adapter. Each connection has its own
 //! task from the start, so a slow client delays no other.
 
 use std::io;
@@ -56,7 +56,7 @@ pub(crate) struct OpenedConnection {
     pub(crate) is_http2: bool,
 }
 
-/// Why a connection does not reach its front-end.
+/// Why a connection does not reach its protocol adapter.
 enum OpeningError {
     /// The client has gone, or the reason is in the log already.
     Ended,

@@ -75,7 +75,7 @@ pub(crate) struct Admission {
     sessions: Mutex<UnprovenSessions>,
     /// Requests that are incomplete or wait for their turn.
     received: ByteBudget,
-    /// Responses that clients have not read. The ZooKeeper front-end counts its own.
+    /// Responses that clients have not read. The ZooKeeper protocol adapter counts its own.
     unsent: ByteBudget,
     counters: [PortCounters; PortKind::ALL.len()],
     log_throttle: Mutex<LogThrottle<IpAddr>>,
@@ -87,7 +87,7 @@ pub(crate) struct Admission {
 pub(crate) struct PortCounters {
     pub(crate) accepted: AtomicU64,
     pub(crate) refused: AtomicU64,
-    /// Closed by this module: for a limit, a time-out, a failed handshake or a wrong protocol.
+    /// Closed by this module: for a limit, a timeout, a failed handshake or a wrong protocol.
     pub(crate) dropped: AtomicU64,
     pub(crate) refused_requests: AtomicU64,
 }

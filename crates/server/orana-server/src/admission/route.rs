@@ -26,7 +26,7 @@ pub(crate) struct ClientRoute {
 }
 
 /// The addresses that count as one for limits: an IPv4 address, or an IPv6 network of 64 bits, of which one
-/// machine can use any address.
+/// host can use any address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct AddressGroup(IpAddr);
 

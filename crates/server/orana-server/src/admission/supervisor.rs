@@ -30,7 +30,7 @@ pub(crate) struct RpcSupervisor {
 }
 
 impl RpcSupervisor {
-    /// Serves a gRPC client. Without `plain`, other requests are refused.
+    /// Serves a gRPC client. Without `plain`, other requests are rejected.
     pub(crate) fn serve_grpc(
         server: &ConnectionServer,
         connection: OpenedConnection,

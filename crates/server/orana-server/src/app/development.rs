@@ -22,7 +22,7 @@ pub fn has_accounts(data: &Path) -> Result<bool, SkipError> {
     Ok(kinds.into_iter().any(|kind| !Account::all(&state, kind).is_empty()))
 }
 
-/// Runs before the member starts, so that nothing is appended to the log of a directory that is refused.
+/// Runs before the member starts, so that nothing is appended to the log of a directory that is rejected.
 pub(super) fn check_data_directory(data: &Path) -> Result<(), ServerError> {
     if has_accounts(data).map_err(|error| ServerError::Start(error.into()))? {
         return Err(ServerError::AccountsInDevelopment(data.to_owned()));

@@ -14,7 +14,7 @@ const NAME: &str = "admin";
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Waits for a majority. The file is read only if there is no administrator, so it can be deleted afterwards. The
+/// Waits for a quorum. The file is read only if there is no administrator, so it can be deleted afterwards. The
 /// members of a cluster can do this at the same time, and the first one writes.
 pub(super) async fn create(member: &MemberHandle, operations: &Operations, file: &Path) -> Result<(), ServerError> {
     let failed = |reason: String| ServerError::FirstAdministrator {
@@ -45,7 +45,7 @@ pub(super) async fn create(member: &MemberHandle, operations: &Operations, file:
     }
 }
 
-/// For a member of a cluster, which must serve its clients also while it has no majority.
+/// For a member of a cluster, which must serve its clients also while it has no quorum.
 pub(super) async fn create_in_background(member: MemberHandle, operations: Arc<Operations>, file: PathBuf) {
     tokio::select! {
         created = create(&member, &operations, &file) => {

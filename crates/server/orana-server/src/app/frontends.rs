@@ -1,5 +1,5 @@
-//! Starts the catalog, the front-ends and the operations, and connects them. This is the only place that knows all
-//! of them. Each front-end exists even if its port is switched off.
+//! Starts the catalog, the protocol adapters and the operations, and connects them. This is the only place that knows
+//! all of them. Each protocol adapter exists even if its port is disabled.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub(super) struct Frontends {
     console_port: Option<SocketAddr>,
 }
 
-/// The front-ends whose clients keep a connection.
+/// The protocol adapters whose clients keep a connection.
 #[derive(Clone)]
 pub(super) struct ConnectedFrontends {
     pub(super) member: MemberHandle,
@@ -134,7 +134,7 @@ impl Frontends {
         }
     }
 
-    /// The routes of the port of a front-end. That of the HTTP API has the paths of Nacos and Eureka, too.
+    /// The routes of the port of a protocol adapter. That of the HTTP API has the paths of Nacos and Eureka, too.
     pub(super) fn routes(&self, port: &HttpPort) -> SiteRoutes {
         let site = &port.site;
         let router = match port.frontend {
@@ -185,7 +185,7 @@ impl Frontends {
 }
 
 impl ConnectedFrontends {
-    /// It has weak references, because the front-ends use the member.
+    /// It has weak references, because the protocol adapters use the member.
     fn connection_counter(&self) -> impl Fn() -> usize + Send + Sync + use<> {
         let zookeeper = Arc::downgrade(&self.zookeeper);
         let dubbo = Arc::downgrade(&self.dubbo);
@@ -197,7 +197,7 @@ impl ConnectedFrontends {
         }
     }
 
-    /// The totals of one front-end, for `/metrics` and for the charts of the console.
+    /// The totals of one protocol adapter, for `/metrics` and for the charts of the console.
     pub(super) fn traffic(&self, frontend: Frontend) -> FrontendTraffic {
         let zookeeper = &self.zookeeper.stats;
         let dubbo = &self.dubbo.stats;
@@ -227,7 +227,7 @@ impl ConnectedFrontends {
         }
     }
 
-    /// The open connections on the ports of a front-end.
+    /// The open connections on the ports of a protocol adapter.
     pub(super) fn connections(&self, frontend: Frontend) -> usize {
         let ports: &[PortKind] = match frontend {
             Frontend::ZooKeeper => &[PortKind::ZooKeeper],

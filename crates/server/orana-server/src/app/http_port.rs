@@ -14,7 +14,7 @@ use crate::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
 
 /// An open port.
 pub(super) struct HttpPort {
-    /// The front-end whose setting names the address.
+    /// The protocol adapter whose setting names the address.
     pub(super) frontend: Frontend,
     pub(super) address: SocketAddr,
     /// Whether the port serves the console and the HTTP API, along with the Nacos and Eureka paths.

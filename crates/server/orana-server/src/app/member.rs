@@ -94,7 +94,7 @@ pub(super) async fn cluster_config(
 pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
     MemberConfig {
         dir: config.data.clone(),
-        // The shortest session must get several confirmations from the leader within its time-out.
+        // The shortest session must get several confirmations from the leader within its timeout.
         tick: config.tick_time.min(config.min_session_timeout() / 2),
         event_windows: EventWindows {
             normal: config.event_window,

@@ -24,13 +24,13 @@ const BIND_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Maximum number of connections that wait to be accepted.
 pub(super) const ACCEPT_BACKLOG: u32 = 4096;
 
-/// The ports for clients that are switched on.
+/// The ports for clients that are enabled.
 pub(super) struct BoundPorts {
     pub(super) http: Vec<(Frontend, ClientListener)>,
     pub(super) reserved: ReservedPorts,
 }
 
-/// These do not listen yet: clients are refused until the server can serve them.
+/// These do not listen yet: clients are rejected until the server can serve them.
 pub(super) struct ReservedPorts {
     pub(super) zookeeper: Option<ReservedSocket>,
     pub(super) dubbo: Option<ReservedSocket>,
@@ -150,7 +150,7 @@ impl PortBinder<'_> {
     }
 
     /// Listens for Nacos clients and reserves their port for gRPC. Clients derive one from the other, so by default
-    /// the front-end has both or none.
+    /// the protocol adapter has both or none.
     async fn bind_nacos(&self) -> Result<(Option<ClientListener>, Option<ReservedSocket>), ServerError> {
         let Some(listener) = self.listen(PortKind::Nacos, self.config.nacos).await? else {
             return Ok((None, None));

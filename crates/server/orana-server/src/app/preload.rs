@@ -76,7 +76,7 @@ fn report(source: &Path, parsed: OperationResult<ConfigPreload>) -> io::Result<C
     Ok(preload)
 }
 
-/// Waits for a majority. The members of a cluster can do this at the same time, and the first one writes.
+/// Waits for a quorum. The members of a cluster can do this at the same time, and the first one writes.
 pub(super) async fn load(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) -> Result<(), ServerError> {
     for preload in preloads {
         while let Err(error) = operations.preload_configs(&preload).await {
@@ -90,7 +90,7 @@ pub(super) async fn load(operations: Arc<Operations>, preloads: Vec<ConfigPreloa
     Ok(())
 }
 
-/// For a member of a cluster, which must serve its clients also while it has no majority.
+/// For a member of a cluster, which must serve its clients also while it has no quorum.
 pub(super) async fn load_in_background(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) {
     tokio::select! {
         loaded = load(operations.clone(), preloads) => {

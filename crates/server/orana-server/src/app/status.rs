@@ -1,4 +1,4 @@
-//! `/v1/status`: the state of the member and its front-ends as one document.
+//! `/v1/status`: the state of the member and its protocol adapters as one document.
 
 use std::sync::atomic::Ordering::Relaxed;
 

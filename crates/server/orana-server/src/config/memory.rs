@@ -14,7 +14,7 @@ pub(super) fn or_quarter(bytes: usize) -> usize {
     lowest_limit(|path| fs::read_to_string(path).ok()).unwrap_or(ASSUMED_BYTES) / 4
 }
 
-/// The lowest of the size of the machine and the limits of the control groups of this process, in bytes.
+/// The lowest of the size of the host and the limits of the control groups of this process, in bytes.
 fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     let mut limits = Vec::from_iter(read(Path::new("/proc/meminfo")).and_then(|text| machine_bytes(&text)));
     for line in read(Path::new("/proc/self/cgroup")).unwrap_or_default().lines() {

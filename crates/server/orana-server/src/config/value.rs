@@ -29,11 +29,11 @@ pub enum TlsMode {
     Off,
     /// Each client decides. The port tells both kinds apart by their first byte.
     Optional,
-    /// All of them. Plain text is refused.
+    /// All of them. Plain text is rejected.
     Required,
 }
 
-/// A limit of session time-outs.
+/// A limit of session timeouts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionBound {
     /// A number of ticks.
@@ -262,7 +262,7 @@ pub(super) fn parse_peer_addresses(text: &str) -> Result<Vec<String>, String> {
     addresses.map(parse).collect()
 }
 
-/// Whether `HOST:PORT` means all addresses of a machine. Only a listening address can do that.
+/// Whether `HOST:PORT` means all addresses of a host. Only a listening address can do that.
 pub(super) fn is_wildcard(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
@@ -309,7 +309,7 @@ fn check_limits<T: PartialOrd + Copy>(
     Ok(value)
 }
 
-/// Parses a list of the front-ends that have passwords.
+/// Parses a list of the protocol adapters that have passwords.
 pub(super) fn parse_login_frontends(text: &str) -> Result<Vec<Frontend>, String> {
     match parse_frontends(text) {
         Ok(Some(named)) if !named.contains(&Frontend::Dubbo) => Ok(named),
@@ -317,7 +317,7 @@ pub(super) fn parse_login_frontends(text: &str) -> Result<Vec<Frontend>, String>
     }
 }
 
-/// `None` for `loopback`, which stands for the front-ends on a loopback address.
+/// `None` for `loopback`, which stands for the protocol adapters on a loopback address.
 pub(super) fn parse_frontends(text: &str) -> Result<Option<Vec<Frontend>>, String> {
     let names = Frontend::ALL.map(|frontend| (frontend.name(), frontend));
     match text {

@@ -19,7 +19,7 @@ pub(crate) enum ConsoleAddress {
         has_tls: bool,
         prefix: PathPrefix,
     },
-    /// The HTTP port is switched off.
+    /// The HTTP port is disabled.
     Off,
 }
 

@@ -84,7 +84,7 @@ impl ConnectionHandler {
         if let Some(probe) = probe {
             return probe.answer(self.site.reason_not_ready().as_deref());
         }
-        // With authentication, a redirect keeps each health check from becoming a refusal in the audit log.
+        // With authentication, a redirect keeps each health check from becoming a rejection in the audit log.
         if let Some(routes) = self.site.routes.get()
             && routes.access.is_development()
         {

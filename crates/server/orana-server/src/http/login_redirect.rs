@@ -1,4 +1,4 @@
-//! Sends a browser to `https://` before its user types a password that the server would refuse without TLS.
+//! Sends a browser to `https://` before its user types a password that the server would reject without TLS.
 
 use axum::extract::Request;
 use axum::http::header;

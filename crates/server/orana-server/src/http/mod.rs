@@ -1,4 +1,4 @@
-//! The HTTP ports: connections, guard and login. Each front-end brings an [`HttpProtocol`] and its routes.
+//! The HTTP ports: connections, guard and login. Each protocol adapter brings an [`HttpProtocol`] and its routes.
 
 mod access;
 mod beside_grpc;
@@ -42,7 +42,7 @@ pub(crate) use request_guard::RequestGuard;
 pub(crate) use server::serve;
 pub(crate) use session_cookie::{session_ticket, set_session_cookie};
 
-/// What an HTTP port must know of a front-end before a request reaches its routes.
+/// What an HTTP port must know of a protocol adapter before a request reaches its routes.
 pub(crate) struct HttpProtocol {
     pub(crate) frontend: Frontend,
     /// The beginning of its paths.
@@ -52,7 +52,7 @@ pub(crate) struct HttpProtocol {
     pub(crate) access: fn(&Method, &str) -> PathAccess,
     /// Whether a request changes no data.
     pub(crate) only_reads: fn(&Method, &str) -> bool,
-    /// A refusal in the form that its clients understand.
+    /// A rejection in the form that its clients understand.
     pub(crate) refuse: fn(AccessDenied, &Uri) -> Response,
     /// The answer to a path while the server starts or stops, with the reason.
     pub(crate) answer_when_down: fn(&str, &str) -> Response,
@@ -75,11 +75,11 @@ pub(crate) struct HttpSite {
     pub(crate) protocols: Vec<&'static HttpProtocol>,
     pub(crate) guard: RequestGuard,
     pub(crate) prefix: PathPrefix,
-    /// Serves the gRPC calls on the port for Nacos clients, once the data are loaded.
+    /// Serves the gRPC calls on the port for Nacos clients, once the data is loaded.
     pub(crate) grpc: OnceLock<ConnectionServer>,
     /// Only on the Nacos port. On the HTTP port, the root context path would collide with the API.
     pub(crate) nacos_context_path: Option<NacosContextPath>,
-    /// Empty until the data are loaded.
+    /// Empty until the data is loaded.
     pub(crate) routes: OnceLock<SiteRoutes>,
     pub(crate) starting: watch::Receiver<StartProgress>,
     pub(crate) stopping: watch::Receiver<bool>,

@@ -51,7 +51,7 @@ impl PathPrefix {
             Some(path) => format!("{prefix}/{path}"),
             None => target.to_owned(),
         });
-        // The other applications of the host must not get the ticket.
+        // The other applications of the host must not get the session token.
         rewrite(response, SET_COOKIE, |cookie| {
             let cookie = cookie.replacen(COOKIE_OF_HOST, COOKIE_OF_PATH, 1);
             cookie.replacen("; Path=/", &format!("; Path={prefix}"), 1)

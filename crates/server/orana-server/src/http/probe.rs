@@ -1,7 +1,7 @@
 //! The probes of Nacos and of a Eureka server, so that load balancers and containers keep their settings.
 //!
 //! Every HTTP port answers all of them, before the login: they tell nothing about the data, and an old password in a
-//! probe must not end the process. None needs a majority, because a restart or a removal from the load balancer would
+//! probe must not end the process. None needs a quorum, because a restart or a removal from the load balancer would
 //! take away the lists that clients can still read.
 
 use axum::Json;

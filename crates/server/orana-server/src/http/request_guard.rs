@@ -3,7 +3,7 @@
 //! 127.0.0.1, so that the browser takes the server for a part of the site.
 //!
 //! Clients have no credentials, so backups and requests that change something are accepted only from
-//! processes of the same machine with the user of the server, or root. This excludes proxies, which pass on
+//! processes of the same host with the user of the server, or root. This excludes proxies, which pass on
 //! requests of others.
 
 use std::net::IpAddr;
@@ -44,7 +44,7 @@ impl RequestGuard {
         }
     }
 
-    /// Until the set-up, the user of the server's process counts as an administrator.
+    /// Until the setup, the user of the server's process counts as an administrator.
     pub(crate) fn check_server_user(&self, request: &Parts) -> Result<(), ApiError> {
         let Some(ConnectInfo(connection)) = request.extensions.get::<ConnectInfo<HttpConnection>>() else {
             return Err(AccessDenied::Anonymous(Role::Admin).into());
@@ -76,7 +76,7 @@ impl RequestGuard {
             server,
             is_forwarded,
         } = connection;
-        // The table of all connections takes time to read, so clients of other machines must not cause it.
+        // The table of all connections takes time to read, so clients of other hosts must not cause it.
         let is_local = !is_forwarded && (client.ip().to_canonical().is_loopback() || client.ip() == server.ip());
         let refusal = match is_local.then(|| is_trusted_process(client, server)) {
             Some(Ok(true)) => return Ok(()),
@@ -170,7 +170,7 @@ pub(super) fn forbid_embedding(response: &mut HeaderMap) {
     response.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
 }
 
-/// Only a browser can be led to send the request of a stranger. Other clients may use any name of this machine,
+/// Only a browser can be led to send the request of a stranger. Other clients may use any name of this host,
 /// such as an alias in the hosts file. A page can change `User-Agent` in some browsers, but it cannot remove
 /// `Accept-Language`, nor add a header that begins with `Sec-`.
 pub(super) fn is_of_browser(headers: &HeaderMap) -> bool {
@@ -305,7 +305,7 @@ mod tests {
         assert_eq!(status(client, server, "evil.example.com"), 421);
         let remote = "10.0.0.6:40000".parse().expect("an address");
         assert_eq!(status(remote, server, "10.0.0.5:7710"), 403);
-        // A connection that this machine does not know.
+        // A connection that this host does not know.
         let unknown = SocketAddr::from(([127, 0, 0, 1], 1));
         assert_eq!(status(unknown, server, "localhost:7710"), 403);
     }

@@ -1,4 +1,4 @@
-//! The cookie with the ticket of a session in the console.
+//! The cookie with a session token in the console.
 
 use axum::http::{HeaderMap, header};
 use axum_extra::extract::CookieJar;
@@ -7,13 +7,13 @@ use orana_api::accounts::session_cookie_name;
 
 const LIFETIME: time::Duration = time::Duration::hours(12);
 
-/// The ticket in the cookie of a request.
+/// The session token in the cookie of a request.
 pub(crate) fn session_cookie(headers: &HeaderMap, is_encrypted: bool) -> Option<String> {
     let cookies = CookieJar::from_headers(headers);
     Some(cookies.get(session_cookie_name(is_encrypted))?.value().to_owned())
 }
 
-/// The ticket in the header `Authorization`, or else in the cookie.
+/// The session token in the header `Authorization`, or else in the cookie.
 pub(crate) fn session_ticket(headers: &HeaderMap, is_encrypted: bool) -> Option<String> {
     let authorization = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer = authorization.and_then(|value| value.strip_prefix("Bearer "));
@@ -22,7 +22,7 @@ pub(crate) fn session_ticket(headers: &HeaderMap, is_encrypted: bool) -> Option<
         .or_else(|| session_cookie(headers, is_encrypted))
 }
 
-/// The part of a response that sets the cookie. An empty ticket removes it.
+/// The part of a response that sets the cookie. An empty session token removes it.
 pub(crate) fn set_session_cookie(ticket: String, is_encrypted: bool) -> CookieJar {
     let lifetime = if ticket.is_empty() {
         time::Duration::ZERO

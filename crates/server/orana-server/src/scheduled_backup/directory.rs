@@ -17,7 +17,7 @@ pub(super) struct BackupDirectory {
     pub(super) keep: usize,
     /// Public keys of age; empty for no encryption.
     pub(super) recipients: Vec<String>,
-    /// The space that a backup leaves free. The data directory may be on the same disk, and refuses writes below it.
+    /// The space that a backup leaves free. The data directory may be on the same disk, and rejects writes below it.
     pub(super) reserve_bytes: u64,
 }
 

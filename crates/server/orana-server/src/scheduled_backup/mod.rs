@@ -1,4 +1,4 @@
-//! Scheduled backups. Each member writes its own files, so that the backups survive the loss of any one machine.
+//! Scheduled backups. Each member writes its own files, so that the backups survive the loss of any one host.
 //!
 //! `schedule.rs` decides when a backup is due and which files expire, `directory.rs` reads and writes the files,
 //! and this file is the loop around them.
@@ -25,7 +25,7 @@ use crate::config::ServerConfig;
 
 /// The wall clock can jump, so the loop looks at it at least this often. It is also the delay after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How often a member whose backup is due looks for a majority.
+/// How often a member whose backup is due looks for a quorum.
 const MAJORITY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The scheduled backups of this member.

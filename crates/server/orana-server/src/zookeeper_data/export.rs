@@ -40,7 +40,7 @@ impl ZooKeeperExport {
     /// Reads the data directory of a member that does not run.
     ///
     /// # Errors
-    /// If the directory is missing, in use or damaged.
+    /// If the directory is missing, in use or corrupted.
     pub fn of_directory(directory: &Path, kinds: ExportedKinds) -> Result<ZooKeeperExport, MoveError> {
         let state = StoppedMember::open(directory)?.final_state()?;
         Ok(ZooKeeperExport::convert(&state, kinds))
@@ -49,7 +49,7 @@ impl ZooKeeperExport {
     /// Reads the content of a backup.
     ///
     /// # Errors
-    /// If the backup is damaged.
+    /// If the backup is corrupted.
     pub fn of_backup(backup: &[u8], kinds: ExportedKinds) -> Result<ZooKeeperExport, MoveError> {
         let (_, state) = read_backup(&mut Cursor::new(backup))?;
         Ok(ZooKeeperExport::convert(&state, kinds))
@@ -64,7 +64,7 @@ impl ZooKeeperExport {
             nodes.insert(path.to_owned(), convert_node(&image, acl.clone(), kinds));
         }
         let database = Database {
-            // A server refuses a client that has seen a higher zxid, and a client may have seen later changes on
+            // A server rejects a client that has seen a higher zxid, and a client may have seen later changes on
             // another member. The next epoch could begin right after this state, so the export skips it.
             zxid: (epoch_of(state.zxid().0) + 2) << 32,
             sessions: sessions_of(state),

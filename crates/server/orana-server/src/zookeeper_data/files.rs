@@ -1,5 +1,5 @@
 //! Reads and writes the directories of a ZooKeeper server: chooses the snapshot and the logs as the server does at its
-//! start. Unlike the server, it refuses every sign that transactions are missing.
+//! start. Unlike the server, it rejects every sign that transactions are missing.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

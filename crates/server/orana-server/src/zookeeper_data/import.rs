@@ -29,7 +29,7 @@ impl ZooKeeperImport {
     /// Reads the data of a stopped server. Changes none of its files.
     ///
     /// # Errors
-    /// If the server seems to run, if files are damaged or missing, or if a node cannot be stored.
+    /// If the server seems to run, if files are corrupted or missing, or if a node cannot be stored.
     pub fn read(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MoveError> {
         ZooKeeperImport::convert(directories.load_stopped()?, unix_ms())
     }
@@ -37,7 +37,7 @@ impl ZooKeeperImport {
     /// Like [`ZooKeeperImport::read`], but the server may run.
     ///
     /// # Errors
-    /// If files are damaged or missing, or if a node cannot be stored.
+    /// If files are corrupted or missing, or if a node cannot be stored.
     pub fn rehearse(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MoveError> {
         ZooKeeperImport::convert(directories.load()?, unix_ms())
     }

@@ -25,15 +25,15 @@ pub enum MoveWarning {
     DigestDiffers,
     /// Ephemeral nodes without a session.
     Orphans(AffectedNodes),
-    /// Access lists with schemes for which no client of Orana has an identity.
+    /// ACLs with schemes for which no client of Orana has an identity.
     UnknownScheme(AffectedNodes),
-    /// Access lists with the scheme `sasl`.
+    /// ACLs with the scheme `sasl`.
     SaslUsers(AffectedNodes),
     /// Quotas of ZooKeeper.
     Quotas(AffectedNodes),
     /// Configurations that a server with logins hides from anonymous ZooKeeper clients.
     ClosedToGuests(AffectedNodes),
-    /// The longest time-out of a session in milliseconds, which exceeds the default maximum.
+    /// The longest timeout of a session in milliseconds, which exceeds the default maximum.
     LongTimeout(i32),
     /// Nodes that exceed the default size of a request of Orana.
     LargeForOrana(AffectedNodes),

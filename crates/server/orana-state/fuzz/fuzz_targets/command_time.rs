@@ -236,6 +236,6 @@ fuzz_target!(|steps: [Step; 4]| {
         let (time, large) = measure(&steps, LARGE_SCALE);
         time > MIN_TIME && large > measure(&steps, SMALL_SCALE).1 * MAX_SLOWDOWN
     };
-    // The machine may have paused during one measurement.
+    // The host may have paused during one measurement.
     assert!(!(0..3).all(|_| is_superlinear()), "the last command is not linear: {steps:#?}");
 });

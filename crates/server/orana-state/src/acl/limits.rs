@@ -1,4 +1,4 @@
-//! Limits of access lists and identities. A front-end checks them before it proposes a command, because every
+//! Limits of ACLs and identities. A protocol adapter checks them before it proposes a command, because every
 //! member applies the command, and applies it again after each restart.
 //!
 //! The state itself knows no limits: it must apply the logs of earlier versions as they did.
@@ -47,7 +47,7 @@ pub fn check_identities(identities: &[ClientIdentity]) -> Result<(), AclLimit> {
     Ok(())
 }
 
-/// Replaces each write whose access list exceeds a limit by the refusal "invalid ACL". Returns the first
+/// Replaces each write whose ACL exceeds a limit by the rejection "invalid ACL". Returns the first
 /// exceeded limit.
 pub fn refuse_oversized_lists(action: &mut CommandAction, identities: &[ClientIdentity]) -> Option<AclLimit> {
     let writes = match action {

@@ -1,4 +1,4 @@
-//! Remembers what the access lists have said to one client during one request. A `multi` can name one node tens of
+//! Remembers what the ACLs have said to one client during one request. A `multi` can name one node tens of
 //! thousands of times, and each check of a long list costs as much as a hundred operations.
 
 use std::collections::HashMap;

@@ -36,7 +36,7 @@ impl State {
         }
         if *key.namespace == *PUBLIC_NAMESPACE {
             match self.tree.find(&key.directory) {
-                // Otherwise another protocol would be a way around the access list.
+                // Otherwise another protocol would be a way around the ACL.
                 Some(directory) => self.check_permission(directory, Permission::Create, &by.identities)?,
                 None => self.create_parents(
                     by,

@@ -42,7 +42,7 @@ impl State {
         if write.note.is_some()
             && let Some(in_tree) = self.directory_in_tree(directory)
         {
-            // Otherwise a setting would be a way around the access list.
+            // Otherwise a setting would be a way around the ACL.
             self.check_permission(in_tree, Permission::Create, &by.identities)?;
         }
         let changed = self.setting(directory, instance).map(|stored| stored.changed);
@@ -87,7 +87,7 @@ impl State {
         departures
     }
 
-    /// Called after clients have learnt of the changes of a command. `changes` gets further ones.
+    /// Called after clients have learned of the changes of a command. `changes` gets further ones.
     pub(crate) fn follow_departures(&mut self, departures: Vec<Departure>, changes: &mut Vec<TreeChange>) {
         for Departure { directory, instance } in departures {
             let Some(before) = self.setting(&directory, &instance).and_then(|stored| stored.setting) else {
@@ -222,7 +222,7 @@ impl State {
         let path = directory.path.trim_start_matches('/');
         let names = [AREA, &directory.namespace, path, &instance.0];
         if !setting.is_empty() {
-            // The names are not empty and there is no condition, so the write is not refused.
+            // The names are not empty and there is no condition, so the write is not rejected.
             let _ = self.write_record(&RecordWrite::new(&names, Some(setting.encode())), &mut Vec::new());
             return;
         }

@@ -158,7 +158,7 @@ impl State {
         groups.iter().copied().map(decide).collect()
     }
 
-    /// Those of `groups` in which no local instance takes calls. Usually the first entry ends the search.
+    /// Those of `groups` in which no local instance is serving. Usually the first entry ends the search.
     fn unserved_groups<'g>(&self, directory: &ServiceDirectory, mut groups: BTreeSet<&'g str>) -> BTreeSet<&'g str> {
         for (entry, kind) in self.local_entries(directory) {
             if groups.is_empty() {
@@ -187,7 +187,7 @@ impl State {
     }
 
     /// The copies of a group whose address is a local instance of it, too. That is one instance, and its local
-    /// registration says whether it takes calls.
+    /// registration says whether it is serving.
     fn copies_at_local_addresses(&self, directory: &ServiceDirectory, group: NodeSlot) -> BTreeSet<NodeSlot> {
         let name = self.tree.node(group).system_name();
         let mut local: Vec<_> = self.local_entries(directory).collect();
@@ -219,7 +219,7 @@ impl State {
             .is_none_or(|weight| weight > 0.0)
     }
 
-    /// Whether an entry takes calls, has a weight and is known to live. `Instance::serves_locally` of the catalog
+    /// Whether an entry is serving, has a weight and is known to live. `Instance::serves_locally` of the catalog
     /// judges the same.
     fn is_serving(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>, kind: InstanceKind) -> bool {
         let is_doubted = entry.lease.is_some_and(|lease| {

@@ -52,7 +52,7 @@ impl State {
         if !write.copies.is_empty()
             && let Some(in_tree) = self.directory_in_tree(&write.directory)
         {
-            // Otherwise another site would be a way around the access list.
+            // Otherwise another site would be a way around the ACL.
             self.check_permission(in_tree, Permission::Create, &[])?;
         }
         // New copies come first, so that a cache that follows the events is never empty.
@@ -133,7 +133,7 @@ impl State {
             record: copy.record.to_vec(),
             owner: RegistrationOwner::Lease(link),
         };
-        // An access list that was set after the copy keeps it out of the lists.
+        // An ACL that was set after the copy keeps it out of the lists.
         let _ = self.register(&server_command(), &registration, changes);
     }
 

@@ -1,4 +1,4 @@
-//! Tests snapshots with valid encoding and hash but contradictory records. The decoder must refuse them
+//! Tests snapshots with valid encoding and hash but contradictory records. The decoder must reject them
 //! or return a usable state.
 
 use std::sync::{Arc, LazyLock};

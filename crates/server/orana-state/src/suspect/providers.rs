@@ -12,7 +12,7 @@ use crate::node::NodeSlot;
 use crate::query::NodeRef;
 use crate::state::State;
 
-/// One registration of an instance that takes calls.
+/// One registration of an instance that is serving.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProviderEntry {
     /// `GROUP/INTERFACE:VERSION`; empty for an application.
@@ -48,7 +48,7 @@ impl State {
             .filter(|directory| has_providers(directory) && !self.is_entry_hidden(slot))
     }
 
-    /// The providers in a directory, also hidden ones. Those that are drained or switched off are left out.
+    /// The providers in a directory, also hidden ones. Those that are drained or disabled are left out.
     pub fn provider_entries(&self, directory: &ServiceDirectory) -> Vec<ProviderEntry> {
         let is_interface = tree::category_of_directory(&directory.path).is_some();
         let providers = self

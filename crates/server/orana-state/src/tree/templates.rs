@@ -61,7 +61,7 @@ impl NameTemplates {
         self.shard_mut(id).entry(id).or_insert((text, 0));
     }
 
-    /// The whole name. It is empty, and so invalid, if a damaged snapshot has a wrong difference.
+    /// The whole name. It is empty, and so invalid, if a corrupted snapshot has a wrong difference.
     pub(super) fn expand<'n>(&self, stored: &'n [u8]) -> Cow<'n, [u8]> {
         match split(stored) {
             None => stored.into(),

@@ -1,4 +1,4 @@
-//! Rolls back the operations of a multi when a later one is refused.
+//! Rolls back the operations of a multi when a later one is rejected.
 
 use crate::acl::AclId;
 use crate::id::Zxid;

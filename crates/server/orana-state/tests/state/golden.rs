@@ -48,7 +48,7 @@ fn create(path: &str, data: Option<&[u8]>, acl: Vec<AclEntry>, lifetime: NodeLif
 
 const LEASE: LeaseId = LeaseId((1 << 52) + 1);
 
-/// Commands with every action, write operation, lifetime and refusal. Applied, they create a tree with
+/// Commands with every action, write operation, lifetime and rejection. Applied, they create a tree with
 /// all kinds of nodes.
 fn commands() -> Vec<Command> {
     let client_command = |issuer, action| Command {

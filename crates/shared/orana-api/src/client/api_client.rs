@@ -1,4 +1,4 @@
-//! Sends requests to the API of one server, and decodes its answers and refusals.
+//! Sends requests to the API of one server, and decodes its answers and rejections.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -141,7 +141,7 @@ impl ApiClient {
         Ok(response)
     }
 
-    /// Starts a download or a stream of events. The time-out ends with the head of the response.
+    /// Starts a download or a stream of events. The timeout ends with the head of the response.
     pub async fn stream(&self, method: Method, target: &str, body: Bytes) -> Result<ResponseBody, ClientError> {
         let failed = |error| self.error(target, error);
         let request = self.request(method, target, body).map_err(failed)?;

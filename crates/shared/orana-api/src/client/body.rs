@@ -19,7 +19,7 @@ impl ResponseBody {
         ResponseBody(body.boxed_unsync())
     }
 
-    /// Waits for the next part, without a time-out. Returns `None` at the end. Cancel safe.
+    /// Waits for the next part, without a timeout. Returns `None` at the end. Cancel safe.
     ///
     /// # Errors
     /// [`HttpError::Closed`] if the connection ends before the body.

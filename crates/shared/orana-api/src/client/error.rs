@@ -1,4 +1,4 @@
-//! Why a request has failed: no response, a refusal, or a response that cannot be decoded.
+//! Why a request has failed: no response, a rejection, or a response that cannot be decoded.
 
 use std::error::Error;
 use std::fmt;
@@ -92,7 +92,7 @@ impl From<reqwest::Error> for HttpError {
 }
 
 impl ClientError {
-    /// The response, if the server has refused the request.
+    /// The response, if the server has rejected the request.
     pub fn refusal(&self) -> Option<&Refusal> {
         match &self.failure {
             ClientFailure::Refused(refusal) => Some(refusal),
@@ -100,7 +100,7 @@ impl ClientError {
         }
     }
 
-    /// The status, if the server has refused the request.
+    /// The status, if the server has rejected the request.
     pub fn status(&self) -> Option<StatusCode> {
         self.refusal().map(|refusal| refusal.status)
     }

@@ -1,4 +1,4 @@
-//! Sends one request to one server, with a time-out and a limit of size. It does not interpret the content.
+//! Sends one request to one server, with a timeout and a limit of size. It does not interpret the content.
 //!
 //! Redirections are not followed and proxies of the environment are not used, so that credentials reach only
 //! the server that the user has named.
@@ -18,7 +18,7 @@ use super::error::HttpError;
 /// The `User-Agent` of all requests.
 pub const USER_AGENT: &str = concat!("orana/", env!("CARGO_PKG_VERSION"));
 
-/// Time-out for opening a connection, unless the settings have another. The response may take longer.
+/// Timeout for opening a connection, unless the settings have another. The response may take longer.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a pool keeps an idle connection. Servers keep theirs longer.

@@ -29,15 +29,15 @@ pub struct DraftStatus {
     pub editors: Vec<String>,
 }
 
-/// An unpublished text.
+/// Unpublished content.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Draft {
-    /// The text.
+    /// The content.
     pub text: String,
-    /// The `etag` of the text that the author started from.
+    /// The `etag` of the content that the author started from.
     pub based_on: Option<String>,
-    /// When it was saved, in milliseconds since 1970.
+    /// When it was saved, in milliseconds since the Unix epoch.
     pub at: i64,
 }
 
@@ -49,10 +49,10 @@ pub struct PutDraft {
     /// The configuration.
     #[serde(skip)]
     pub config: ConfigPath,
-    /// The text, of at most 128 KiB.
+    /// The content, of at most 128 KiB.
     #[serde(skip)]
     pub text: String,
-    /// The `etag` of the text that the author started from.
+    /// The `etag` of the content that the author started from.
     pub based_on: Option<String>,
 }
 endpoint!(

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{ConfigPath, VersionSummary};
 use crate::{Message, Protocol};
 
-/// A client that follows a configuration.
+/// A client that listens to a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigListener {
@@ -16,18 +16,18 @@ pub struct ConfigListener {
     /// Its connection.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: SocketAddr,
-    /// The address that a Nacos client has reported for itself, which a gray release selects. It differs from that
-    /// of the connection behind a proxy. `null` for clients that cannot get a gray release.
+    /// The address that a Nacos client has reported for itself, which a canary release selects. It differs from that
+    /// of the connection behind a proxy. `null` for clients that cannot get a canary release.
     pub reported_address: Option<String>,
     /// The labels of a Nacos client, as `KEY=VALUE`.
     #[serde(default)]
     pub labels: Vec<String>,
-    /// Whether it has the latest text that is meant for it.
+    /// Whether it has the latest content that is meant for it.
     pub current: bool,
-    /// Whether that is the text of the gray release.
+    /// Whether that is the content of the canary release.
     #[serde(default)]
     pub gray: bool,
-    /// Its tag, if a Nacos client has published a text for that tag. It gets this text.
+    /// Its tag, if a Nacos client has published content for that tag. It gets this content.
     pub tag: Option<String>,
     /// Its application, if it has sent one.
     pub application: Option<String>,
@@ -35,7 +35,7 @@ pub struct ConfigListener {
     pub client_version: Option<String>,
 }
 
-/// Lists the clients of all members that follow a configuration. It need not exist.
+/// Lists the clients of all members that listen to a configuration. It need not exist.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -57,20 +57,20 @@ pub struct ListenerList {
     pub latest: VersionSummary,
     /// Sorted by protocol and address.
     pub listeners: Vec<ConfigListener>,
-    /// Whether a member did not answer, so that its listeners are missing.
+    /// Whether a member did not respond, so that its listeners are missing.
     #[serde(default)]
     pub incomplete: bool,
 }
 
-/// The listeners of a configuration by the text that they have.
+/// The listeners of a configuration by the content that they have.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ListenerCounts {
-    /// Those with the present version.
+    /// Those with the current version.
     pub current: usize,
-    /// Those with the text of the gray release.
+    /// Those with the content of the canary release.
     pub gray: usize,
-    /// Those that have not read their latest text yet.
+    /// Those that have not read their latest content yet.
     pub behind: usize,
 }
 
@@ -94,7 +94,7 @@ impl ListenerCounts {
     }
 }
 
-/// An open gray release.
+/// An active canary release.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct GrayRelease {
@@ -102,7 +102,7 @@ pub struct GrayRelease {
     pub addresses: Vec<String>,
     /// The label of its clients, as `KEY=VALUE`.
     pub label: Option<String>,
-    /// When it was started or last changed, in milliseconds since 1970.
+    /// When it was started or last changed, in milliseconds since the Unix epoch.
     pub since: i64,
     /// Stands for the version that was live at its start. It differs from the `etag` of the configuration if that was
     /// written since.
@@ -114,7 +114,7 @@ pub struct GrayRelease {
     pub reason: Option<String>,
 }
 
-/// Shows a text to some Nacos clients first. It replaces an open gray release. Name `addresses` or `label`.
+/// Releases content to some Nacos clients first. It replaces an active canary release. Name `addresses` or `label`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -145,7 +145,7 @@ endpoint!(
     path(config), text(text), dry_run(dry_run)
 );
 
-/// Ends a gray release.
+/// Stops a canary release.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -161,18 +161,18 @@ endpoint!(
     path(config)
 );
 
-/// The start or the end of a gray release.
+/// The start or the end of a canary release.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct GrayResult {
     /// The number of the command, or of the latest one after a dry run.
     pub revision: i64,
-    /// Findings about the syntax of the text, and about addresses or a label that no listener has.
+    /// Warnings about the syntax of the content, and about addresses or a label that no listener has.
     pub warnings: Vec<String>,
     /// The same with codes and arguments.
     #[serde(default)]
     pub findings: Vec<Message>,
-    /// The listeners that get the gray text; at the end of a release, those that had it.
+    /// The listeners that get the canary content; at the end of a release, those that had it.
     #[serde(default)]
     pub receivers: Vec<ConfigListener>,
 }

@@ -36,7 +36,7 @@ pub enum RuleScope {
 /// The location of a rule or of a part of it, for messages and explanations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RuleLocation {
-    /// The key of the document in the configuration centre (`org.example.Greeter::.condition-router`), the
+    /// The key of the document in the config center (`org.example.Greeter::.condition-router`), the
     /// URL of the rule, or a name set by code.
     pub key: Arc<str>,
     /// The line in the document, starting at 1. 0 if there are no lines.

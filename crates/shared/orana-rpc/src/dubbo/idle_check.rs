@@ -50,7 +50,7 @@ pub(super) fn idle_action(
 mod tests {
     use super::*;
 
-    /// The registry recognises a mass expiry by last answers that lie within one heartbeat interval.
+    /// The registry recognizes a mass expiry by last answers that lie within one heartbeat interval.
     #[test]
     fn an_idle_consumer_answers_once_in_each_heartbeat_interval() {
         for heartbeat in [100, 1_333, 13_333, 60_000].map(Duration::from_millis) {

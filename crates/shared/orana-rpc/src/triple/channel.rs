@@ -27,7 +27,7 @@ type ClientSocket = BatchedSocket<Either<TcpStream, Box<TlsClientStream>>>;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// A port that refuses plain text ends the connection within this time.
+/// A port that rejects plain text ends the connection within this time.
 const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 /// Bytes that the provider may send before a call reads them, for one response and for the connection.

@@ -30,7 +30,7 @@ const MAX_HEAD_BYTES: usize = 32 << 10;
 
 /// Serves a connection until the caller or the server closes it.
 pub(crate) async fn serve_http1(shared: Arc<ServerState>, socket: AcceptedStream, peer: SocketAddr) {
-    // hyper has no time-out for writes, so a caller that stops reading would keep its call for ever.
+    // hyper has no timeout for writes, so a caller that stops reading would keep its call for ever.
     let socket = WriteTimeoutStream::new(socket, shared.options.idle_timeout);
     let control = Arc::new(HttpConnectionControl::default());
     let id = next_connection_id();

@@ -369,7 +369,7 @@ impl PreparedCall for PreparedPath {
                 .collect()
         });
         PreparedPath {
-            // An invalid path is refused by every provider; `/` has no service, either.
+            // An invalid path is rejected by every provider; `/` has no service, either.
             uri: uri.unwrap_or_default(),
             headers,
             classes: classes.unwrap_or_default(),

@@ -40,7 +40,7 @@ pub(super) enum JsonBody {
     Events(MessageStream),
 }
 
-/// A refusal with an HTTP status, or the error of a call.
+/// A rejection with an HTTP status, or the error of a call.
 enum HttpFailure {
     Status(StatusCode, String),
     Call(RpcError),
@@ -89,7 +89,7 @@ async fn perform(
     parts: &Parts,
     body: &[u8],
 ) -> Result<Response<JsonBody>, HttpFailure> {
-    // Any web page can make a browser send a request to a port on its machine. This port serves no pages.
+    // Any web page can make a browser send a request to a port on its host. This port serves no pages.
     if parts.headers.contains_key("origin") || parts.headers.get("sec-fetch-site").is_some_and(|site| site != "none") {
         return Err(HttpFailure::Status(
             StatusCode::FORBIDDEN,

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 /// reads the others.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Above half of the limit, new requests wait. Above the limit, messages are refused.
+/// Above half of the limit, new requests wait. Above the limit, messages are rejected.
 #[derive(Debug)]
 pub(super) struct SendBudget {
     used: AtomicUsize,

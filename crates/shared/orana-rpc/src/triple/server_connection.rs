@@ -37,14 +37,14 @@ const CONNECTION_WINDOW: u32 = 8 << 20;
 const SUPERVISED_STREAM_WINDOW: u32 = 128 << 10;
 const SUPERVISED_CONNECTION_WINDOW: u32 = 256 << 10;
 /// For the overhead of small frames that wait. By default it shrinks with the window, and a burst of
-/// acknowledgements would end the connection.
+/// acknowledgments would end the connection.
 const SUPERVISED_FRAME_BUDGET: usize = 1 << 20;
 
 /// Maximum number of concurrent requests of one connection. Further requests wait at the caller.
 const MAX_STREAMS: u32 = 1024;
 
 /// Maximum number of running calls of one connection. A caller that cancels its requests can have more calls
-/// than requests, because cancelled calls are completed. Further requests are refused.
+/// than requests, because canceled calls are completed. Further requests are rejected.
 const MAX_RUNNING_CALLS: usize = 2 * MAX_STREAMS as usize;
 
 /// Maximum size of the headers of a request.

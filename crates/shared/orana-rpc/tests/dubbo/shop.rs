@@ -18,10 +18,10 @@ use orana_wire::hessian::{ToHessian, Value};
 pub(crate) const INTERFACE: &str = "org.example.Shop";
 pub(crate) const TEXT: &str = "Ljava/lang/String;";
 
-/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy machine.
+/// The limit for anything that a test waits for. Only a fault reaches it, even on a busy host.
 pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
-/// A service with one method for each behaviour.
+/// A service with one method for each behavior.
 pub(crate) struct Shop {
     definition: ServiceDefinition,
     /// Number of calls of `note`, a one-way method.

@@ -22,7 +22,7 @@ async fn serve(limit: impl FnOnce(&mut ServerOptions)) -> Served {
 }
 
 async fn connect(port: u16, parameters: &str) -> Result<Arc<dyn Invoker>, RpcError> {
-    // Debug builds on busy machines are slow.
+    // Debug builds on busy hosts are slow.
     let url = format!("tri://127.0.0.1:{port}/{INTERFACE}?timeout=60000&{parameters}");
     TripleConnector::default()
         .connect(&ServiceUrl::parse(&url).unwrap())

@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-/// The TCP connections of this machine with their owners. The second table is missing without IPv6.
+/// The TCP connections of this host with their owners. The second table is missing without IPv6.
 const CONNECTION_TABLES: [&str; 2] = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
 
 /// The state of a connection that both sides keep open. The system reports every closed socket as one of

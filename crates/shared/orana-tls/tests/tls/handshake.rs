@@ -1,4 +1,4 @@
-//! Members with certificates of one authority connect to each other; others are refused.
+//! Members with certificates of one CA connect to each other; others are rejected.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -42,7 +42,7 @@ async fn members_of_one_authority_trust_each_other() {
     };
     let (first, second) = (&create("a.example.com"), &create("10.0.0.2"));
     let load = |path: &Path| TlsIdentity::load(path).expect("valid certificates");
-    // Neither name is the address that is dialled.
+    // Neither name is the address that is dialed.
     assert_eq!(exchange(&load(first), &load(second)).await.expect("a connection"), 42);
 
     let foreign = tempfile::tempdir().expect("a directory");

@@ -393,7 +393,7 @@ fn put_text(text: Option<&str>, out: &mut Encoder<'_>) {
     }
 }
 
-/// Appends the parameters by method, which Dubbo 2.7 uses for look-ups: `say.timeout=500` is
+/// Appends the parameters by method, which Dubbo 2.7 uses for lookups: `say.timeout=500` is
 /// `timeout=500` of method `say`. If the URL has a list of methods, only these are included
 /// (`URL.toMethodParameters`).
 fn put_method_parameters(url: &ServiceUrl, out: &mut Encoder<'_>) {

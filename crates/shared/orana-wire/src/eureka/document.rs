@@ -9,9 +9,9 @@ use quick_xml::escape::partial_escape;
 
 use super::instance::{ActionType, DataCenter, InstanceInfo, InstancePort, InstanceStatus, LeaseInfo, MetadataEntries};
 
-/// The class of a private data centre. Java decoders load the class by name, so it must be this one.
+/// The class of a private data center. Java decoders load the class by name, so it must be this one.
 const DATA_CENTER_CLASS: &str = "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo";
-/// The class of Amazon's data centres, which have metadata.
+/// The class of Amazon's data centers, which have metadata.
 const AMAZON_CLASS: &str = "com.netflix.appinfo.AmazonInfo";
 /// The class of a map without entries.
 const EMPTY_MAP_CLASS: &str = "java.util.Collections$EmptyMap";

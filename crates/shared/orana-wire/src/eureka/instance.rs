@@ -10,7 +10,7 @@ use crate::lenient_json::{JsonScalar, LenientObject, LenientReader, LenientVisit
 /// Maximum number of metadata entries. An instance with more is skipped.
 pub const MAX_METADATA_ENTRIES: usize = 10_000;
 
-/// Metadata of an instance or of its data centre.
+/// Metadata of an instance or of its data center.
 pub type MetadataEntries = BTreeMap<String, String>;
 
 /// An instance of an application.
@@ -91,7 +91,7 @@ pub struct LeaseInfo {
     pub up_since: u64,
 }
 
-/// Where an instance runs. Java's decoders know no other data centres.
+/// Where an instance runs. Java's decoders know no other data centers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum DataCenter {
     /// Any private one.
@@ -99,7 +99,7 @@ pub enum DataCenter {
     MyOwn,
     /// One of Netflix.
     Netflix,
-    /// Amazon, with the metadata of the machine.
+    /// Amazon, with the metadata of the host.
     Amazon(MetadataEntries),
 }
 
@@ -199,7 +199,7 @@ pub(super) struct InstanceFields {
 }
 
 impl InstanceFields {
-    /// The instance as a client registers it. Servers refuse incomplete ones with these words, in this order.
+    /// The instance as a client registers it. Servers reject incomplete ones with these words, in this order.
     pub(super) fn build_registration(mut self) -> Result<InstanceInfo, &'static str> {
         if !self.has_status {
             // The default of Eureka's `InstanceInfo`, which scripts and small clients rely on.
@@ -230,7 +230,7 @@ impl InstanceFields {
         let mut instance = self.instance;
         instance.data_center = self.data_center.map(DataCenterFields::build).unwrap_or_default();
         if is_blank(&instance.instance_id) {
-            // An instance without an id has that of its machine at Amazon, elsewhere the host name.
+            // An instance without an id has that of its host at Amazon, elsewhere the host name.
             instance.instance_id = match &instance.data_center {
                 DataCenter::Amazon(metadata) => metadata.get("instance-id").cloned(),
                 _ => None,

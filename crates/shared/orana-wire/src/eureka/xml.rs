@@ -1,7 +1,7 @@
 //! Reads the XML documents of Eureka clients. An element becomes the JSON value that Eureka's JSON has in its
 //! place, so that both syntaxes share a decoder: attributes are `@name`, and text beside them is `$`.
 //!
-//! Document types and entities of their own are refused.
+//! Document types and entities of their own are rejected.
 
 use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesRef, BytesStart, Event};

@@ -237,7 +237,7 @@ impl<'a> Decoder<'a> {
 
     /// Reads a string if it is a single chunk of ASCII, as most strings are. Returns `None` otherwise,
     /// without consuming anything. The small return type fits into registers, which makes half of the
-    /// speed-up.
+    /// speedup.
     #[inline]
     pub(super) fn ascii_text(&mut self) -> Option<&'a str> {
         let (start, units) = match *self.rest() {

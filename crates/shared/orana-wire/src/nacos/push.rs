@@ -1,4 +1,4 @@
-//! Requests that the server sends on the stream, and their acknowledgement.
+//! Requests that the server sends on the stream, and their acknowledgment.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -13,7 +13,7 @@ use crate::lenient_json::{JsonScalar, text};
 /// Maximum number of server abilities that are stored.
 const MAX_ABILITIES: usize = 256;
 
-/// A request of the server and its id, which the acknowledgement must repeat.
+/// A request of the server and its id, which the acknowledgment must repeat.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PushRequest {
     /// The id; empty if the server sent none.
@@ -71,7 +71,7 @@ struct PushAcknowledgement<'a> {
 }
 
 impl PushRequest {
-    /// Decodes a message on the stream. `None` for a response, which needs no acknowledgement.
+    /// Decodes a message on the stream. `None` for a response, which needs no acknowledgment.
     ///
     /// # Errors
     /// The body is not valid JSON for its type.

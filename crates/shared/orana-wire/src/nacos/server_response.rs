@@ -95,7 +95,7 @@ pub fn encode_success(kind: &str, fields: impl Serialize) -> Payload {
     )
 }
 
-/// Encodes a failure. Clients recognise it by its codes, whatever `kind` is.
+/// Encodes a failure. Clients recognize it by its codes, whatever `kind` is.
 pub fn encode_failure(kind: &str, result_code: i64, error_code: i64, message: &str) -> Payload {
     encode(
         kind,
@@ -110,7 +110,7 @@ pub fn encode_failure(kind: &str, result_code: i64, error_code: i64, message: &s
 }
 
 /// Whether a response of [`encode_success`] or [`encode_failure`] reports an error. Two failures are normal answers:
-/// a configuration that does not exist, and a request that overtakes the set-up of its connection. Only the first
+/// a configuration that does not exist, and a request that overtakes the setup of its connection. Only the first
 /// bytes are read, because the status fields come first.
 pub fn is_error(response: &Payload) -> bool {
     let body = response.body.as_ref().map_or(&[][..], |body| &body.value);

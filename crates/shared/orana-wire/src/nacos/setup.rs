@@ -1,4 +1,4 @@
-//! Messages of the connection itself: server check, set-up and health check.
+//! Messages of the connection itself: server check, setup and health check.
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use super::document::{RuleDocument, truncate};
 use super::yaml::YamlNode;
 use super::{ParsedRule, RuleOutcome, limits};
 
-/// The text with which consoles initialise a document. It means the same as no document.
+/// The text with which consoles initialize a document. It means the same as no document.
 const INITIAL_TEXT: &str = "INIT";
 
 /// The keys of one group of settings. Providers are never without a registration during a migration, so

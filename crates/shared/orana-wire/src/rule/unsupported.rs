@@ -1,5 +1,5 @@
-//! Kinds of rules that are recognised but never executed: scripts, mesh rules and affinity rules. A
-//! script would run code of anyone with write access to the configuration centre. The other two are not
+//! Kinds of rules that are recognized but never executed: scripts, mesh rules and affinity rules. A
+//! script would run code of anyone with write access to the config center. The other two are not
 //! implemented.
 //!
 //! The documents are parsed only to validate them and to find the location for the message.

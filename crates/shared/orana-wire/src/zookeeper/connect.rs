@@ -13,10 +13,10 @@ record! {
     pub struct ConnectRequest<'a> {
         /// Always 0; servers ignore it.
         pub protocol_version: i32,
-        /// The last transaction that the client has seen. A server that has not applied it must refuse the
+        /// The last transaction that the client has seen. A server that has not applied it must reject the
         /// client.
         pub last_zxid_seen: i64,
-        /// The requested session time-out.
+        /// The requested session timeout.
         pub timeout_ms: i32,
         /// The session to resume, or 0 for a new one.
         pub session_id: i64,
@@ -45,9 +45,9 @@ impl<'a> ConnectRequest<'a> {
 /// The server's response to a [`ConnectRequest`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConnectResponse {
-    /// The granted time-out, or 0 if the server refuses the session.
+    /// The granted timeout, or 0 if the server rejects the session.
     pub timeout_ms: i32,
-    /// The session id, or 0 if the server refuses the session.
+    /// The session id, or 0 if the server rejects the session.
     pub session_id: i64,
     /// Required to resume the session.
     pub password: [u8; PASSWORD_BYTES],
@@ -67,7 +67,7 @@ impl ConnectResponse {
         }
     }
 
-    /// Whether the server refused the session. Clients check either field, so servers set both to zero.
+    /// Whether the server rejected the session. Clients check either field, so servers set both to zero.
     pub fn is_refused(&self) -> bool {
         self.timeout_ms <= 0 || self.session_id == 0
     }

@@ -315,7 +315,7 @@ operation_records! {
         GetAllChildrenNumber(NullableString<'a>),
         /// Add a persistent watch.
         AddWatch(AddWatchRequest<'a>),
-        /// Used only by servers: a session with this time-out.
+        /// Used only by servers: a session with this timeout.
         CreateSession(i32),
         ;
         /// Keep the session alive.

@@ -1,4 +1,4 @@
-// Configurations: the editor, reviews, the history, gray releases, and the log of changes.
+// Configurations: the editor, reviews, the history, canary releases, and the log of changes.
 
 const assert = require('node:assert/strict');
 

@@ -21,7 +21,7 @@ pub(super) struct ExportSurvey {
     pub(super) nacos: Inventory,
     /// The configurations of this server that Nacos clients cannot read.
     pub(super) left_out: BTreeSet<DocumentId>,
-    /// The configurations of this server that have a gray release.
+    /// The configurations of this server that have a canary release.
     pub(super) gray: BTreeSet<DocumentId>,
     /// For each service of Nacos that does not list all its instances, its name.
     pub(super) incomplete_services: Vec<String>,

@@ -28,7 +28,7 @@ use crate::backend::reconnect_loop::{CloseSignal, ResponseSender, SessionError, 
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// Timeout for cancelling all instances on shutdown. A running change gets the same time before that.
+/// Timeout for canceling all instances on shutdown. A running change gets the same time before that.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of requests that are queued here. Further ones stay in the channel.
@@ -37,7 +37,7 @@ const MAX_QUEUED_REQUESTS: usize = 1024;
 /// Maximum number of changes, and of renewals, in one batch.
 const MAX_BATCH_INSTANCES: usize = 128;
 
-/// A request of the back-end.
+/// A request of the backend.
 pub(super) enum EurekaRequest {
     Change(ChangeRequest),
     Watch(WatchRequest),
@@ -212,7 +212,7 @@ impl EurekaProtocol {
             let mut received = Vec::new();
             tokio::select! {
                 () = closing.wait() => {
-                    // The result of a running change should be known before all instances are cancelled.
+                    // The result of a running change should be known before all instances are canceled.
                     return match timeout(SHUTDOWN_TIMEOUT, writes.next()).await {
                         Ok(Some(results)) => self.apply_results(results, batch),
                         _ => Ok(()),

@@ -1,4 +1,4 @@
-//! Back-end for `eureka://host:8761`: Eureka of Netflix and Spring Cloud. Services are stored in the
+//! Backend for `eureka://host:8761`: Eureka of Netflix and Spring Cloud. Services are stored in the
 //! metadata of application instances; `layout.rs` describes how.
 //!
 //! # Why the lists are correct
@@ -8,10 +8,10 @@
 //!    A delta contains the current state of everything that changed in the last minutes, so a delta may
 //!    be missed or applied twice.
 //! 2. Subscribers receive nothing while the replica is known to differ from the server.
-//! 3. A new subscription or look-up is answered with a response that was requested after it. Several of
+//! 3. A new subscription or lookup is answered with a response that was requested after it. Several of
 //!    them share one request.
 //! 4. This process's own registrations are listed as the server acknowledged them, not as the server
-//!    reports them, because a response may be older than the acknowledgement.
+//!    reports them, because a response may be older than the acknowledgment.
 //!
 //! The server replies from caches, so the lists may be up to a minute old.
 //!
@@ -25,7 +25,7 @@
 //! it says so when the lease is renewed, and the client registers the instance again. This works after a
 //! restart of the server as well as after an outage of the client. The connection counts as up again
 //! once all leases are renewed and the registry has been read. Watches therefore end only with the
-//! back-end, and the client never has to subscribe again.
+//! backend, and the client never has to subscribe again.
 //!
 //! # Instance ids
 //!
@@ -67,7 +67,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry of this back-end in the table of back-ends.
+/// The entry of this backend in the table of backends.
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "eureka",
     connect,

@@ -89,7 +89,7 @@ impl InstanceRegistrar {
         }
     }
 
-    /// Applies a change. Returns the instance that has to be registered again or cancelled, if any.
+    /// Applies a change. Returns the instance that has to be registered again or canceled, if any.
     ///
     /// # Errors
     /// The URL is invalid, or Eureka does not support it.
@@ -323,7 +323,7 @@ mod tests {
         InstanceRegistrar::new(Arc::new(settings), "me".into())
     }
 
-    /// Applies a change and its acknowledgement.
+    /// Applies a change and its acknowledgment.
     fn settle(registrar: &mut InstanceRegistrar, change: EurekaChange, text: &str) -> Option<InstanceKey> {
         let key = registrar.apply_change(change, &url(text)).unwrap()?;
         let result = match registrar.request_for(&key).unwrap().unwrap() {

@@ -21,7 +21,7 @@ const SERVER_CACHE_INTERVAL: Duration = Duration::from_secs(30);
 /// Application name of services without one, as in Spring Cloud.
 const UNKNOWN_APPLICATION: &str = "unknown";
 
-/// Settings of one Eureka registry. They do not change while the back-end runs.
+/// Settings of one Eureka registry. They do not change while the backend runs.
 #[derive(Clone)]
 pub(super) struct EurekaSettings {
     /// The servers in the order in which they are tried: those of the own zone first.

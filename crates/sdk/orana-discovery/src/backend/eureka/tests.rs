@@ -1,4 +1,4 @@
-//! Tests the back-end against a fake server: invalid responses fail with server and reason, the client
+//! Tests the backend against a fake server: invalid responses fail with server and reason, the client
 //! recovers by itself, and no wrong entry remains.
 
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! Back-end for `multicast://`: Dubbo's registry without a server (`MulticastRegistry`). Each member
+//! Backend for `multicast://`: Dubbo's registry without a server (`MulticastRegistry`). Each member
 //! announces its registrations to a multicast group and responds to subscriptions.
 //!
 //! ```text
@@ -37,7 +37,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry of this back-end in the table of back-ends.
+/// The entry of this backend in the table of backends.
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "multicast",
     connect,

@@ -64,7 +64,7 @@ const DESCRIPTION_PARAMETERS: &[UrlParameter] = &[
     ),
 ];
 
-/// Settings of one group. They do not change while the back-end runs.
+/// Settings of one group. They do not change while the backend runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MulticastSettings {
     /// Address and port of the group.

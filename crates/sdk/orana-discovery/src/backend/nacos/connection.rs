@@ -35,7 +35,7 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The first delay before a new connection is tested again.
 const SETUP_POLL_DELAY: Duration = Duration::from_millis(10);
 
-/// The time for the acknowledgement of a redirection to leave. The server waits for it before it redirects
+/// The time for the acknowledgment of a redirection to leave. The server waits for it before it redirects
 /// the next client.
 const REDIRECT_DELAY: Duration = Duration::from_millis(100);
 
@@ -187,7 +187,7 @@ impl NacosConnection {
                 return Ok(None);
             }
         };
-        // If the server does not read the acknowledgements, the connection is unusable.
+        // If the server does not read the acknowledgments, the connection is unusable.
         if let Some(answer) = acknowledge(payload.kind(), &pushed.request_id) {
             self.stream.send(answer).map_err(lost)?;
         }

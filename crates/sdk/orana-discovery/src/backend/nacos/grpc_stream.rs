@@ -11,7 +11,7 @@ use tonic::Streaming;
 
 use super::error::NacosRequestError;
 
-/// The maximum number of messages for which the server has no room. One acknowledgement is sent for each
+/// The maximum number of messages for which the server has no room. One acknowledgment is sent for each
 /// service, and all services can change at once.
 const MAX_QUEUED_MESSAGES: usize = 16_384;
 

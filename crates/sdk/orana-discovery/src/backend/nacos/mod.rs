@@ -1,4 +1,4 @@
-//! The back-end for Nacos 2.0 and newer over gRPC. It uses the services of Dubbo: each URL is an
+//! The backend for Nacos 2.0 and newer over gRPC. It uses the services of Dubbo: each URL is an
 //! instance of the naming service `CATEGORY:INTERFACE:VERSION:GROUP`. Corresponds to `NacosRegistry` of
 //! Dubbo and `NacosNamingService` of the Nacos client.
 //!
@@ -15,7 +15,7 @@
 //!
 //! # Differences from Dubbo
 //!
-//! Dubbo stores only providers in Nacos. This back-end also stores consumers, rules and routers, as
+//! Dubbo stores only providers in Nacos. This backend also stores consumers, rules and routers, as
 //! services of their own category. They do not affect subscribers of providers.
 
 mod access_token;
@@ -52,7 +52,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(crate) const ENTRY: BackendEntry = BackendEntry {
     scheme: "nacos",
     connect,

@@ -34,7 +34,7 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// notification, a single change is reported immediately.
 const MAX_BATCH: usize = 1024;
 
-/// The requests of the back-end.
+/// The requests of the backend.
 pub(super) enum NacosSessionRequest {
     /// Starts a watch.
     Watch {

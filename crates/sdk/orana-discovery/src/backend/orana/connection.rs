@@ -16,7 +16,7 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// A silent server is given up after twice this time at the latest.
 const MAX_PING_INTERVAL: Duration = Duration::from_secs(10);
-/// Of a refused request. A member cannot tell apart the clients of one host that ask for a lease, so another one can
+/// Of a rejected request. A member cannot tell apart the clients of one host that ask for a lease, so another one can
 /// take the turn of this one.
 const MAX_ATTEMPTS: usize = 4;
 
@@ -84,7 +84,7 @@ impl RequestFailure {
     }
 }
 
-/// Sends a request, and again if the server is unavailable. A member without a majority refuses a registration
+/// Sends a request, and again if the server is unavailable. A member without quorum rejects a registration
 /// once. The session moves to the majority when that member ends its stream of events, if it can reach it.
 pub(super) async fn repeat_if_refused<T, F: Future<Output = Result<T, ClientError>>>(
     request: impl Fn() -> F,

@@ -53,7 +53,7 @@ pub(super) struct OranaClient {
     lease: Arc<LazyLease>,
 }
 
-/// The lease of a session. The first registration requests it, so a client that only reads needs no majority.
+/// The lease of a session. The first registration requests it, so a client that only reads needs no quorum.
 #[derive(Default)]
 struct LazyLease {
     path: OnceCell<String>,
@@ -67,7 +67,7 @@ impl OranaClient {
     pub(super) async fn get_or_grant_lease(&self, settings: &OranaSettings) -> Result<String, RequestFailure> {
         let is_new = !self.lease.path.initialized();
         let grant = || async {
-            // The time-out of the registration ends the attempts.
+            // The timeout of the registration ends the attempts.
             loop {
                 match repeat_if_refused(|| self.connection.api.grant_lease(settings.session_timeout)).await {
                     Err(RequestFailure {
@@ -91,7 +91,7 @@ impl OranaClient {
         self.lease.path.get().map(String::as_str)
     }
 
-    /// Changes an instance of the lease, and remembers that until a majority has it.
+    /// Changes an instance of the lease, and remembers that until a quorum has it.
     pub(super) async fn change(&self, change: LeaseChange) -> Result<(), RequestFailure> {
         let unconfirmed = &self.lease.unconfirmed;
         self.lease.inventory.begin(&change);
@@ -268,7 +268,7 @@ impl OranaProtocol {
         let renewal_interval = self.settings.session_timeout / 3;
         loop {
             let renewed = within(renewal_interval, client.renew()).await;
-            // A member without a majority still serves lists, and the others may have none either.
+            // A member without quorum still serves lists, and the others may have none either.
             if renewed
                 .as_ref()
                 .is_err_and(|failure| failure.status.is_some() && !failure.is_not_found())
@@ -282,7 +282,7 @@ impl OranaProtocol {
     }
 
     /// Makes the next connection start at a server that answers within `limit`. A client on the side of a minority
-    /// would otherwise wait for each other member, without a connection, after each refused renewal.
+    /// would otherwise wait for each other member, without a connection, after each rejected renewal.
     async fn skip_silent_servers(&mut self, limit: Duration) {
         let settings = &*self.settings;
         let answers = |server| async move {

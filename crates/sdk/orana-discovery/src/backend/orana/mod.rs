@@ -1,4 +1,4 @@
-//! The back-end for `orana server` over its HTTP API (`docs/guides/http.md`).
+//! The backend for `orana server` over its HTTP API (`docs/guides/http.md`).
 //!
 //! ```text
 //! session (requests) ─▶ connection_loop (lease, members) ─▶ connection (HTTP/2)
@@ -8,7 +8,7 @@
 //! A session is a lease. It owns all dynamic URLs and survives the loss of a connection. One streamed
 //! response reports the changes of all watched lists. It names the revision of each list, so after a
 //! reconnect, to any member, the server sends only what has changed since. The session then repeats the
-//! `unconfirmed` registrations and deregistrations, which a member without a majority may have lost.
+//! `unconfirmed` registrations and deregistrations, which a member without quorum may have lost.
 
 mod connection;
 mod connection_loop;
@@ -36,7 +36,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(crate) const ENTRY: BackendEntry = BackendEntry {
     scheme: "orana",
     connect,

@@ -1,4 +1,4 @@
-//! The requests of a session, for the registry, the configuration centre and application-level discovery.
+//! The requests of a session, for the registry, the config center and application-level discovery.
 
 use std::sync::Arc;
 

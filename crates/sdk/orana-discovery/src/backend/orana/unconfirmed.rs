@@ -1,6 +1,6 @@
-//! The changes of a session that only a member without a majority may have. It loses them if it restarts, while the
+//! The changes of a session that only a member without quorum may have. It loses them if it restarts, while the
 //! lease from before the outage goes on. So the session repeats them on each new connection, until a renewal shows
-//! that their member has a majority.
+//! that their member has quorum.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -28,7 +28,7 @@ struct RedisCleaner {
 /// them.
 ///
 /// # Errors
-/// The address is invalid, or the server is unreachable or refuses a command.
+/// The address is invalid, or the server is unreachable or rejects a command.
 pub async fn clean_redis(registry: &ServiceUrl) -> Result<Vec<ServiceUrl>, RegistryError> {
     let settings = Arc::new(RedisSettings::from_url(registry)?);
     let connected = connect(&settings, settings.servers.len()).await;

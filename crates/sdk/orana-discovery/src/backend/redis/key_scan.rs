@@ -30,7 +30,7 @@ impl KeyScan {
         self.shards.is_empty()
     }
 
-    /// The next keys, which may be none. The inner error is the refusal of the server.
+    /// The next keys, which may be none. The inner error is the rejection of the server.
     pub(super) async fn next_page(
         &mut self,
         connection: &mut RedisConnection,

@@ -1,4 +1,4 @@
-//! Back-end for `redis://`, with the data layout of Dubbo: a hash for each category of an interface,
+//! Backend for `redis://`, with the data layout of Dubbo: a hash for each category of an interface,
 //! with one field for each URL and its expiry as value. Changes are published in the channel with the
 //! name of the hash.
 //!
@@ -68,7 +68,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry of this back-end in the table of back-ends.
+/// The entry of this backend in the table of backends.
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "redis",
     connect,

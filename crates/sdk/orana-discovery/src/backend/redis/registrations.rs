@@ -18,7 +18,7 @@ const MAX_EXPIRIES: usize = 8;
 const MAX_EXPIRY_OFFSET_MS: i64 = 500;
 
 /// Our dynamic URLs at one server, by key and text. Entries that never expire have no owner and are not
-/// included. A clone belongs to another server of the same back-end and shares the remembered expiries.
+/// included. A clone belongs to another server of the same backend and shares the remembered expiries.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RedisRegistrations {
     /// Milliseconds added to each expiry, so that two registrants of one URL that write at the same moment

@@ -1,7 +1,7 @@
 //! Redis Sentinel: asks the sentinels for the master, and notices when they name another one.
 //!
 //! The module `sentinel` of the crate `redis` opens sockets of its own, without our limits and certificates, and
-//! does not notice a fail-over while the old master still answers.
+//! does not notice a failover while the old master still answers.
 
 use std::sync::Arc;
 use std::time::Duration;

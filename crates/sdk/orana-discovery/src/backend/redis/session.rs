@@ -48,7 +48,7 @@ const MAX_PING_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout for removing the registrations on shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A request of the back-end.
+/// A request of the backend.
 pub(super) enum RedisRequest {
     Write(RedisChange, ResponseSender<()>),
     Watch(RedisWatchRequest),
@@ -78,7 +78,7 @@ pub(super) struct RedisSessionState {
 
 /// Why the session on a connection ended.
 pub(super) enum RedisSessionEnd {
-    /// The back-end was closed.
+    /// The backend was closed.
     Closed,
     /// The server has none of our registrations any more.
     DataLost,
@@ -125,7 +125,7 @@ impl<'k> RedisSession<'k> {
         Ok(true)
     }
 
-    /// Serves requests until the connection breaks or the back-end is closed.
+    /// Serves requests until the connection breaks or the backend is closed.
     pub(super) async fn serve(
         &mut self,
         requests: &mut mpsc::Receiver<RedisRequest>,
@@ -322,7 +322,7 @@ impl<'k> RedisSession<'k> {
     /// Pings the server on both connections.
     async fn send_pings(&mut self) -> Result<(), RedisConnectionError> {
         self.client.ping().await?;
-        // A refusal is a sign of life, too.
+        // A rejection is a sign of life, too.
         self.pubsub.send(PubSubCommand::Ping).await.map(drop)
     }
 

@@ -65,7 +65,7 @@ pub(super) const DESCRIPTION: BackendDescription = BackendDescription {
     ],
 };
 
-/// Settings of one Redis registry. They do not change while the back-end runs.
+/// Settings of one Redis registry. They do not change while the backend runs.
 pub(crate) struct RedisSettings {
     /// The servers without duplicates, in configured order.
     pub(crate) servers: Vec<ServerAddress>,

@@ -53,7 +53,7 @@ impl RedisSubscription {
         })
     }
 
-    /// Sends a command and waits for its confirmation. The inner error is the refusal of the server.
+    /// Sends a command and waits for its confirmation. The inner error is the rejection of the server.
     pub(crate) async fn send(
         &mut self,
         command: PubSubCommand<'_>,

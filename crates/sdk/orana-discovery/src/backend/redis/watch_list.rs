@@ -1,4 +1,4 @@
-//! The watches of the back-end and the last known content of their keys, in a [`WatchList`]. Replies go in,
+//! The watches of the backend and the last known content of their keys, in a [`WatchList`]. Replies go in,
 //! snapshots come out. It knows no connection.
 //!
 //! Which channels are subscribed follows from the keys, so the deltas of the list are ignored.

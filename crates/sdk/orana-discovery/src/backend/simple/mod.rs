@@ -1,4 +1,4 @@
-//! Back-end for `dubbo://`: a registry that is itself a Dubbo service. The client calls
+//! Backend for `dubbo://`: a registry that is itself a Dubbo service. The client calls
 //! `RegistryService` over Dubbo's own protocol, and the registry reports changes through callbacks.
 //! Dubbo calls it the "simple" registry (`org.apache.dubbo.registry.dubbo.DubboRegistry`).
 //!
@@ -37,7 +37,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry of this back-end in the table of back-ends.
+/// The entry of this backend in the table of backends.
 pub(super) const ENTRY: BackendEntry = BackendEntry {
     scheme: "dubbo",
     connect,

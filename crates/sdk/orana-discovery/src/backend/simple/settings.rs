@@ -12,7 +12,7 @@ use crate::backend::server_address::ServerAddress;
 use crate::backend::tls::parse_tls;
 use crate::error::RegistryError;
 
-/// Settings of one registry. They do not change while the back-end runs.
+/// Settings of one registry. They do not change while the backend runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SimpleSettings {
     /// The registry's addresses without duplicates, in configured order.

@@ -191,7 +191,7 @@ async fn keep_connected(
     }
 }
 
-/// Tries to continue a session until a server accepts or refuses it. `on_failure` gets the reason of each attempt.
+/// Tries to continue a session until a server accepts or rejects it. `on_failure` gets the reason of each attempt.
 async fn resume(
     connector: &mut SessionConnector,
     session: ResumableSession,

@@ -1,4 +1,4 @@
-//! The back-end for Apache ZooKeeper and compatible servers. It uses the nodes of Dubbo:
+//! The backend for Apache ZooKeeper and compatible servers. It uses the nodes of Dubbo:
 //! `ROOT/INTERFACE/CATEGORY/URL`.
 //!
 //! # Why the lists are correct
@@ -62,7 +62,7 @@ use crate::error::RegistryError;
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(crate) const ENTRY: BackendEntry = BackendEntry {
     scheme: "zookeeper",
     connect,

@@ -32,6 +32,6 @@ pub(crate) async fn wait_deleted<R: Send + 'static>(session: &SessionHandle<ZooK
             Ok(Err(_)) | Err(_) => sleep(with_jitter(backoff.next_delay())).await,
         }
     }
-    // The back-end is closed.
+    // The backend is closed.
     std::future::pending().await
 }

@@ -28,7 +28,7 @@ const MAX_REPLY_BYTES: usize = 256 << 20;
 /// The protocol has no reply for a client that is locked out, so the server only closes the connection.
 const AFTER_FAILED_LOGINS: &str = "after failed logins, a server may also refuse this address for a while: see its log";
 
-/// The servers that a back-end knows.
+/// The servers that a backend knows.
 pub(super) struct SessionConnector {
     pub(super) settings: Arc<ZooKeeperSettings>,
     /// The members of the ensemble, if it has named them.

@@ -1,4 +1,4 @@
-//! The configuration center in Nacos over gRPC. The text of `KEY` in `GROUP` has the same group and data
+//! The config center in Nacos over gRPC. The text of `KEY` in `GROUP` has the same group and data
 //! id in Nacos. Corresponds to `NacosDynamicConfiguration` of Dubbo and `ClientWorker` of the Nacos
 //! client.
 //!
@@ -27,7 +27,7 @@ use crate::backend::tls::TLS_PARAMETERS;
 use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus, nacos, parameter};
 use crate::error::RegistryError;
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "nacos",
     connect,

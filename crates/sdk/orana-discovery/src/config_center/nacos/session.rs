@@ -43,7 +43,7 @@ pub(super) struct NacosConfigWatchRequest {
     pub(super) ready: ReadySender,
 }
 
-/// Watches the texts of a configuration center in each session.
+/// Watches the texts of a config center in each session.
 pub(super) struct NacosConfigHandler {
     pub(super) settings: Arc<NacosSettings>,
 }

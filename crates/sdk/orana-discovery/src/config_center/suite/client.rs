@@ -17,7 +17,7 @@ use crate::suite::client::{CheckResult, retry, wait_connected, wait_disconnected
 /// The group of all test keys.
 pub(super) const GROUP: &str = "orana-suite";
 
-/// A connected client with its back-end.
+/// A connected client with its backend.
 pub(super) struct ConfigClient {
     pub(super) client: Arc<dyn ConfigTestClient>,
     pub(super) backend: Arc<dyn ConfigBackend>,
@@ -66,7 +66,7 @@ impl ConfigClient {
         Ok(content.map(|text| text.to_string()))
     }
 
-    /// A configuration center with this back-end.
+    /// A config center with this backend.
     pub(super) fn center(&self) -> CheckResult<ConfigCenter> {
         self.center_with(|_| {})
     }

@@ -1,4 +1,4 @@
-//! The suite with the configuration center in memory.
+//! The suite with the config center in memory.
 
 use std::sync::Arc;
 

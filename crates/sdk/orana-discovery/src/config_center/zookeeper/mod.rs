@@ -1,4 +1,4 @@
-//! The configuration center in Apache ZooKeeper and compatible servers. It uses the nodes of Dubbo: the
+//! The config center in Apache ZooKeeper and compatible servers. It uses the nodes of Dubbo: the
 //! text of `KEY` in `GROUP` is the data of the node `/NAMESPACE/config/GROUP/KEY`.
 //!
 //! # Why the texts are correct
@@ -15,7 +15,7 @@
 //!
 //! # Sessions
 //!
-//! The configuration center has its own session, even at the same address as the registry. The session
+//! The config center has its own session, even at the same address as the registry. The session
 //! of the registry must end as soon as the registry is closed, because its registrations end with it,
 //! while texts are needed until the program ends.
 
@@ -38,7 +38,7 @@ use crate::backend::zookeeper::settings::ZooKeeperSettings;
 use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus, parameter, zookeeper};
 use crate::error::{RegistryError, RegistryErrorKind};
 
-/// The entry in the table of back-ends.
+/// The entry in the table of backends.
 pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     scheme: "zookeeper",
     connect,

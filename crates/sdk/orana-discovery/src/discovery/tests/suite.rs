@@ -1,4 +1,4 @@
-//! The contract suite of back-ends. A client of the suite registers services at many addresses, which are
+//! The contract suite of backends. A client of the suite registers services at many addresses, which are
 //! many processes here.
 
 use std::collections::BTreeMap;

@@ -293,7 +293,7 @@ pub(super) async fn choice(product: &dyn RegistryUnderTest) -> CheckResult {
         ("&group=*&version=*&enabled=*&classifier=*", &[1, 2, 3, 4, 5]),
     ] {
         let query = parse_query(&format!("consumer://h/{I}?category=providers{wanted}"))?;
-        // A back-end may leave the filtering to the policy, so check the combined result.
+        // A backend may leave the filtering to the policy, so check the combined result.
         let chosen = |collector: &SnapshotCollector| {
             let list = collector.list(I, Category::Providers)?;
             let admitted = list.iter().filter(|url| query.accepts(url));

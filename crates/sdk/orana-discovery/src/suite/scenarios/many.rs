@@ -61,7 +61,7 @@ pub(super) async fn providers(product: &dyn RegistryUnderTest) -> CheckResult {
         client.backend.close().await;
         ports.retain(|port| usize::from(*port) <= count - count / registrants);
     }
-    // Closing takes a few seconds. On a busy machine, the rest expires.
+    // Closing takes a few seconds. On a busy host, the rest expires.
     collector
         .wait_for_ports(I, &ports, wait_limit(product) + product.expiry_time())
         .await

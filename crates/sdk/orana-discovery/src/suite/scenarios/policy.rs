@@ -1,4 +1,4 @@
-//! The back-end together with the policy: registration and subscription through [`Registry`], as in
+//! The backend together with the policy: registration and subscription through [`Registry`], as in
 //! programs.
 
 use std::sync::Arc;
@@ -101,7 +101,7 @@ pub(super) async fn outage(product: &dyn RegistryUnderTest) -> CheckResult {
     wait_for_providers(&mut subscription, &[1, 2], CONNECT_TIMEOUT).await
 }
 
-/// A registry with the back-end of a client. It accepts all lists immediately, so the cache hides
+/// A registry with the backend of a client. It accepts all lists immediately, so the cache hides
 /// nothing.
 fn registry_of(client: &RegistryClient) -> CheckResult<Registry> {
     let backend = Arc::clone(&client.backend);

@@ -157,7 +157,7 @@ fn ten_thousand_candidates_are_not_scanned() {
     let call = RoutingCall::new(&invocation, &lab.consumer, NOW, 0);
     let plan = lab.route(&call);
     let candidates = Candidates::from_subset(&lab.list, plan.subset(0).unwrap());
-    // A scan for each pick would take a billion steps, which is several minutes without optimisation.
+    // A scan for each pick would take a billion steps, which is several minutes without optimization.
     let deadline = Instant::now() + Duration::from_secs(60);
     for pick in 0..100_000 {
         assert!(balance.select(&call, &candidates).is_some());

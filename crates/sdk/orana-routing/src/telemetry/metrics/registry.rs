@@ -1,4 +1,4 @@
-//! Metrics about registries and configuration centres, with the names of Dubbo: registrations,
+//! Metrics about registries and config centers, with the names of Dubbo: registrations,
 //! subscriptions, notifications, and the number of usable providers.
 //!
 //! These events are rare, so one lock is enough. The provider counts are only read for a scrape.
@@ -107,7 +107,7 @@ impl Metrics {
         *metrics.events.value(Gauge, "registry_skipped_num_last", help, labels) = entries as u64;
     }
 
-    /// Records the current text of a document in the configuration centre, and counts a change if it
+    /// Records the current text of a document in the config center, and counts a change if it
     /// differs from the last one. Several subscribers may report the same document.
     pub fn record_document(&self, group: &str, key: &str, text: Option<&str>) {
         let metrics = &mut *self.0.registry.lock();

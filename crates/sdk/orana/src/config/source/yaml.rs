@@ -6,7 +6,7 @@ use super::tree::{ConfigTreeNode, TreeValue, flatten_table};
 use super::{SourceEntry, SyntaxError};
 
 pub(super) fn read(text: &str) -> Result<Vec<SourceEntry>, SyntaxError> {
-    // The parser refuses empty documents, but an empty file is valid.
+    // The parser rejects empty documents, but an empty file is valid.
     if text
         .lines()
         .map(str::trim)

@@ -91,7 +91,7 @@ fn secrets_are_never_printed() {
 }
 
 proptest! {
-    /// Any input is either loaded or refused with a message.
+    /// Any input is either loaded or rejected with a message.
     #[test]
     fn no_text_makes_loading_panic(lines in proptest::collection::vec(
         "(dubbo\\.|DUBBO_|)(registr(y|ies)|reference|consumers?|protocol|x|é)[._](a|B|address|parameters|say|0|)[._=](timeout|callback|é|\\$\\{a:?)[=]?[a\\$\\{\\}:;,@/?&=0-9 ]{0,12}", 0..12),

@@ -1,5 +1,5 @@
-//! A test environment with providers that count their calls, a consumer, a registry and a configuration
-//! centre.
+//! A test environment with providers that count their calls, a consumer, a registry and a config
+//! center.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use orana_core::ServiceUrl;
 use orana_discovery::backend::{MemoryBackend, MemoryRegistry, RegistryBackend};
 use orana_discovery::config_center::MemoryConfigCenter;
 
-/// Time limit for every step, long enough for a debug build on a busy machine.
+/// Time limit for every step, long enough for a debug build on a busy host.
 pub(crate) const STEP_TIMEOUT: Duration = crate::WAIT_LIMIT;
 
 #[orana::service(interface = "org.example.Stock")]

@@ -1,4 +1,4 @@
-//! Governance cases from Dubbo's sources: worked examples and behaviour that is easy to get wrong. Each
+//! Governance cases from Dubbo's sources: worked examples and behavior that is easy to get wrong. Each
 //! test has the rule as its name.
 //!
 //! `docs/internals/protocols/rules.md` lists all cases, including those that tests elsewhere cover. `table.rs`

@@ -82,7 +82,7 @@ async fn documents_of_a_service_are_found_under_the_key_with_colons_only() {
         "org.example.Stock::.condition-router",
         "org.example.Stock:g:1.0.0.condition-router",
     ] {
-        // The configuration centre refuses some of these keys, which is fine.
+        // The config center rejects some of these keys, which is fine.
         let _ = fleet.documents.put("dubbo", dead, &only("north"));
     }
     fleet.write("org.example.Stock:1.0.0:g.condition-router", &only("east"));

@@ -39,7 +39,7 @@ struct SecretTemplate<'a> {
     token: &'a NewToken,
 }
 
-/// The API refuses the change anyway. This spares the user a form that cannot succeed.
+/// The API rejects the change anyway. This spares the user a form that cannot succeed.
 fn check_role(request: &PageRequest) -> ApiResult<()> {
     if may_manage_accounts(request) {
         return Ok(());

@@ -90,7 +90,7 @@ fn scope(request: &PageRequest, patterns: &[String]) -> Html {
     Html::join(patterns.iter().map(ui::code), " ")
 }
 
-/// The subject of a finding is a word of the API, an address, or a front-end with its address.
+/// The subject of a finding is a word of the API, an address, or a protocol adapter with its address.
 pub(super) fn finding_subject(request: &PageRequest, finding: &Finding) -> Html {
     let (word, address) = finding.subject.split_once(' ').unwrap_or((&finding.subject, ""));
     let label = match word {

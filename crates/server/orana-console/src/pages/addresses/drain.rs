@@ -75,7 +75,7 @@ pub(super) fn takes_last_provider(preview: &DrainPreview) -> bool {
 
 async fn start(request: &PageRequest, addresses: &[String], preview: &DrainPreview) -> ApiResult<()> {
     let force = request.flag("force");
-    // The server would refuse only the last of the addresses, after it has drained the others.
+    // The server would reject only the last of the addresses, after it has drained the others.
     if addresses.len() > 1 && !force && takes_last_provider(preview) {
         let cause = message!(
             "last-instance-unconfirmed",
@@ -113,7 +113,7 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
             Ok(()) => return PageAnswer::redirect(next_page(request, &addresses)),
             Err(refusal) => problem = Some(refusal),
         }
-        // The addresses before the refused one are drained now.
+        // The addresses before the rejected one are drained now.
         preview = request.call_quietly(&query).await?;
     }
     let was_refused_as_last = problem

@@ -1,4 +1,4 @@
-//! Everything on one host or address, in all namespaces: its drains, its registrations and its journal.
+//! Everything on one host or address, in all namespaces: its drains, its registrations and its event log.
 
 mod drain;
 mod progress;
@@ -89,7 +89,7 @@ impl AddressTemplate<'_> {
         self.request.link("/addresses").segment(&self.found.address)
     }
 
-    /// The review opens in the present namespace if the address takes calls there, and else in one where it does.
+    /// The review opens in the present namespace if the address is serving there, and else in one where it does.
     fn drain_link(&self) -> Option<Link> {
         let rows = self.found.registrations.iter();
         let listed =

@@ -1,4 +1,4 @@
-//! One application: its callers and callees, its processes, its services and its journal.
+//! One application: its callers and callees, its processes, its services and its event log.
 
 use askama::Template;
 use orana_api::Side;

@@ -30,7 +30,7 @@ struct ListTemplate<'a> {
 struct ChangeRow<'a> {
     entry: &'a AuditEntry,
     sentence: Html,
-    /// The reason of the author, or that of the refusal.
+    /// The reason of the author, or that of the rejection.
     reason: Html,
     page: Link,
     undo: Option<Link>,
@@ -144,7 +144,7 @@ async fn review_undo(request: &PageRequest, id: &str) -> PageResult {
         reason: request.text("reason"),
     };
     let mut preview = Preview::of(request, request.call_quietly(&undo(true)).await).await?;
-    // An undo leaves a gray release open.
+    // An undo leaves a canary release open.
     preview.receivers.retain(|listener| !listener.gray);
     let page = change_link(request, &change.entry);
     // The link may come from a page of another namespace.

@@ -30,7 +30,7 @@ pub(in crate::pages) struct Preview {
     pub(in crate::pages) is_held_back: bool,
     /// Set if the change would write nothing.
     pub(in crate::pages) is_empty: bool,
-    /// The refusal of the dry run.
+    /// The rejection of the dry run.
     pub(in crate::pages) problem: Option<Box<Problem>>,
     checks: Vec<Check>,
     /// The number of configurations that are neither shown nor counted.

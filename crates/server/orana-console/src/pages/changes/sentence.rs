@@ -195,7 +195,7 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
     }
 }
 
-/// The reason of a refusal is a text of the server.
+/// The reason of a rejection is a text of the server.
 pub(super) fn reason(request: &PageRequest, entry: &AuditEntry) -> Html {
     match (&entry.reason, entry.result) {
         (Some(reason), AuditResult::Refused) => request.message(&Message::from(reason.as_str())),

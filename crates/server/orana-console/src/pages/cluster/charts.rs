@@ -10,9 +10,9 @@ use crate::words::Sentence;
 const HOUR_MS: i64 = 3_600_000;
 /// A member that has just started gets a shorter axis, but not shorter than this.
 const MIN_PERIOD_MS: i64 = 300_000;
-/// A step without writes has no latency. Its neighbours are joined if they are this close.
+/// A step without writes has no latency. Its neighbors are joined if they are this close.
 const MAX_LATENCY_GAP_MS: i64 = 300_000;
-/// The front-ends, with the class of their line.
+/// The protocol adapters, with the class of their line.
 const CLIENT_LINES: [(&str, &str); 5] = [
     ("nacos", "series-1"),
     ("zookeeper", "series-2"),
@@ -98,7 +98,7 @@ impl ChartMaker<'_> {
         }
     }
 
-    /// One line for each front-end that had a client.
+    /// One line for each protocol adapter that had a client.
     fn clients(&self, request: &PageRequest) -> LineChart {
         let total = |sample: &MetricSample| Some(sample.clients.values().sum::<usize>() as f64);
         let mut chart = self.single(request.say("section-clients"), ChartUnit::Count, total);

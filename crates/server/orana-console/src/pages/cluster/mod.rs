@@ -237,7 +237,7 @@ impl ClusterTemplate<'_> {
             .html()
     }
 
-    /// Before the set-up, the user of the server takes the part of the administrator.
+    /// Before the setup, the user of the server takes the part of the administrator.
     fn may_back_up(&self) -> bool {
         let session = &self.request.session;
         session.role == Some(Role::Admin) || (session.needs_setup && self.request.may_operate())

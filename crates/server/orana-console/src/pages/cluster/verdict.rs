@@ -11,7 +11,7 @@ use crate::words::Sentence;
 pub(super) struct VoterCount {
     pub(super) up: usize,
     pub(super) total: usize,
-    /// Whether the member that has answered reaches a majority.
+    /// Whether the member that has answered reaches a quorum.
     has_majority: bool,
     /// Whether it has none, and accepts provisional registrations.
     is_provisional: bool,

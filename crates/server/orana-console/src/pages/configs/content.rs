@@ -11,7 +11,7 @@ use crate::pages::changes;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 
-/// A larger text is shown without colours and line numbers.
+/// A larger text is shown without colors and line numbers.
 pub(super) const MAX_COLOURED_BYTES: usize = 200 << 10;
 const PANEL_LISTENERS: usize = 5;
 const PANEL_VERSIONS: u32 = 3;
@@ -83,7 +83,7 @@ pub(super) fn syntax_status(request: &PageRequest, syntax: &str, findings: &[Mes
     Html::of(&StatusTemplate { level, line, text })
 }
 
-/// Listeners, gray release and the latest versions; empty for a configuration that does not exist.
+/// Listeners, canary release and the latest versions; empty for a configuration that does not exist.
 pub(super) async fn panel(config: &OpenConfig<'_>) -> ApiResult<Html> {
     let Some(stored) = &config.stored else {
         return Ok(Html::default());
@@ -110,7 +110,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     };
     let drafts = request.call_quietly(&GetDraft { config: config.path() }).await?;
     let panel = panel(config).await?;
-    // The mask follows the colon directly, and such a line of YAML would have no key to colour.
+    // The mask follows the colon directly, and such a line of YAML would have no key to color.
     let masked = stored
         .masked_text
         .as_ref()

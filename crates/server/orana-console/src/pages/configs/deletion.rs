@@ -78,7 +78,7 @@ pub(super) async fn review_several(request: &PageRequest) -> PageResult {
         reason: request.text("reason"),
     };
     let mut preview = Preview::of(request, request.call_quietly(&deletion(true)).await).await?;
-    // A configuration of which only a gray release is left has no write.
+    // A configuration of which only a canary release is left has no write.
     preview.is_empty = false;
     if !preview.receivers.is_empty() {
         preview.warning = Some(request.say("configs-delete-accept").count(preview.receivers.len()));

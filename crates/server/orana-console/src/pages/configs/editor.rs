@@ -23,7 +23,7 @@ pub(super) struct Edit {
     pub(super) text: String,
     /// The entity tag of the version on which it is based; empty for a new configuration.
     pub(super) etag: String,
-    /// Whether it began with the gray text or with an old version. It then must not replace the user's draft.
+    /// Whether it began with the canary content or with an old version. It then must not replace the user's draft.
     pub(super) is_beside_draft: bool,
 }
 
@@ -86,7 +86,7 @@ impl Edit {
         })
     }
 
-    /// The text of the open gray release. Its base is the version that was live when the release started.
+    /// The text of the open canary release. Its base is the version that was live when the release started.
     pub(super) fn of_gray_release(config: &OpenConfig<'_>) -> Option<Edit> {
         Some(Edit {
             text: config.gray_text()?.to_owned(),
@@ -146,7 +146,7 @@ impl EditorTemplate<'_> {
     }
 }
 
-/// The findings of a dry run, of which a refusal is one.
+/// The findings of a dry run, of which a rejection is one.
 async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
     let request = config.request;
     let write = PutConfig {
@@ -198,7 +198,7 @@ pub(super) async fn check(config: &OpenConfig<'_>) -> PageResult {
     })))
 }
 
-/// The gray text or the old version that the URL names.
+/// The canary content or the old version that the URL names.
 async fn other_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
     let request = config.request;
     if request.flag("gray") {

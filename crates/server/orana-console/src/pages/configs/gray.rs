@@ -1,4 +1,4 @@
-//! The gray release of a configuration: the choice of its clients, its text, and the reviews of its start and end.
+//! The canary release of a configuration: the choice of its clients, its text, and the reviews of its start and end.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ struct GrayTemplate<'a> {
     release: Option<&'a GrayRelease>,
     /// The text for the chosen clients; `None` if the user has yet to write one.
     edit: Option<Edit>,
-    /// Those that can get a gray release.
+    /// Those that can get a canary release.
     listeners: Vec<&'a ConfigListener>,
     /// The number of listeners with each label.
     labels: BTreeMap<&'a str, usize>,

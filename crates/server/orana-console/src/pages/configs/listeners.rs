@@ -24,7 +24,7 @@ struct ListenersTemplate<'a> {
     is_incomplete: bool,
 }
 
-/// The address by which a gray release selects the client, or else that of its connection.
+/// The address by which a canary release selects the client, or else that of its connection.
 pub(in crate::pages) fn address_of(listener: &ConfigListener) -> String {
     let reported = listener.reported_address.clone();
     reported.unwrap_or_else(|| connection_host(listener))

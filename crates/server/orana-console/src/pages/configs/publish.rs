@@ -1,4 +1,4 @@
-//! The review before an edit or a gray text is published to all clients.
+//! The review before an edit or canary content is published to all clients.
 
 use askama::Template;
 use orana_api::TextList;
@@ -223,7 +223,7 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
     review(config, &edit, is_merged).await
 }
 
-/// The text of the open gray release.
+/// The text of the open canary release.
 pub(super) async fn review_gray(config: &OpenConfig<'_>) -> PageResult {
     if Edit::posted(config).is_some() {
         return review_edit(config).await;

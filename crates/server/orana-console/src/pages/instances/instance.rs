@@ -19,7 +19,7 @@ use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;
 
-/// The journal of an address also has the entries of its other services.
+/// The event log of an address also has the entries of its other services.
 const SEARCHED_ENTRIES: u32 = 200;
 const SHOWN_ENTRIES: usize = 8;
 /// The number of other instances in a comparison.
@@ -166,7 +166,7 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
     entries
 }
 
-/// When a cause began, if the journal shows that. Its newest entry comes first.
+/// When a cause began, if the event log shows that. Its newest entry comes first.
 fn start_of(cause: StateCause, entries: &[JournalEntry]) -> Option<i64> {
     let event = match cause {
         StateCause::HeldBack => JournalEvent::HeldBack,

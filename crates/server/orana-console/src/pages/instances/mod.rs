@@ -106,7 +106,7 @@ pub(super) fn state(request: &PageRequest, process: &Process) -> Html {
     mark_if_provisional(request, process, ui::state(level(process.state), label))
 }
 
-/// Puts a badge behind the state of an instance that only members without a majority know.
+/// Puts a badge behind the state of an instance that only members without quorum know.
 pub(super) fn mark_if_provisional(request: &PageRequest, process: &Process, state: Html) -> Html {
     if process.provisional {
         Html::join([state, Html::of(&ProvisionalTemplate { request })], " ")

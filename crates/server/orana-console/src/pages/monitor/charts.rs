@@ -10,7 +10,7 @@ use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};
 use crate::words::Sentence;
 
 pub(super) const DAY_MS: i64 = 86_400_000;
-/// The colours of the lines of methods, and so their number.
+/// The colors of the lines of methods, and so their number.
 pub(super) const METHOD_CLASSES: [&str; 5] = ["series-1", "series-2", "series-3", "series-5", "series-4"];
 /// A share of errors from which a row is marked.
 const HIGH_ERROR_SHARE: f64 = 0.05;

@@ -9,7 +9,7 @@ use crate::page::{Page, PageResult};
 use crate::request::PageRequest;
 use crate::ui;
 
-/// `ADDRESS` stands for that of the front-end.
+/// `ADDRESS` stands for that of the protocol adapter.
 const CLIENTS: [ClientKind; 4] = [
     ClientKind {
         name: "Dubbo",
@@ -42,7 +42,7 @@ struct ClientKind {
 
 struct ClientExample {
     kind: &'static ClientKind,
-    /// `None` if the front-end is switched off.
+    /// `None` if the protocol adapter is disabled.
     address: Option<String>,
     setting: String,
 }

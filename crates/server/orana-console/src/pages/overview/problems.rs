@@ -1,4 +1,4 @@
-//! Puts a problem into words: what is wrong, its cause, and the action that mends it.
+//! Puts a problem into words: what is wrong, its cause, and the action that fixes it.
 
 use orana_api::overview::{OpenProblem, OpenProblemKind as Kind};
 

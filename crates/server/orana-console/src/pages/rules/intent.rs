@@ -1,4 +1,4 @@
-//! The form of an intent, such as a new time-out. It is a review whose effect follows the fields.
+//! The form of an intent, such as a new timeout. It is a review whose effect follows the fields.
 
 use askama::Template;
 use orana_api::changes::{ApplyIntent, ChangeResult, IntentKind};

@@ -26,7 +26,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     }
 }
 
-/// The form of an intent, such as a new time-out.
+/// The form of an intent, such as a new timeout.
 pub(super) async fn intent(request: &PageRequest) -> PageResult {
     intent::review(request).await
 }

@@ -1,4 +1,4 @@
-//! The review before a rule is switched off or on.
+//! The review before a rule is enabled or disabled.
 
 use orana_api::rules::SwitchRule;
 

@@ -32,7 +32,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     }
 }
 
-/// The state of a service with its shape and colour.
+/// The state of a service with its shape and color.
 pub(super) fn state_label(request: &PageRequest, state: ServiceState) -> Html {
     ui::state(state_level(state), request.label("services-state", state))
 }
@@ -69,7 +69,7 @@ fn verdict(request: &PageRequest, service: &Service) -> (Level, Html) {
     (state_level(service.state), label.html())
 }
 
-/// The instances that take no calls although nobody has taken them out.
+/// The instances that are not serving although nobody has taken them out.
 fn failing_instances(service: &Service) -> usize {
     service
         .providers

@@ -1,4 +1,4 @@
-//! Says why consumers get fewer providers than an operator may expect, and offers the action that mends it.
+//! Says why consumers get fewer providers than an operator may expect, and offers the action that fixes it.
 
 use askama::Template;
 use orana_api::Message;
@@ -67,7 +67,7 @@ impl Notice {
         self
     }
 
-    /// Adds the review that mends the problem, if the user may make changes.
+    /// Adds the review that fixes the problem, if the user may make changes.
     fn offering(mut self, request: &PageRequest, review: Link, label: Sentence) -> Notice {
         if request.may_operate() {
             self.actions.push(NoticeAction {

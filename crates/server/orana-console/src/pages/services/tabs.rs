@@ -1,4 +1,4 @@
-//! The small tabs of a service: calls, methods and journal.
+//! The small tabs of a service: calls, methods and event log.
 
 use askama::Template;
 use orana_api::Side;

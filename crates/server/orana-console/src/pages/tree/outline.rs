@@ -29,7 +29,7 @@ struct LevelTemplate<'a> {
 struct OutlineEntry {
     link: Link,
     label: Html,
-    /// `None` if the access list hides them.
+    /// `None` if the ACL hides them.
     children: Option<usize>,
     is_selected: bool,
     /// The next level, if the node is open.

@@ -33,7 +33,7 @@ impl RaftEngine {
         if metrics.last_log_index.is_some() || metrics.current_term == 0 {
             return self.raft().initialize(members).await.map_err(start_error);
         }
-        // This member has voted for a founder that then lost its disk, and `initialize` is refused after a
+        // This member has voted for a founder that then lost its disk, and `initialize` is rejected after a
         // vote. So the first entry comes from the id 0, which no member has, and an election follows.
         let members =
             openraft::Membership::new(vec![members.keys().copied().collect()], members).map_err(start_error)?;

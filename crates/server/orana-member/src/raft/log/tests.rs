@@ -243,7 +243,7 @@ async fn a_write_after_a_failure_is_refused() -> TestResult {
     let directory = TempDir::new()?;
     let mut log = open(&directory)?;
     log.blocking_append([entry(1, 0)]).await?;
-    // The store refuses a gap between entries.
+    // The store rejects a gap between entries.
     assert!(log.blocking_append([entry(1, 5)]).await.is_err());
     let refused = log.save_vote(&Vote::new(9, 1)).await.expect_err("the log is broken");
     assert!(refused.to_string().contains("after a failure"), "{refused}");

@@ -224,7 +224,7 @@ impl WriterThread {
                 }
             }
             WriteJob::Truncate { from } => {
-                // A failure is logged, and the next write is refused.
+                // A failure is logged, and the next write is rejected.
                 let _ = self.try_write(|shared| Ok(shared.store.truncate_from(from)?));
             }
             WriteJob::Purge { through, name } => {
@@ -252,7 +252,7 @@ impl WriterThread {
     /// Called after the callbacks, so it can only delay the next write, and only once per interval.
     fn refresh_marker(&mut self) {
         if self.marker_flushed.elapsed() > MARKER_FLUSH_INTERVAL {
-            // A failure is logged, and the next write is refused.
+            // A failure is logged, and the next write is rejected.
             let _ = self.try_write(|shared| Ok(shared.store.flush_marker()?));
             self.marker_flushed = Instant::now();
         }
@@ -260,7 +260,7 @@ impl WriterThread {
 }
 
 impl SharedLog {
-    /// Writes the commit index if no flush has followed it. A member that starts without a majority shows its
+    /// Writes the commit index if no flush has followed it. A member that starts without quorum shows its
     /// clients the entries up to this index.
     fn save_last_commit(&self) -> Result<(), StoreError> {
         if self.committed.lock().is_none() {

@@ -1,4 +1,4 @@
-//! Worlds in which members are without a majority for so long that they register instances provisionally.
+//! Worlds in which members are without quorum for so long that they register instances provisionally.
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use super::super::error::{ErrorContext, StoreError};
 use super::super::frame;
 use super::{BLOCK_BYTES, SnapshotFile, SnapshotHeader};
 
-/// Iterates over the blocks of a finished snapshot in order. A missing or damaged block is an error. The
+/// Iterates over the blocks of a finished snapshot in order. A missing or corrupted block is an error. The
 /// snapshot stays readable while this reader exists, even if it is replaced by later ones.
 pub(crate) struct SnapshotReader {
     header: SnapshotHeader,

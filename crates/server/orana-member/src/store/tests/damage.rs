@@ -1,4 +1,4 @@
-//! Tests with damaged files. The store must either open with all data, or refuse with an error that
+//! Tests with corrupted files. The store must either open with all data, or reject with an error that
 //! describes the damage. It must never open with missing data.
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -186,7 +186,7 @@ fn overwrite(path: &Path, at: u64, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 /// Applies `damage` to several places of each file, each time in a new copy of the image. Returns the
-/// number of refused copies and of all copies.
+/// number of rejected copies and of all copies.
 fn try_everywhere(
     image: &Path,
     places: u64,

@@ -1,4 +1,4 @@
-//! Connections that can be cut without being closed, as if a machine had lost its network.
+//! Connections that can be cut without being closed, as if a host had lost its network.
 
 use std::io;
 use std::pin::Pin;

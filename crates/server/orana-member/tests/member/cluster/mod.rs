@@ -186,7 +186,7 @@ fn runtime_of(member: &Member) -> &Runtime {
     member.runtime.as_ref().expect("the member runs")
 }
 
-/// Waits until a member leads. On a busy machine, there can be an election at any time.
+/// Waits until a member leads. On a busy host, there can be an election at any time.
 fn leader_index(members: &[Member]) -> usize {
     let mut leader = None;
     eventually("a member leads", || {
@@ -505,7 +505,7 @@ fn leases_that_are_renewed_elsewhere_survive_an_unreachable_leader() {
     leader.cable.cut();
     let started = Instant::now();
     while started.elapsed() < Duration::from_secs(9) {
-        // A client repeats a renewal that is refused during the election.
+        // A client repeats a renewal that is rejected during the election.
         assert!(
             follower.handle().renew_lease(lease, Instant::now()).unwrap_or(true),
             "the lease has ended after {:?}",

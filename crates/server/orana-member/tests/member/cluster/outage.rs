@@ -1,4 +1,4 @@
-//! Members without a majority, and members that were removed: which clients can read, and which ones are told
+//! Members without quorum, and members that were removed: which clients can read, and which ones are told
 //! to try other members.
 
 use orana_member::membership::MemberAddresses;
@@ -256,7 +256,7 @@ fn a_member_announces_a_new_address_that_it_cannot_reach_at_first() {
     let peers = addresses(&members);
     members[2].cable.cut();
     let wait = members[2].start(&peers);
-    // Without a majority, the start takes three seconds. Then the first attempt to connect times out.
+    // Without quorum, the start takes three seconds. Then the first attempt to connect times out.
     wait(&mut members[2]);
     std::thread::sleep(Duration::from_secs(3));
     members[2].cable.repair();
@@ -384,7 +384,7 @@ fn a_change_of_two_voters_is_completed_if_its_caller_gives_up() {
     let added = added.expect("the new member").0.member;
     let handle = leader.handle().clone();
     let changing = runtime_of(leader).spawn(async move {
-        // Refused until the new member has the data.
+        // Rejected until the new member has the data.
         while handle
             .change_members(ChangeRequest::Replace(removed, added))
             .await

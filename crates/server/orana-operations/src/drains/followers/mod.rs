@@ -39,7 +39,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_FOLLOWERS_OF_ACCOUNT: usize = 16;
 /// A follower that has not asked for this time does not answer.
 const SILENCE_MS: i64 = 60_000;
-/// No record can be written without a majority, so a new leader first gives each follower this time to ask.
+/// No record can be written without quorum, so a new leader first gives each follower this time to ask.
 const LEADER_GRACE: Duration = Duration::from_secs(60);
 
 /// The drain as far as the caller may know it. The address is no part of it.
@@ -147,7 +147,7 @@ impl Operations {
         }
     }
 
-    /// The state refuses only the removal of a record that is gone.
+    /// The state rejects only the removal of a record that is gone.
     async fn write_follower(&self, write: RecordWrite) -> OperationResult<()> {
         self.member.wait_for_capacity().await;
         let command = Command::of_server(CommandAction::WriteRecord(write));

@@ -27,7 +27,7 @@ pub(super) struct FollowerRecord {
 }
 
 impl FollowerRecord {
-    /// A follower whose record is damaged may keep its copies for the longest time.
+    /// A follower whose record is corrupted may keep its copies for the longest time.
     fn decode(record: RecordRef<'_>) -> FollowerRecord {
         let (site, account) = record.name.split_once('@').unwrap_or((record.name, ""));
         let keep = String::from_utf8_lossy(record.data).parse();

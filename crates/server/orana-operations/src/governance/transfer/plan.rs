@@ -22,7 +22,7 @@ use crate::governance::{describe_config_id, validation};
 use crate::masking::{mask_content, sees_secrets};
 use crate::{OperationError, OperationResult};
 
-/// A transfer whose differences take longer is refused as too large.
+/// A transfer whose differences take longer is rejected as too large.
 const DIFF_TIME: Duration = Duration::from_secs(10);
 
 /// What a transfer brings.

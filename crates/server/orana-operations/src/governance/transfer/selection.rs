@@ -10,7 +10,7 @@ use orana_wire::nacos::archive::MAX_CONFIGS;
 use super::too_large;
 use crate::{OperationError, OperationResult, shorten};
 
-/// The versions for all clients. Gray releases are never transferred.
+/// The versions for all clients. Canary releases are never transferred.
 #[derive(Default)]
 pub(super) struct Selection {
     pub(super) configs: Vec<SelectedConfig>,

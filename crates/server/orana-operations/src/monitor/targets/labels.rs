@@ -17,7 +17,7 @@ const MAX_VALUE_BYTES: usize = 1024;
 pub(super) struct LabelSet(BTreeMap<String, String>);
 
 impl LabelSet {
-    /// The labels for relabelling that each target has. The state is one of them, so that a drain starts no new
+    /// The labels for relabeling that each target has. The state is one of them, so that a drain starts no new
     /// series. A process that only calls others has no state, and counts as up.
     pub(super) fn of_process(entry: ServiceEntry<'_>, state: Option<InstanceState>) -> LabelSet {
         let mut labels = LabelSet::default();

@@ -1,5 +1,5 @@
 //! The targets as Nacos lists them: the registered address, with the metadata as labels. The job names the path, and
-//! its relabelling the port, so a job that was written for Nacos works as before.
+//! its relabeling the port, so a job that was written for Nacos works as before.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! The metrics that all front-ends share, and those of the catalog, the writes and the process.
+//! The metrics that all protocol adapters share, and those of the catalog, the writes and the process.
 
 use std::time::Instant;
 

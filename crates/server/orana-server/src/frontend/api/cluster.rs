@@ -1,4 +1,4 @@
-//! `/v1/cluster`: lists the members of the cluster and changes them. A refused change has status 409 and the
+//! `/v1/cluster`: lists the members of the cluster and changes them. A rejected change has status 409 and the
 //! reason.
 
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
 //! `/v1/documents`: the texts that Dubbo keeps beside its registrations: configurations, rules, mappings and
-//! metadata. They are nodes of the tree, and their access lists apply as for an anonymous ZooKeeper client. The
+//! metadata. They are nodes of the tree, and their ACLs apply as for an anonymous ZooKeeper client. The
 //! catalog writes those that are configurations.
 
 use std::sync::Arc;
@@ -33,7 +33,7 @@ const ANY_VERSION: i32 = -1;
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct WriteCondition {
-    /// The write is refused unless the document has this version.
+    /// The write is rejected unless the document has this version.
     version: Option<i32>,
 }
 

@@ -1,5 +1,5 @@
 //! `/v1/imports/stats`: gives copied nodes and configurations the counters, versions and times of their originals.
-//! That passes over access lists and can hide when something was changed, so it needs an administrator.
+//! That passes over ACLs and can hide when something was changed, so it needs an administrator.
 
 use axum::http::StatusCode;
 use orana_access::Caller;

@@ -26,7 +26,7 @@ const AREA: &str = "imports";
 const MAX_JOURNAL_BYTES: usize = 4 << 20;
 const MAX_SOURCE_CHARS: usize = 1000;
 
-/// How the front-ends of other protocols make a registration of an instance in another registry.
+/// How the protocol adapters of other protocols make a registration of an instance in another registry.
 pub(crate) struct CopyTranslators {
     /// Takes namespace and service.
     pub(crate) nacos: fn(&str, &str, Instance, LeaseId) -> Result<NewRegistration, String>,
@@ -166,7 +166,7 @@ pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Re
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], journal).into_response())
 }
 
-/// Replaces the journal of an import. An empty body removes it.
+/// Replaces the checkpoint of an import. An empty body removes it.
 #[utoipa::path(
     put,
     path = "/v1/imports/journals/{source}",

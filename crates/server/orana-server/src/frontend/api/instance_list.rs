@@ -37,7 +37,7 @@ pub(super) struct ListQuery {
     revision: Option<String>,
 }
 
-/// Answers with the list, or with 304 if the client has it already.
+/// Responds with the list, or with 304 if the client has it already.
 #[utoipa::path(
     get,
     path = "/v1/instances/{service}",

@@ -107,7 +107,7 @@ impl InstanceServer {
         Ok(self.member().propose(self.caller.command(action)).await?.result)
     }
 
-    /// Grants or ends a lease of instances, provisionally if there is no majority.
+    /// Grants or ends a lease of instances, provisionally if there is no quorum.
     pub(super) async fn propose_for_lease(
         &self,
         action: CommandAction,
@@ -127,7 +127,7 @@ impl InstanceServer {
         Ok(())
     }
 
-    /// Whether this member has no majority, and lacks the command that a client knows.
+    /// Whether this member has no quorum, and lacks the command that a client knows.
     pub(super) fn is_behind(&self, known: Option<i64>) -> bool {
         self.member().is_provisional() && known > Some(self.member().read(|state| state.zxid().0))
     }

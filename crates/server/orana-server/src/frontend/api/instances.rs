@@ -80,7 +80,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
         record: instance.record,
         owner,
     };
-    // A client with a provisional lease has looked for the majority before it got the lease.
+    // A client with a provisional lease has looked for quorum before it got the lease.
     if !client.is_some_and(|lease| is_provisional_lease(server.member(), lease)) {
         server.catalog().admit_registration(&server.caller, &registration.key)?;
     }

@@ -49,7 +49,7 @@ pub(crate) use open_streams::OpenStreams;
 const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const LIVE: &str = "live\n";
 
-/// Serves all paths that no other front-end has.
+/// Serves all paths that no other protocol adapter has.
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     frontend: Frontend::Http,
     prefix: "",
@@ -60,7 +60,7 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     answer_when_down,
 };
 
-/// Reads the state of the member and its front-ends.
+/// Reads the state of the member and its protocol adapters.
 type StatusReader = Arc<dyn Fn() -> ServerStatus + Send + Sync>;
 
 /// What the routes work on.
@@ -167,7 +167,7 @@ async fn metrics(render: Arc<dyn Fn() -> String + Send + Sync>) -> Response {
     }
 }
 
-/// `/health/ready`: the data are loaded, and clients can read.
+/// `/health/ready`: the data is loaded, and clients can read.
 async fn ready(State(member): State<MemberHandle>) -> Response {
     match member.removal() {
         None => "ready\n".into_response(),

@@ -24,7 +24,7 @@ use crate::http::{ApiError, read_body};
 use crate::member_addresses::{self, AdvertisedPort};
 
 const MAX_RETRY_SECONDS: u32 = 3;
-/// How often a binding looks whether the majority has returned.
+/// How often a binding looks whether quorum has been restored.
 const CLAIM_INTERVAL: Duration = Duration::from_secs(1);
 const PATH_PREFIX: &str = "/v1/leases/";
 
@@ -290,7 +290,7 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
     Ok((StatusCode::NO_CONTENT, members, instances, provisional, ()).into_response())
 }
 
-/// Ends a lease, and with it its instances.
+/// Revokes a lease, and with it its instances.
 #[utoipa::path(
     delete,
     path = "/v1/leases/{lease}",

@@ -42,7 +42,7 @@ const REGISTER_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The session of one connection.
 pub(super) struct ClientSession {
     weak_self: Weak<ClientSession>,
-    /// Unique within the front-end.
+    /// Unique within the protocol adapter.
     pub(super) id: u64,
     pub(super) peer: SocketAddr,
     /// Milliseconds since 1970.

@@ -25,7 +25,7 @@ use super::publisher::ListPublisher;
 use super::stats::DubboCounters;
 use crate::config::ServerConfig;
 
-/// The Dubbo front-end, one for each listening address.
+/// The Dubbo protocol adapter, one for each listening address.
 pub struct DubboFrontend {
     pub(super) member: MemberHandle,
     pub(super) access: Arc<AccessControl>,
@@ -43,7 +43,7 @@ pub struct DubboFrontend {
 }
 
 impl DubboFrontend {
-    /// Creates the front-end of this member.
+    /// Creates the protocol adapter of this member.
     pub fn new(member: MemberHandle, config: Arc<ServerConfig>, access: Arc<AccessControl>) -> Arc<DubboFrontend> {
         Arc::new(DubboFrontend {
             publisher: ListPublisher::new(member.clone()),

@@ -1,4 +1,4 @@
-//! The listening socket of the Dubbo front-end. Exports the registry service under both of its names.
+//! The listening socket of the Dubbo protocol adapter. Exports the registry service under both of its names.
 
 use std::io;
 use std::sync::Arc;

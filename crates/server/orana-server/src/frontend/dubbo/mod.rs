@@ -1,4 +1,4 @@
-//! The front-end for Dubbo's "simple" registry: the service `RegistryService`, called over `dubbo://`. It
+//! The protocol adapter for Dubbo's "simple" registry: the service `RegistryService`, called over `dubbo://`. It
 //! calls subscribers back over their own connections. Applications of Dubbo 2.6 and 2.7 use it as
 //! `dubbo://HOST:9090`.
 //!

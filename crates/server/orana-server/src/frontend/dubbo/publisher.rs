@@ -27,7 +27,7 @@ use super::subscription::ClientSubscription;
 /// Time for which changes are collected before results are updated.
 const COALESCE_DELAY: Duration = Duration::from_millis(20);
 
-/// All queries of the front-end.
+/// All queries of the protocol adapter.
 pub(crate) struct ListPublisher {
     member: MemberHandle,
     pool: UrlPool,

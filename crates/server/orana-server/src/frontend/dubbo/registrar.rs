@@ -23,7 +23,7 @@ pub(super) enum RegisterError {
     /// The member did not execute the write.
     #[error("the registry cannot write now: {0}; retry later")]
     Node(#[from] MemberError),
-    /// The state refused the write.
+    /// The state rejected the write.
     #[error("the registry refused to write `{path}`: {refusal}")]
     Refused { path: Arc<str>, refusal: RefusalReason },
     /// Other clients changed the same nodes at every attempt.
@@ -147,7 +147,7 @@ fn next_write(state: &State, node: &RegistrationNode, owner: Option<LeaseId>, da
     }
 }
 
-/// Returns the first refusal of a write, or of the operations of a multi.
+/// Returns the first rejection of a write, or of the operations of a multi.
 fn first_refusal(outcome: CommandOutcome) -> Result<(), RefusalReason> {
     let CommandEffect::Multi(parts) = outcome.result? else {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Counters of the Dubbo front-end for the metrics.
+//! Counters of the Dubbo protocol adapter for the metrics.
 
 use std::sync::atomic::AtomicU64;
 

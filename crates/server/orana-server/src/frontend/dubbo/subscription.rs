@@ -24,7 +24,7 @@ pub(super) trait NotifyListener: Send + Sync {
 
 /// A subscription of one connection.
 pub(super) struct ClientSubscription {
-    /// Unique within the front-end.
+    /// Unique within the protocol adapter.
     pub(super) id: u64,
     pub(super) query: SubscriptionQuery,
     pub(super) listener: Box<dyn NotifyListener>,

@@ -1,4 +1,4 @@
-//! Tests the Dubbo front-end on a real member with rare client behaviour.
+//! Tests the Dubbo protocol adapter on a real member with rare client behavior.
 
 use std::path::Path;
 use std::sync::{Arc, Barrier};

@@ -48,7 +48,7 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     answer_when_down: |_, reason| unavailable(reason),
 };
 
-/// The front-end of one member.
+/// The protocol adapter of one member.
 pub(crate) struct EurekaFrontend {
     catalog: Arc<Catalog>,
     lists: ListCache,
@@ -56,7 +56,7 @@ pub(crate) struct EurekaFrontend {
 }
 
 impl EurekaFrontend {
-    /// Returns the front-end and its task, which runs until the server stops.
+    /// Returns the protocol adapter and its task, which runs until the server stops.
     pub(crate) fn start(
         catalog: Arc<Catalog>,
         stopping: watch::Receiver<bool>,

@@ -13,7 +13,7 @@ use super::error::EurekaError;
 use super::registrar::{EurekaRegistrar, Renewal, RenewalResult};
 use super::request::InstanceName;
 
-/// Operations that wait for a majority at the same time. Java's servers wait 0.2 s for the answer to 250.
+/// Operations that wait for a quorum at the same time. Java's servers wait 0.2 s for the answer to 250.
 const MAX_CONCURRENT_OPERATIONS: usize = 250;
 /// The newer instances in one answer. Further conflicts have only their status; the next heartbeat repeats them.
 const MAX_RETURNED_INSTANCES: usize = 32;

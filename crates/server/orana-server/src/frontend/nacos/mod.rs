@@ -51,7 +51,7 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     answer_when_down: |_, reason| http::server_down(reason).into_response(),
 };
 
-/// The front-end of one member.
+/// The protocol adapter of one member.
 pub(crate) struct NacosFrontend {
     catalog: Arc<Catalog>,
     access: Arc<AccessControl>,
@@ -62,7 +62,7 @@ pub(crate) struct NacosFrontend {
 }
 
 impl NacosFrontend {
-    /// Returns the front-end and its task, which runs until the server stops.
+    /// Returns the protocol adapter and its task, which runs until the server stops.
     pub(crate) fn start(
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,

@@ -26,7 +26,7 @@ const fn switch(parameter: &'static str, supported: &'static [(&'static str, &'s
 
 const SEARCH: FunctionSwitch = switch("search", &[("GET", "accurate"), ("GET", "blur")]);
 const SHOW: FunctionSwitch = switch("show", &[("GET", "all")]);
-/// Gray releases by rule. Ignoring them would publish to all clients.
+/// Canary releases by rule. Ignoring them would publish to all clients.
 const GRAY_NAME: FunctionSwitch = switch("grayName", &[]);
 const GRAY_RULE: FunctionSwitch = switch("grayRuleExp", &[]);
 
@@ -79,7 +79,7 @@ fn switches_of(path: &str) -> &'static [FunctionSwitch] {
     }
 }
 
-/// The refusal of a request whose parameters select a function that does not exist.
+/// The rejection of a request whose parameters select a function that does not exist.
 pub(super) fn refuse_function(method: &Method, uri: &Uri, parameters: &RequestParameters) -> Option<Response> {
     let verb = if method == Method::HEAD { "GET" } else { method.as_str() };
     let unknown = switches_of(uri.path()).iter().find(|switch| {

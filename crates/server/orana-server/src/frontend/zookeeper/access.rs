@@ -123,7 +123,7 @@ impl ClientConnection {
         })
     }
 
-    /// Answers an `auth` request. Its name can be a user of the server, or only a name in access lists.
+    /// Answers an `auth` request. Its name can be a user of the server, or only a name in ACLs.
     pub(super) fn authenticate(self: &Arc<Self>, xid: i32, request: &AuthRequest<'_>) {
         let (known, super_digest) = (
             self.queue.lock().identities.clone(),
@@ -219,7 +219,7 @@ impl ClientConnection {
                     &String::from_utf8_lossy(token),
                 )
                 .map(|(caller, proof)| {
-                    // For access lists with the scheme `auth`.
+                    // For ACLs with the scheme `auth`.
                     let own = caller.account().map(|account| ClientIdentity {
                         scheme: "sasl".into(),
                         id: account.name.as_str().into(),

@@ -1,4 +1,4 @@
-//! The access lists in the writes of ZooKeeper clients: keeps the nodes open that all applications share, and audits
+//! The ACLs in the writes of ZooKeeper clients: keeps the nodes open that all applications share, and audits
 //! changes of lists.
 
 use std::slice;
@@ -89,7 +89,7 @@ pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction
     }
 }
 
-/// Gives the change of an access list its entry in the audit log.
+/// Gives the change of an ACL its entry in the audit log.
 pub(super) fn audited(action: CommandAction) -> CommandAction {
     let CommandAction::Write(WriteOp::SetAcl { path, acl, version }) = action else {
         return action;

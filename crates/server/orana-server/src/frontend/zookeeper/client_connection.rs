@@ -46,7 +46,7 @@ pub(super) struct ClientConnection {
     pub(super) share: ClientShare,
     /// Set together with `session`.
     stay: OnceLock<ClientStay>,
-    /// A resumed session, until a majority has committed its claim.
+    /// A resumed session, until a quorum has committed its claim.
     pub(super) unclaimed: Mutex<Option<ResumedSession>>,
     /// Set when the client has to wait for the latest writes before it can have a session.
     pub(super) catches_up: AtomicBool,
@@ -312,7 +312,7 @@ impl ClientConnection {
         let _ = self.session.set(session);
     }
 
-    /// Answers a resumed session whose claim no majority can commit now. Its client can read then.
+    /// Answers a resumed session whose claim no quorum can commit now. Its client can read then.
     pub(super) fn resume_without_majority(&self) {
         self.frontend.member.read(|state| {
             let resumed = self.unclaimed.lock().take();
@@ -379,7 +379,7 @@ impl ClientConnection {
         }
     }
 
-    /// Refuses a deferred write that was not submitted.
+    /// Rejects a deferred write that was not submitted.
     pub(super) fn refuse(&self, tag: u64, code: ErrorCode) {
         let mut queue = self.queue.lock();
         queue.resolve(tag, WriteResult::Failed(Some(code)));
@@ -388,7 +388,7 @@ impl ClientConnection {
         self.wakeup.notify();
     }
 
-    /// If no majority answers in time, gives a new client its session before the command is applied. The
+    /// If no quorum answers in time, gives a new client its session before the command is applied. The
     /// client can read then. The command keeps waiting.
     pub(super) fn open_without_majority(&self) {
         self.frontend.member.read(|state| {

@@ -236,7 +236,7 @@ fn with_path(path: &wire::NullableString<'_>, null: RefusalReason, write: impl F
     }
 }
 
-/// Converts an access list. Nearly all clients send the open list, so its texts are shared.
+/// Converts an ACL. Nearly all clients send the open list, so its texts are shared.
 fn acl(list: Option<&[wire::Acl<'_>]>) -> Vec<AclEntry> {
     static OPEN: LazyLock<AclEntry> = LazyLock::new(AclEntry::open);
     let entry = |entry: &wire::Acl<'_>| {

@@ -1,4 +1,4 @@
-//! The task of one connection. It reads and writes the socket, enforces time-outs and decides when the
+//! The task of one connection. It reads and writes the socket, enforces timeouts and decides when the
 //! connection closes. It does not interpret requests.
 
 use std::cell::RefCell;
@@ -40,13 +40,13 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time without a reply after which a client is not in the middle of a series of requests.
 const DRAIN_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
-/// Time after which a new client gets its session although there is no majority. Most elections take less.
+/// Time after which a new client gets its session although there is no quorum. Most elections take less.
 const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
 /// The same if the others are frozen or cut off. This member needs more than a second to notice that.
 const MAX_SESSION_WAIT: Duration = Duration::from_millis(700);
-/// Interval between two checks whether there is a majority after that.
+/// Interval between two checks whether there is a quorum after that.
 const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Time for which a client that may hold a lock waits for a majority. Then it tries another member.
+/// Time for which a client that may hold a lock waits for a quorum. Then it tries another member.
 const CLAIM_TIMEOUT: Duration = Duration::from_millis(1500);
 
 thread_local! {
@@ -61,11 +61,11 @@ enum CloseReason {
     Finished,
     /// The connection had to close at once, for example because another one has taken over its session.
     Aborted,
-    /// The session may hold a lock, and no majority confirms it.
+    /// The session may hold a lock, and no quorum confirms it.
     Unconfirmed,
     /// The client violated the protocol.
     Protocol(ProtocolError),
-    /// A time-out or a limit of the client was exceeded.
+    /// A timeout or a limit of the client was exceeded.
     LimitExceeded(&'static str),
     /// The queued output of all clients exceeded its limit, and this connection had the most.
     UnreadOutput,
@@ -95,7 +95,7 @@ struct ConnectionTask {
     /// When the first bytes of an incomplete request arrived.
     partial_since: Option<Instant>,
     handshake_done: bool,
-    /// The next check whether a new client gets its session without a majority.
+    /// The next check whether a new client gets its session without quorum.
     session_due: Instant,
     accepted: Instant,
     /// Whether the socket accepted all output at the last write.
@@ -304,7 +304,7 @@ impl ConnectionTask {
         }
     }
 
-    /// The next time at which a time-out expires or a delayed event is due.
+    /// The next time at which a timeout expires or a delayed event is due.
     fn deadline(&self, status: &QueueStatus) -> Option<Instant> {
         let handshake = (!self.handshake_done).then(|| self.accepted + self.frontend.config.handshake_timeout);
         let stalled = (status.backlogged && !self.flushed).then_some(self.progress + STALL_TIMEOUT);
@@ -358,7 +358,7 @@ impl ConnectionTask {
             .then_some(CloseReason::LimitExceeded("the client has not read replies for 30 s"))
     }
 
-    /// Gives the client its session if no majority answers, unless the session may hold a lock.
+    /// Gives the client its session if no quorum answers, unless the session may hold a lock.
     fn stop_waiting_for_majority(&self, now: Instant) -> Option<CloseReason> {
         let member = &self.frontend.member;
         let unclaimed = self.connection.unclaimed.lock();

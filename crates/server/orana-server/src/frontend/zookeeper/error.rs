@@ -1,10 +1,10 @@
-//! Maps refusals and failures of the member to ZooKeeper's error codes.
+//! Maps rejections and failures of the member to ZooKeeper's error codes.
 
 use orana_member::MemberError;
 use orana_state::RefusalReason;
 use orana_wire::zookeeper::ErrorCode;
 
-/// The error code of a refused write.
+/// The error code of a rejected write.
 pub(super) fn refusal_code(refusal: RefusalReason) -> ErrorCode {
     match refusal {
         RefusalReason::NoNode => ErrorCode::NoNode,

@@ -62,7 +62,7 @@ impl FourLetterReport<'_> {
     fn render(&self, word: &str) -> String {
         match word {
             "ruok" => "imok".into(),
-            // A cluster of one has a majority, unless its disk does not work.
+            // A cluster of one has quorum, unless its disk does not work.
             "isro" => {
                 if !self.frontend.member.has_majority() {
                     "ro".into()
@@ -270,7 +270,7 @@ impl FourLetterReport<'_> {
         )
     }
 
-    /// The other front-ends have watches, too, but they are no clients of this port.
+    /// The other protocol adapters have watches, too, but they are no clients of this port.
     fn watch_count(&self) -> usize {
         self.open_connections().iter().map(|one| one.watch_count()).sum()
     }

@@ -17,7 +17,7 @@ use super::response_queue::CloseState;
 use super::stats::ZooKeeperCounters;
 use crate::config::ServerConfig;
 
-/// The ZooKeeper front-end, one for each listening address.
+/// The ZooKeeper protocol adapter, one for each listening address.
 pub struct ZooKeeperFrontend {
     pub(super) member: MemberHandle,
     pub(super) access: Arc<orana_access::AccessControl>,
@@ -41,7 +41,7 @@ pub struct ZooKeeperFrontend {
 }
 
 impl ZooKeeperFrontend {
-    /// Creates the front-end of this member.
+    /// Creates the protocol adapter of this member.
     pub fn new(
         member: MemberHandle,
         config: Arc<ServerConfig>,

@@ -1,4 +1,4 @@
-//! The ZooKeeper front-end. It serves unmodified ZooKeeper clients.
+//! The ZooKeeper protocol adapter. It serves unmodified ZooKeeper clients.
 //!
 //! ```text
 //!  listener ─▶ connection task ─▶ request ─┬▶ command ─▶ member ─▶ outcome ─┐

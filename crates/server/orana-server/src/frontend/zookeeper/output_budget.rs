@@ -1,5 +1,5 @@
 //! Accounts for the memory of output that clients have not read yet, over all connections. A shared
-//! response counts once, and only after the response cache has dropped it. The front-end decides which
+//! response counts once, and only after the response cache has dropped it. The protocol adapter decides which
 //! connection to close.
 
 use std::sync::Arc;

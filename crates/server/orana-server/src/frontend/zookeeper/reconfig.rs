@@ -74,7 +74,7 @@ impl ClientConnection {
 }
 
 impl ReconfigTask {
-    /// The checks have the order of ZooKeeper, because the client sees the first refusal.
+    /// The checks have the order of ZooKeeper, because the client sees the first rejection.
     async fn run(&self, member: &MemberHandle) -> Result<(), ReconfigRefusal> {
         if !member.has_other_members() {
             return Err((ErrorCode::Unimplemented, "this server is the only member".to_owned()));

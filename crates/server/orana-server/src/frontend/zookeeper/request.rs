@@ -44,7 +44,7 @@ pub(super) enum ProtocolError {
     Auth,
 }
 
-/// A read that waits to be answered together with its neighbours.
+/// A read that waits to be answered together with its neighbors.
 struct PendingRead<'b> {
     xid: i32,
     request: Result<ClientRequest<'b>, ErrorCode>,
@@ -97,7 +97,7 @@ impl ClientConnection {
         let decision = session::decide_connect(&self.frontend.member, &self.frontend.config, &request);
         let needs_latest_state = match decision {
             ConnectDecision::ClientAhead | ConnectDecision::SessionExpired => true,
-            // The claim is refused unless it follows the one that another member has just committed.
+            // The claim is rejected unless it follows the one that another member has just committed.
             ConnectDecision::Resumed(_) => self.frontend.member.has_majority(),
             _ => false,
         };
@@ -150,8 +150,8 @@ impl ClientConnection {
         Ok(used)
     }
 
-    /// Takes over a session. The client gets its response after a majority has committed the claim, so that its
-    /// previous connection cannot write any more. Without a majority, only a session that may hold a lock waits.
+    /// Takes over a session. The client gets its response after a quorum has committed the claim, so that its
+    /// previous connection cannot write any more. Without quorum, only a session that may hold a lock waits.
     fn resume(&self, resumed: ResumedSession) {
         let member = &self.frontend.member;
         let lease = resumed.session.lease;
@@ -184,7 +184,7 @@ impl ClientConnection {
         true
     }
 
-    /// Returns false if no majority has answered in time.
+    /// Returns false if no quorum has answered in time.
     async fn catch_up(&self) -> bool {
         let catching_up = self.frontend.member.catch_up();
         matches!(tokio::time::timeout(CATCH_UP_TIMEOUT, catching_up).await, Ok(Ok(())))
@@ -359,14 +359,14 @@ impl ClientConnection {
         Ok(is_write)
     }
 
-    /// Whether the session has no entry in the log, because there is no majority.
+    /// Whether the session has no entry in the log, because there is no quorum.
     fn has_unwritten_session(&self) -> bool {
         let session = self.session.get();
         session.is_some_and(|session| session.deadline.unwritten_secret().is_some())
             && !self.frontend.member.has_majority()
     }
 
-    /// Closes the session without waiting for a majority. It owns nothing, and expires after it was written.
+    /// Closes the session without waiting for a quorum. It owns nothing, and expires after it was written.
     fn close_unwritten_session(&self, xid: i32) {
         let zxid = self.frontend.member.read(|state| state.zxid().0);
         let mut queue = self.queue.lock();

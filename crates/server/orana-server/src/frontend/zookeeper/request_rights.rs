@@ -1,4 +1,4 @@
-//! Decides whether the role and the grants of a client allow a request. The access lists of nodes apply in addition.
+//! Decides whether the role and the grants of a client allow a request. The ACLs of nodes apply in addition.
 
 use std::sync::Arc;
 

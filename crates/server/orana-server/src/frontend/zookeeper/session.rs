@@ -1,5 +1,5 @@
 //! ZooKeeper sessions. A session is a lease in the replicated state. Opening one is a command; resuming
-//! one only changes the connection that holds it. Without a majority, a new client gets its session before
+//! one only changes the connection that holds it. Without quorum, a new client gets its session before
 //! the command is applied, so that it can read.
 
 use std::sync::Arc;
@@ -66,7 +66,7 @@ pub(super) fn decide_connect(
             return ConnectDecision::SessionExpired;
         }
         let period_ms = timeout_ms;
-        // A cluster of one has no majority while its disk does not work.
+        // A cluster of one has no quorum while its disk does not work.
         let drawn = (member.has_other_members() || !member.has_majority()).then(getrandom::u64);
         let grant = match drawn {
             // The client can have the session before the command is applied.

@@ -1,4 +1,4 @@
-//! Counters of the ZooKeeper front-end for the four-letter words and the metrics.
+//! Counters of the ZooKeeper protocol adapter for the four-letter words and the metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

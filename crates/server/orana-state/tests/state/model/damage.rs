@@ -1,4 +1,4 @@
-//! Decoding damaged snapshots must return an error. It must never panic or return a wrong state.
+//! Decoding corrupted snapshots must return an error. It must never panic or return a wrong state.
 
 use std::sync::LazyLock;
 

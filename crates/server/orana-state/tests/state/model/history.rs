@@ -39,7 +39,7 @@ fn a_long_history_with_a_large_tree_agrees_with_the_model() {
     }
 }
 
-/// Checks that the scripts cover all effects and refusals. Otherwise the comparisons would prove little.
+/// Checks that the scripts cover all effects and rejections. Otherwise the comparisons would prove little.
 #[test]
 fn the_scripts_cover_every_effect_and_every_refusal() {
     let mut runner = TestRunner::deterministic();

@@ -1,5 +1,5 @@
 //! Property tests with random histories. They compare the state with a simple model, with the state
-//! restored from a snapshot or a replay, and with states decoded from damaged snapshots. A failure prints
+//! restored from a snapshot or a replay, and with states decoded from corrupted snapshots. A failure prints
 //! the shortest script that reproduces it. `PROPTEST_CASES=10000` runs more cases.
 
 mod compare;

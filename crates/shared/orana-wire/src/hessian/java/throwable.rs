@@ -132,7 +132,7 @@ impl Exception {
     }
 }
 
-/// All fields of `Throwable`. dubbo-go needs all four to recognise an exception of an unknown class.
+/// All fields of `Throwable`. dubbo-go needs all four to recognize an exception of an unknown class.
 const THROWABLE_FIELDS: [&str; 4] = ["suppressedExceptions", "stackTrace", "cause", "detailMessage"];
 
 fn write_throwable_fields(

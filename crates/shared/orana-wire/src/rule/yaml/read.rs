@@ -49,7 +49,7 @@ enum PartialCollection {
     Sequence(Vec<YamlNode>),
     Mapping {
         entries: Vec<YamlEntry>,
-        /// The index of each key in `entries`, for fast look-ups.
+        /// The index of each key in `entries`, for fast lookups.
         known: HashMap<YamlScalar, usize>,
         key: Option<(TextPosition, YamlScalar)>,
     },

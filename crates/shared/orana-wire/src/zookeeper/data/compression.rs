@@ -35,7 +35,7 @@ impl SnapshotCompression {
     /// The content of a file.
     ///
     /// # Errors
-    /// If the compressed data are damaged, or expand to more than `max_bytes`.
+    /// If the compressed data are corrupted, or expand to more than `max_bytes`.
     pub fn decompress(self, file: Vec<u8>, max_bytes: u64) -> Result<Vec<u8>, DataError> {
         match self {
             SnapshotCompression::None => Ok(file),

@@ -20,7 +20,7 @@ pub type AccessList = Arc<[Acl<'static>]>;
 pub struct Database {
     /// The last transaction.
     pub zxid: i64,
-    /// The time-out of each session in milliseconds, by its id.
+    /// The timeout of each session in milliseconds, by its id.
     pub sessions: BTreeMap<i64, i32>,
     /// The nodes by path, so each parent comes before its children. The path of the root is empty.
     pub nodes: BTreeMap<String, StoredNode>,

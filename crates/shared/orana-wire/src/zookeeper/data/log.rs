@@ -43,7 +43,7 @@ impl<'a> LogReader<'a> {
     /// The next transaction, or `None` after the last complete one.
     ///
     /// # Errors
-    /// If a record is damaged. The server has acknowledged such a record, so it must not be skipped.
+    /// If a record is corrupted. The server has acknowledged such a record, so it must not be skipped.
     pub fn next_transaction(&mut self) -> Result<Option<Transaction<'a>>, DataError> {
         let damaged = DataError::DamagedRecord(self.length - self.rest.len());
         match CompleteRecord::at_start_of(self.rest) {

@@ -38,13 +38,13 @@ pub enum DataError {
     /// A checksum of a snapshot is wrong.
     #[error("the checksum is wrong")]
     Checksum,
-    /// A compressed snapshot is damaged or too large.
+    /// A compressed snapshot is corrupted or too large.
     #[error("cannot decompress the file: {0}")]
     Compression(String),
     /// A snapshot has a node without its parent, or the same node twice.
     #[error("the node `{0}` has no place in the tree")]
     MisplacedNode(String),
-    /// A record of a log is damaged, and is not the incomplete last one.
+    /// A record of a log is corrupted, and is not the incomplete last one.
     #[error("the transaction at byte {0} is damaged")]
     DamagedRecord(usize),
     /// A transaction is of a kind that ZooKeeper 3.9 does not have.

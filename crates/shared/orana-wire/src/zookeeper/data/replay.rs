@@ -75,7 +75,7 @@ impl Replay {
         self.database.zxid
     }
 
-    /// Notes that the server had reached `zxid`, for instance because a damaged snapshot has this name.
+    /// Notes that the server had reached `zxid`, for instance because a corrupted snapshot has this name.
     pub fn expect_zxid(&mut self, zxid: i64) {
         self.reached_zxid = self.reached_zxid.max(zxid);
     }

@@ -59,7 +59,7 @@ pub struct DecodedSnapshot {
 /// Decodes a snapshot. `zxid` is the number in the name of its file.
 ///
 /// # Errors
-/// If the snapshot is incomplete or damaged.
+/// If the snapshot is incomplete or corrupted.
 pub fn decode_snapshot(file: &[u8], zxid: i64) -> Result<DecodedSnapshot, DataError> {
     let mut reader = RecordReader::new(file);
     reader.read::<FileHeader>()?.expect_magic(MAGIC)?;
@@ -73,7 +73,7 @@ pub fn decode_snapshot(file: &[u8], zxid: i64) -> Result<DecodedSnapshot, DataEr
 
     let changes = nodes.values().map(|node| node.stat.mzxid.max(node.stat.pzxid));
     let mut reached_zxid = changes.fold(zxid, i64::max);
-    // Each of the two later parts can be switched off, and only the length tells which ones are there.
+    // Each of the two later parts can be disabled, and only the length tells which ones are there.
     if reader.rest().len() >= DigestRecord::MIN_LEN + SEAL_BYTES {
         reached_zxid = reached_zxid.max(reader.read::<DigestRecord>()?.zxid);
         check_seal(file, &mut reader)?;

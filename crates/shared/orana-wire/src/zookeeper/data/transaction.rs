@@ -56,7 +56,7 @@ pub struct Transaction<'a> {
 /// A change of the database. It names results instead of differences, so it can be applied twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TreeEdit<'a> {
-    /// Opens the session of the header, with this time-out in milliseconds.
+    /// Opens the session of the header, with this timeout in milliseconds.
     OpenSession(i32),
     /// Closes the session of the header and deletes its nodes.
     CloseSession,
@@ -132,7 +132,7 @@ fn read_multi<'a>(reader: &mut RecordReader<'a>, session: i64) -> Result<Vec<Tre
     Ok(edits)
 }
 
-/// Since 3.6, the paths of the session's nodes follow. They can be switched off, and so can the digest after them.
+/// Since 3.6, the paths of the session's nodes follow. They can be disabled, and so can the digest after them.
 fn read_closing<'a>(reader: &mut RecordReader<'a>) -> Vec<TreeEdit<'a>> {
     let mut edits = Vec::new();
     let mut after_paths = reader.clone();

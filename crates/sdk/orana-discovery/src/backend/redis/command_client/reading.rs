@@ -45,7 +45,7 @@ impl RedisCommandClient {
         Ok(())
     }
 
-    /// Reads keys into a watch list, and refuses those that cannot be read. Keeps the last known content of
+    /// Reads keys into a watch list, and rejects those that cannot be read. Keeps the last known content of
     /// a key. With `report`, the watches are notified even without a change. Returns an error for each key
     /// that could not be read.
     pub(in crate::backend::redis) async fn read_keys(

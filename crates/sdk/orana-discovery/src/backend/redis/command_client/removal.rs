@@ -13,7 +13,7 @@ use crate::backend::redis::clock::millis;
 use crate::backend::redis::failure::RedisConnectionError;
 use crate::backend::redis::registrations::RedisRegistrations;
 
-/// Prefix of the key that locks the clean-up. It is outside of every registry's root, so that it is not
+/// Prefix of the key that locks the cleanup. It is outside of every registry's root, so that it is not
 /// taken for a service.
 const CLEANER_LOCK_PREFIX: &str = "orana:registry:cleaner:";
 
@@ -41,7 +41,7 @@ impl RedisCommandClient {
     /// more renewal interval, so that registrants with a slow clock do not lose theirs.
     pub(in crate::backend::redis) async fn remove_expired(&mut self) -> Result<usize, RedisConnectionError> {
         let renewal = millis(self.settings.renewal_interval());
-        // Shorter than the renewal interval, so that our own lock has expired at the next clean-up.
+        // Shorter than the renewal interval, so that our own lock has expired at the next cleanup.
         let lock = format!("{CLEANER_LOCK_PREFIX}{}", self.settings.root);
         let lifetime = (renewal * 9 / 10).max(1);
         let lock_command = cmd("SET").arg(&lock).arg("1").arg("NX").arg("PX").arg(lifetime).take();

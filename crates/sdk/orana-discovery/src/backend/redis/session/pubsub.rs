@@ -39,7 +39,7 @@ impl RedisSession<'_> {
                 self.channels.extend(batch.iter().cloned());
                 continue;
             }
-            // The server refuses the command because of a single channel.
+            // The server rejects the command because of a single channel.
             for channel in batch {
                 match self
                     .pubsub

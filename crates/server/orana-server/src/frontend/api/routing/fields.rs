@@ -109,7 +109,7 @@ impl FieldTable {
                 .map_err(|error| ApiError::new(StatusCode::BAD_REQUEST, format!("invalid body: {error}")))?;
             for (name, value) in body {
                 let name = name.replace('-', "_");
-                // An unknown field is refused even without a value.
+                // An unknown field is rejected even without a value.
                 if !value.is_null() || !self.has(&name) {
                     fields.values.insert(name, value);
                 }

@@ -47,7 +47,7 @@ pub(super) enum RouteAccess {
     RoleOrDrainer(Role),
     /// Viewers, but no guests, because the route shows configurations or what other clients have done.
     ViewerButNoGuest,
-    /// Administrators. Until there is one, also processes of the server's own user on its machine.
+    /// Administrators. Until there is one, also processes of the server's own user on its host.
     AdminOrServerUser(RequestGuard),
 }
 
@@ -98,7 +98,7 @@ impl RouteAccess {
                 } else {
                     guard.check_server_user(head)?;
                 }
-                // A web page on the server's machine can send a form to any address, but not JSON.
+                // A web page on the server's host can send a form to any address, but not JSON.
                 if head.method == Method::POST && !is_json(&head.headers) {
                     let detail = "this request needs the header `Content-Type: application/json`";
                     return Err(ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));

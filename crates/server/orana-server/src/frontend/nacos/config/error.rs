@@ -16,7 +16,7 @@ pub(crate) enum ConfigError {
     /// Other clients changed the configuration at every attempt.
     #[error("other clients keep changing this configuration; retry later")]
     Contested,
-    /// The state refused the write, or a record cannot be read.
+    /// The state rejected the write, or a record cannot be read.
     #[error("{0}")]
     Failed(String),
     /// The request concerns something that this server cannot do.

@@ -88,7 +88,7 @@ pub(crate) async fn publish(
     Ok(catalog.publish(caller, id, &translated).await?)
 }
 
-/// Removes a configuration, or its gray release for `audience`. An unknown one is no error.
+/// Removes a configuration, or its canary release for `audience`. An unknown one is no error.
 pub(crate) async fn remove(
     catalog: &Catalog,
     caller: &Caller,

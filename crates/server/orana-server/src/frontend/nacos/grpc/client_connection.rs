@@ -28,13 +28,13 @@ const LABEL_PREFIX: &str = "app_";
 /// Of a key with its value.
 const MAX_LABEL_BYTES: usize = 256;
 
-/// An open connection after its set-up.
+/// An open connection after its setup.
 pub(super) struct ClientConnection {
     pub(super) peer: SocketAddr,
     /// The address that the client has named, or else that of the connection.
     pub(super) address: String,
     pub(super) setup: ConnectionSetup,
-    /// The labels that a gray release can select, as `KEY=VALUE`.
+    /// The labels that a canary release can select, as `KEY=VALUE`.
     gray_labels: Arc<[String]>,
     /// The tag of the latest request to listen to configurations.
     pub(super) config_tag: Mutex<String>,

@@ -1,4 +1,4 @@
-//! The stream of one client. Sends the requests of the server, and receives set-up and acknowledgements. The
+//! The stream of one client. Sends the requests of the server, and receives setup and acknowledgments. The
 //! connection counts as open as long as this stream exists.
 
 use std::net::SocketAddr;
@@ -46,7 +46,7 @@ impl ClientStream {
         }
     }
 
-    /// Processes a message of the client. Returns false if the server refuses it.
+    /// Processes a message of the client. Returns false if the server rejects it.
     fn receive(&mut self, message: &[u8]) -> bool {
         let read = Payload::read(message).and_then(|payload| Ok((ClientMessage::read(&payload)?, payload)));
         let (message, payload) = match read {

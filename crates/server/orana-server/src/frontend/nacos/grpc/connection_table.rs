@@ -15,7 +15,7 @@ use super::client_connection::ClientConnection;
 /// Interval at which all connections are looked at.
 const SUPERVISION_INTERVAL: Duration = Duration::from_secs(1);
 
-/// All connections after their set-up.
+/// All connections after their setup.
 pub(super) struct ConnectionTable {
     pub(super) member: MemberHandle,
     connections: Mutex<HashMap<SocketAddr, Arc<ClientConnection>, RandomState>>,

@@ -172,7 +172,7 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: FuzzyWatchRequ
     let watch = {
         let mut watches = connection.fuzzy_watches.lock();
         if request.is_cancelled {
-            // The Java client fails on a list for a pattern that it has cancelled.
+            // The Java client fails on a list for a pattern that it has canceled.
             if let Some(watch) = watches.remove(pattern) {
                 *watch.keys.lock() = WatchedKeys::default();
                 connection.pushes.remove(&Push::Fuzzy(watch));
@@ -263,7 +263,7 @@ pub(super) async fn update_watches(frontend: &NacosGrpcFrontend) {
     }
 }
 
-/// Changes the keys of a watch and queues its messages, unless the client has cancelled it in the meantime.
+/// Changes the keys of a watch and queues its messages, unless the client has canceled it in the meantime.
 fn change_watch(connection: &ClientConnection, watch: Arc<FuzzyWatch>, change: impl FnOnce(&mut WatchedKeys)) {
     let watches = connection.fuzzy_watches.lock();
     if watches.get(&watch.pattern) == Some(&watch) {

@@ -1,6 +1,6 @@
 //! Serves Nacos clients over gRPC. There is one message type with a JSON body, and there are two methods: one
 //! for requests of the client, and a stream for requests of the server, which carries the client's
-//! acknowledgements. HTTP/2 is that of `orana-rpc`.
+//! acknowledgments. HTTP/2 is that of `orana-rpc`.
 //!
 //! ```text
 //!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ catalog

@@ -22,7 +22,7 @@ use crate::traffic::TrafficCounters;
 
 /// Time in which a client acknowledges a request.
 const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Number of requests in a row without an acknowledgement after which the connection is closed.
+/// Number of requests in a row without an acknowledgment after which the connection is closed.
 const MAX_FAILURES: u32 = 50;
 
 static SENT_LISTS: AtomicU64 = AtomicU64::new(0);
@@ -76,9 +76,9 @@ struct QueueState {
     waiting: VecDeque<Push>,
     /// The entries of `waiting`, with the time of their cause.
     queued: HashMap<Push, Instant, RandomState>,
-    /// Requests without an acknowledgement, by id.
+    /// Requests without an acknowledgment, by id.
     sent: HashMap<u64, (Push, Instant), RandomState>,
-    /// Since the last acknowledgement.
+    /// Since the last acknowledgment.
     failures: u32,
     is_closed: bool,
     waker: Option<Waker>,
@@ -200,7 +200,7 @@ impl PushQueue {
             Push::Service(_) => _ = SENT_LISTS.fetch_add(1, Ordering::Relaxed),
             _ => {}
         }
-        // An older request about the same thing needs no acknowledgement any more.
+        // An older request about the same thing needs no acknowledgment any more.
         if !state.sent.is_empty() {
             state.sent.retain(|_, (sent, _)| *sent != next);
         }
@@ -258,7 +258,7 @@ impl QueueState {
             self.is_closed = true;
             return self.wake();
         }
-        // A client that does not answer the first two is recognised by its silence. Not all clients know the third.
+        // A client that does not answer the first two is recognized by its silence. Not all clients know the third.
         if !matches!(push, Push::Abilities | Push::Detection | Push::Reset) {
             self.push(push, Instant::now());
         }

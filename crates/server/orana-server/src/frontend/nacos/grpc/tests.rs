@@ -1,4 +1,4 @@
-//! Tests the front-end on a real member, without sockets.
+//! Tests the protocol adapter on a real member, without sockets.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;

@@ -38,7 +38,7 @@ impl ConnectionIds {
 }
 
 /// The connections of this member, and a value for each selected instance and the id of its client. The
-/// answer concerns all services, so an account with patterns is refused.
+/// answer concerns all services, so an account with patterns is rejected.
 async fn select_instances<T: Send + 'static>(
     request: &NamingRequest,
     select: impl Fn(String, PublishedInstance) -> Option<T> + Send + 'static,

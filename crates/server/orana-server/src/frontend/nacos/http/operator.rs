@@ -13,7 +13,7 @@ use super::instance::change_instance;
 use crate::frontend::nacos::grpc::push_counts;
 use crate::frontend::nacos::naming::{BeatSchedule, NamingError};
 
-/// The version of Nacos whose behaviour clients can expect.
+/// The version of Nacos whose behavior clients can expect.
 pub(super) const NACOS_VERSION: &str = "2.5.1";
 /// Lifetime of a token in seconds. Clients log in again before it ends.
 const TOKEN_TTL: u32 = 18_000;

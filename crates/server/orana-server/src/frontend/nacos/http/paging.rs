@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::parameters::RequestParameters;
 use crate::frontend::nacos::naming::NamingError;
 
-/// A longer page is refused. If it were cut, a tool would take it for the last one.
+/// A longer page is rejected. If it were cut, a tool would take it for the last one.
 pub(crate) const MAX_PAGE_ROWS: usize = 10_000;
 
 /// One page of a list.

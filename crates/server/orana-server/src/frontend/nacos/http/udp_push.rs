@@ -220,7 +220,7 @@ impl UdpPushTask {
     }
 }
 
-/// For IPv4 and IPv6, if the machine has both.
+/// For IPv4 and IPv6, if the host has both.
 async fn open_socket() -> Option<UdpSocket> {
     let both = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).await;
     let opened = match both {

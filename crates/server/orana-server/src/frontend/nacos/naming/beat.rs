@@ -64,7 +64,7 @@ impl NamingService {
     /// to register the instance again.
     ///
     /// # Errors
-    /// If the beat would not count, or the client must look for the majority first. It tries another member then.
+    /// If the beat would not count, or the client must look for quorum first. It tries another member then.
     pub(crate) fn renew(
         &self,
         caller: &Caller,

@@ -88,7 +88,7 @@ pub(super) fn registration(
 /// The registration of an instance in another Nacos, as a copy that its own one replaces.
 ///
 /// # Errors
-/// The reason why Nacos would refuse the names or the instance.
+/// The reason why Nacos would reject the names or the instance.
 pub(crate) fn imported_registration(
     namespace: &str,
     service: &str,

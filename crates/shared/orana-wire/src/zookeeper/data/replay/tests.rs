@@ -32,7 +32,7 @@ fn parent_of(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
-/// The edits that a server logs for a request, or none if it refuses it.
+/// The edits that a server logs for a request, or none if it rejects it.
 fn edits_of(database: &Database, action: u8, path: &'static str) -> Vec<TreeEdit<'static>> {
     let has_children = database.nodes.keys().any(|other| parent_of(other) == path);
     let parent = database.nodes.get(parent_of(path));
