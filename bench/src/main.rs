@@ -59,7 +59,7 @@ struct RunArguments {
 
 #[derive(Subcommand)]
 enum BenchCommand {
-    /// Measure the server's memory for each provider through each protocol, and write docs/reference/performance/fleet.md
+    /// Measure the server's memory per provider through each protocol, and write docs/reference/performance/fleet.md
     Fleet {
         /// Register only a few providers, to check that the benchmark works
         #[arg(long)]

@@ -208,7 +208,7 @@ impl SitePair {
         loop {
             let links = self.east.api.send(&ListSites {}).await?.links;
             let link = links.first().context("the link is gone")?;
-            ensure!(link.state != LinkState::Refused, "the link is refused: {link:?}");
+            ensure!(link.state != LinkState::Refused, "the link is rejected: {link:?}");
             if link.state == LinkState::Following && link.shown_count == instance_count {
                 return Ok(started_at.elapsed());
             }

@@ -11,7 +11,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'Prometheus reaches no member of {{ $labels.job }}.'
+          summary: 'Prometheus cannot reach any member of {{ $labels.job }}.'
           runbook: docs/operate/monitoring.md#oranadown
 
       - alert: OranaMemberMissing
@@ -27,7 +27,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.job }} has no majority. Writes have stopped, except for provisional registrations.'
+          summary: '{{ $labels.job }} has lost quorum. Writes have stopped, except for provisional registrations.'
           runbook: docs/operate/monitoring.md#oranamajoritylost
 
       - alert: OranaMemberCutOff
@@ -37,7 +37,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: 'Member {{ $labels.instance }} has no contact to the majority.'
+          summary: 'Member {{ $labels.instance }} has lost quorum.'
           runbook: docs/operate/monitoring.md#oranamembercutoff
 
       - alert: OranaMemberRestarts
@@ -66,7 +66,7 @@ groups:
         expr: increase(orana_request_panics_total[15m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'Member {{ $labels.instance }} has met a fault in Orana.'
+          summary: 'Member {{ $labels.instance }} has hit a bug in Orana.'
           runbook: docs/operate/monitoring.md#oranapanic
 
   - name: orana-storage
@@ -85,14 +85,14 @@ groups:
         expr: orana_disk_writes_refused == 1
         labels: {severity: critical}
         annotations:
-          summary: 'Member {{ $labels.instance }} refuses writes, because its disk is full.'
+          summary: 'Member {{ $labels.instance }} rejects writes, because its disk is full.'
           runbook: docs/operate/monitoring.md#oranadiskfull
 
       - alert: OranaDiskFailed
         expr: orana_disk_failed == 1
         labels: {severity: critical}
         annotations:
-          summary: 'The disk of member {{ $labels.instance }} does not work.'
+          summary: 'The disk of member {{ $labels.instance }} is failing.'
           runbook: docs/operate/monitoring.md#oranadiskfailed
 
       - alert: OranaDiskSlow
@@ -108,7 +108,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The data of {{ $labels.job }} take {{ $value | humanizePercentage }} of their limit.'
+          summary: 'The data of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its limit.'
           runbook: docs/operate/monitoring.md#oranastatenearlyfull
 
       - alert: OranaCertificateExpires
@@ -155,7 +155,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} clients of {{ $labels.job }} may have ended, and their instances stay listed.'
+          summary: '{{ $value }} clients of {{ $labels.job }} may have exited, and their instances stay listed.'
           runbook: docs/operate/monitoring.md#oranaexpiryheldback
 
       - alert: OranaConnectionsNearLimit
@@ -173,7 +173,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Member {{ $labels.instance }} refuses clients at a limit.'
+          summary: 'Member {{ $labels.instance }} rejects clients at a limit.'
           runbook: docs/operate/monitoring.md#oranaclientsrefused
 
       - alert: OranaRequestsFail
@@ -195,7 +195,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Member {{ $labels.instance }} needs {{ $value | humanizeDuration }} to tell {{ $labels.frontend }} clients of a change.'
+          summary: 'Member {{ $labels.instance }} takes {{ $value | humanizeDuration }} to notify {{ $labels.frontend }} clients of a change.'
           runbook: docs/operate/monitoring.md#oranapushesslow
 
       - alert: OranaLoginsFail

@@ -115,7 +115,7 @@ pub fn wait_for_new_voters(cluster: &mut TestCluster, count: usize) -> Result<()
         let members = cluster.running().into_iter();
         let said = members.map(|number| {
             let log = cluster.server(number).log();
-            health::lines(log, 0, &["takes part in majorities"]).len()
+            health::lines(log, 0, &["was promoted to voter"]).len()
         });
         let found: usize = said.sum();
         ensure!(found >= count, "{found} of {count} new members vote");

@@ -243,7 +243,7 @@ impl Drop for PageMachines {
         for machine in &mut self.running {
             // The end of its input ends the server of a host.
             if let Err(error) = machine.stop(TIMEOUT) {
-                eprintln!("the machine {} has not stopped: {error:#}", machine.name());
+                eprintln!("the host {} has not stopped: {error:#}", machine.name());
             }
         }
     }

@@ -117,7 +117,7 @@ impl fmt::Display for RawError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RawError::Closed => write!(out, "the server closed the connection"),
-            RawError::Silent(time) => write!(out, "no answer within {time:?}"),
+            RawError::Silent(time) => write!(out, "no response within {time:?}"),
             RawError::Refused => write!(out, "the server refused the session"),
             RawError::Socket(error) => write!(out, "{error}"),
             RawError::Frame(error) => write!(out, "{error}"),

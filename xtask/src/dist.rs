@@ -73,7 +73,7 @@ fn require_tools(platform: Platform) -> Result<()> {
     for (program, package) in [("readelf", "binutils"), ("dpkg-deb", "dpkg"), ("rpmbuild", "rpm")] {
         ensure!(
             succeeds(Command::new(program).arg("--version")),
-            "this machine lacks `{program}`; install the package `{package}`"
+            "this host lacks `{program}`; install the package `{package}`"
         );
     }
     program::require_emulator(platform)

@@ -154,7 +154,7 @@ pub(crate) fn require(tier: RequiredBy) -> Result<()> {
     let missing: Vec<&str> = missing(tier).map(|requirement| requirement.package).collect();
     ensure!(
         missing.is_empty(),
-        "this machine lacks {}; `cargo xtask doctor --install` installs all of them but Go",
+        "this host lacks {}; `cargo xtask doctor --install` installs all of them but Go",
         missing.join(", ")
     );
     Ok(())

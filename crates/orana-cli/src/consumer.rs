@@ -138,7 +138,7 @@ impl ConsumerArgs {
             return Err(error);
         }
         print::note(format_args!(
-            "warning: `dubbo.properties` of the configuration centre is ignored, because it cannot be read: {error}"
+            "warning: `dubbo.properties` of the config center is ignored, because it cannot be read: {error}"
         ));
         Ok(application)
     }

@@ -135,7 +135,7 @@ impl NacosApi {
         if let Some((user, password)) = credentials(url) {
             let account = fields([("username", &user), ("password", &password)]);
             let answered = api.ask_both(Method::POST, [LOGIN_V1, LOGIN_V3], &account).await;
-            let (_, answer) = answered.map_err(|error| denied(error, "refuses the user and the password"))?;
+            let (_, answer) = answered.map_err(|error| denied(error, "rejects the username or password"))?;
             // A server without users may answer with anything.
             let login: Login = serde_json::from_slice(&answer).unwrap_or_default();
             api.token = Some(login.access_token);
@@ -224,6 +224,6 @@ fn decode<T: DeserializeOwned>(path: &str, body: &[u8]) -> Result<T, CommandErro
 }
 
 fn unexpected(path: &str, reason: impl std::fmt::Display) -> CommandError {
-    let message = format!("the server does not answer like Nacos: `{path}`: {reason}");
+    let message = format!("the server does not respond like Nacos: `{path}`: {reason}");
     CommandError::new(FailureKind::Failed, message)
 }

@@ -8,7 +8,7 @@ use crate::failure::{CommandError, FailureKind};
 
 /// The password of a user: from ORANA_PASSWORD, or else from standard input.
 pub(crate) fn of_user(user: &str) -> Result<String, CommandError> {
-    std::env::var("ORANA_PASSWORD").or_else(|_| ask(&format!("Password of {user}")))
+    std::env::var("ORANA_PASSWORD").or_else(|_| ask(&format!("Password for {user}")))
 }
 
 /// Reads one line of standard input. A terminal shows `prompt` and hides the input.

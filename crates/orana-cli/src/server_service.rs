@@ -212,7 +212,7 @@ pub(crate) fn service_notes(service: &Service) -> Vec<String> {
     let ignored = service.ignored.iter();
     let ignored = ignored.map(|entry| {
         format!(
-            "note: an entry of `{id}` is no provider: {}: `{}`",
+            "note: an entry of `{id}` is not a provider: {}: `{}`",
             entry.reason, entry.name
         )
     });

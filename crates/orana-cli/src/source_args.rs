@@ -43,7 +43,7 @@ impl SourceArgs {
     pub(crate) fn other_products_for(&self, name: &ServiceName) -> Result<Option<Registries>, CommandError> {
         let products = self.other_products();
         if products.is_some() && (name.namespace.is_some() || name.registry_group.is_some()) {
-            let message = "with another registry, its URL names group and namespace; leave out the part with `@`";
+            let message = "with another registry, its URL names group and namespace; omit the part with `@`";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         Ok(products)

@@ -12,7 +12,7 @@ use crate::print;
 /// The directory in `zookeeper-data:DIR`; `None` for any other address.
 pub(crate) fn directory_of(address: &str) -> Result<Option<&Path>, CommandError> {
     match address.strip_prefix("zookeeper-data:") {
-        Some("") => Err(usage_error("name the `dataDir` of ZooKeeper: `zookeeper-data:DIR`")),
+        Some("") => Err(usage_error("specify the `dataDir` of ZooKeeper: `zookeeper-data:DIR`")),
         directory => Ok(directory.map(Path::new)),
     }
 }
@@ -27,7 +27,7 @@ pub(crate) fn describe(report: &MoveReport) -> String {
         report.nodes, report.ephemeral_nodes, report.sessions, report.zxid
     );
     if let Some(timeout_ms) = report.shortest_timeout_ms {
-        text.push_str(&format!("\nthe shortest session time-out is {timeout_ms} ms"));
+        text.push_str(&format!("\nthe shortest session timeout is {timeout_ms} ms"));
     }
     text
 }

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: orana
-description: A registry and configuration centre for the clients of ZooKeeper, Nacos, Eureka and Dubbo
+description: A registry and config center for the clients of ZooKeeper, Nacos, Eureka and Dubbo
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

@@ -168,7 +168,7 @@ fn a_wrong_password_is_refused() {
         let Err(error) = runtime.block_on(wrong.subscribe(&subscriber_url)) else {
             bail!("the server accepts our wrong password")
         };
-        ensure!(error.kind() == RegistryErrorKind::Refused, "not refused: {error:?}");
+        ensure!(error.kind() == RegistryErrorKind::Refused, "not rejected: {error:?}");
         let text = error.to_string();
         ensure!(!text.contains("guess"), "the password is in the error: {text}");
         runtime.block_on(tokio::time::sleep(Duration::from_secs(3)));

@@ -157,7 +157,7 @@ async fn calls(subject: &TestServer) -> Result<()> {
     );
     let inside = connect(&subject.address()).await?;
     let Ok(inside) = inside.chroot("/calls") else {
-        bail!("a chroot was refused")
+        bail!("a chroot was rejected")
     };
     ensure!(inside.get_data("/a").await?.1 == changed);
     Ok(())

@@ -161,7 +161,7 @@ impl Outage {
             }
             Ok(())
         };
-        observe((self.began + outage).max(Instant::now() + MIN_OUTAGE_CALLS)).context("without a majority")?;
+        observe((self.began + outage).max(Instant::now() + MIN_OUTAGE_CALLS)).context("without quorum")?;
         let status = AdminClient::new(ports.http).get("status")?;
         ensure!(status["provisional"]["registrations"].as_u64() >= Some(2), "{status}");
         eprintln!("    the members return after {:.1?}", self.began.elapsed());
@@ -212,7 +212,7 @@ fn start_caller(application: &DubboApplication<'_>, name: &str, provider: &Provi
 }
 
 fn wait_for_answer(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -> Result<()> {
-    let expectation = format!("an answer of {}", provider.peer.name());
+    let expectation = format!("a response of {}", provider.peer.name());
     consumer.wait_until(&expectation, |calls| calls.by.contains_key(&provider.port))?;
     Ok(())
 }

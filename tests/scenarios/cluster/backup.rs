@@ -139,7 +139,7 @@ fn one_member_continues_after_the_others_are_lost_for_good() {
         let log = cluster.server(lost[0]).log();
         let logged = |text: &str| !health::lines(log, start, &[text]).is_empty();
         ensure!(
-            !logged("ready zookeeper=") || logged("serves no clients any more"),
+            !logged("ready zookeeper=") || logged("no longer serves clients"),
             "it serves clients"
         );
         let refused = health::lines(log, 0, &["belongs to cluster", "move its data directory away"]);

@@ -54,7 +54,7 @@ fn is_served(client: &mut RawClient, port: u16, timeout_ms: i32) -> Result<bool>
             *client = resumed;
             Ok(true)
         }
-        Err(RawError::Refused) => bail!("a member without a majority has answered \"expired\""),
+        Err(RawError::Refused) => bail!("a member without quorum has answered \"expired\""),
         Err(_) => Ok(false),
     }
 }
@@ -62,7 +62,7 @@ fn is_served(client: &mut RawClient, port: u16, timeout_ms: i32) -> Result<bool>
 fn wait_until_expired(port: u16, session: SessionKey) -> Result<()> {
     let answer = eventually(PATIENCE, || {
         match RawClient::open(port, &ConnectOptions::resume(HOLDER_SESSION_MS, session)) {
-            Err(RawError::Closed) => bail!("the member has no majority yet"),
+            Err(RawError::Closed) => bail!("the member has no quorum yet"),
             answer => Ok(answer),
         }
     })?;

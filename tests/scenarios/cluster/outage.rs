@@ -134,7 +134,7 @@ fn new_consumers_start_without_a_majority_and_register_after_it() {
 
         cluster.kill(&[1, 2])?;
         eventually(REACTION_TIMEOUT, || {
-            ensure!(cluster.server(0).log().text_from(0).contains("writes are refused"));
+            ensure!(cluster.server(0).log().text_from(0).contains("writes are rejected"));
             Ok(())
         })?;
         let mut consumers = Vec::new();

@@ -153,7 +153,7 @@ fn the_chart_passes_the_lint_and_refuses_wrong_values() {
             ("settings.client-certificates=required", "have no client certificate"),
             ("tls.existingSecret=a,tls.extraNames={b}", "cannot add names"),
             ("serviceMonitor.enabled=true", "needs a login"),
-            ("restore.file=a,restore.member=3", "is no member"),
+            ("restore.file=a,restore.member=3", "is not a member"),
         ] {
             let command = format!("helm template orana deploy/helm/orana --set image=orana --set '{values}'");
             shell.expect_refusal(&command, reason)?;

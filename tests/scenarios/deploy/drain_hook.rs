@@ -69,7 +69,7 @@ fn the_guide_about_deployments_works() -> Result<()> {
         shell.run("rm restarted")?;
         ensure!(!is_listed(shell, "shop", "10.0.0.9:20880")?);
         let of_bank = "ORANA_TOKEN=$(cat shop-drain.token) sh restart.sh 10.0.0.8:80";
-        shell.expect_refusal(of_bank, "outside the patterns")?;
+        shell.expect_refusal(of_bank, "outside the scopes")?;
         shell.run("test ! -e restarted")?;
         // The successor is serving without a further step.
         call(shell, "DELETE /v1/instances/shop/10.0.0.9:20880", "")?;
@@ -116,7 +116,7 @@ fn check_hook(api: &ApiServer, kubelet: &Kubelet<'_>) -> Result<()> {
     // A rejected port fails the hook, but only after the other ports are safe.
     pod.variables.push(("DRAIN_PORTS".to_owned(), "9090 8080".to_owned()));
     let refusal = pod.run(&hook).err().context("the hook has drained a neighbour")?;
-    ensure!(refusal.to_string().contains("outside the patterns"), "{refusal}");
+    ensure!(refusal.to_string().contains("outside the scopes"), "{refusal}");
     check_is_safe(8080)?;
     ensure!(is_listed(shell, "bank", &format!("{host}:9090"))?);
 

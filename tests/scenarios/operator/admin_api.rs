@@ -46,7 +46,7 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
             cluster.members.kill(&[leader])?;
             let other = AdminClient::new(cluster.ports[followers[0]].http);
             wait_for(&other, "now", json!({"problems": [{"kind": "unreachable"}]}))?;
-            ensure!(other.get("self-check")?.to_string().contains("does not answer"));
+            ensure!(other.get("self-check")?.to_string().contains("is not responding"));
             cluster.members.restart(&[leader])?;
             command.join().expect("no panic")?;
             ensure_fields(&api.get("drains/10.0.2.1:80")?, json!({"safe": true}))

@@ -172,7 +172,7 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
             "the owner is a client of another member"
         );
         let (_, page) = http::request(cluster.ports[0].http, "GET", &format!("/clients/{id}"), "", "")?;
-        ensure!(page.contains("Takes calls") && page.contains("shop.yaml"), "{page}");
+        ensure!(page.contains("Serving") && page.contains("shop.yaml"), "{page}");
         Ok(())
     });
 }

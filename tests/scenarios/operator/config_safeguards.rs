@@ -47,7 +47,7 @@ fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
             &api,
             &format!("undo {changed}"),
             0,
-            "its clients do not get this change",
+            "its clients do not receive this change",
         )?;
 
         let file = scenario.dir().join("text");
@@ -56,15 +56,15 @@ fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
         let undo = format!("undo {created}");
         for command in [&put, &undo] {
             release()?;
-            ensure_outcome(&api, command, 1, "ends the gray release")?;
+            ensure_outcome(&api, command, 1, "ends the canary release")?;
             ensure_fields(&api.get(CONFIG)?, json!({"text": "a=1", "gray_text": "a=gray"}))?;
-            ensure_outcome(&api, &format!("{command} --yes"), 0, "ends the gray release")?;
+            ensure_outcome(&api, &format!("{command} --yes"), 0, "ends the canary release")?;
             api.expect(404, &format!("DELETE /v1/{CONFIG}/gray"), "")?;
         }
         api.expect(404, &format!("GET /v1/{CONFIG}"), "")?;
 
         release()?;
-        ensure_outcome(&api, "config get G/pay.properties", 3, "`--canary` shows its text")
+        ensure_outcome(&api, "config get G/pay.properties", 3, "`--canary` shows its content")
     });
 }
 
@@ -82,7 +82,7 @@ fn a_masked_text_is_not_published_without_a_question() {
         ensure_fields(&api.get(CONFIG)?, json!({"text": "a=1\npassword=sesame\n"}))?;
 
         api.command(&format!("{put} --yes"))?;
-        ensure_outcome(&api, "config get G/pay.properties", 0, "do not publish this text")?;
+        ensure_outcome(&api, "config get G/pay.properties", 0, "do not publish this content")?;
         std::fs::write(&file, "a=2\npassword=******\n")?;
         api.command(&put).map(drop)
     });

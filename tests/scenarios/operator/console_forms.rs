@@ -45,9 +45,9 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
         browser.shows(&["Drained", "deployment", "ada started it"])?;
         browser
             .open(STOCK_PAGE)?
-            .shows(&["Degraded", "1 of 2 takes calls", "by the drain"])?;
+            .shows(&["Degraded", "1 of 2 is serving", "by the drain"])?;
         browser.submit("/addresses/undrain?address=10.0.0.1", "confirm", &[])?;
-        browser.open(STOCK_PAGE)?.shows(&["2 of 2 take calls"])?;
+        browser.open(STOCK_PAGE)?.shows(&["2 of 2 are serving"])?;
 
         check_intents(&mut browser)?;
 
@@ -71,12 +71,12 @@ fn check_accounts(browser: &mut Browser) -> Result<()> {
     browser.open("/access/tokens")?.shows(&["In 89 days"])?;
     browser
         .submit("/access/tokens/ci/remove", "confirm", &[])?
-        .shows(&["There is no token"])?;
+        .shows(&["No tokens yet"])?;
 
     let user = [("name", "bob"), ("password", "short")];
     browser
         .submit("/access/new-user", "confirm", &user)?
-        .shows(&["A password has 8 to 1,024 bytes"])?;
+        .shows(&["The password must be 8 to 1,024 bytes"])?;
     browser.submit("/access/new-user", "confirm", &[user[0], ("password", PASSWORD)])?;
     let rights = [("role", "operator"), ("patterns", "namespace:dev")];
     browser
@@ -89,17 +89,17 @@ fn check_accounts(browser: &mut Browser) -> Result<()> {
     let wrong = [("current", "not-the-password"), ("password", PASSWORD)];
     browser
         .submit("/access/password", "confirm", &wrong)?
-        .shows(&["This is not the present password"])?;
+        .shows(&["The current password is incorrect"])?;
     browser
         .submit("/access/password", "confirm", &[("current", PASSWORD), wrong[1]])?
-        .shows(&["Your password is changed"])
+        .shows(&["Your password was changed"])
 }
 
 fn check_intents(browser: &mut Browser) -> Result<()> {
     let timeout = format!("/change?intent=timeout&service={STOCK}");
     browser
         .open(&timeout)?
-        .shows(&["Now: <b>1 s</b>", "value=\"reserve\""])?;
+        .shows(&["Currently: <b>1 s</b>", "value=\"reserve\""])?;
     browser
         .submit(&timeout, "confirm", &[("timeout", "soon")])?
         .shows(&["is not valid here", "value=\"soon\""])?;
@@ -108,13 +108,13 @@ fn check_intents(browser: &mut Browser) -> Result<()> {
         .shows(&["No provider has a method <code>fnid</code>", "name=\"accept\""])?;
     browser
         .submit(&timeout, "preview", &[("timeout", "2500")])?
-        .shows(&["checkout", "time-out <b>2.5 s</b>"])?;
+        .shows(&["checkout", "timeout <b>2.5 s</b>"])?;
     browser
         .submit(&timeout, "confirm", &[("timeout", "2500")])?
-        .shows(&["Calls time out after <b>2.5 s</b>", "1 in force"])?;
+        .shows(&["Calls time out after <b>2.5 s</b>", "1 active"])?;
     browser
         .submit(&timeout, "confirm", &[("remove", "true")])?
-        .shows(&["No rule changes the calls"])?;
+        .shows(&["No rules apply to this service"])?;
 
     let route = format!("/change?intent=route&service={STOCK}");
     let fields = [("then", "region=nowhere"), ("force", "true"), ("accept", "true")];
@@ -124,7 +124,7 @@ fn check_intents(browser: &mut Browser) -> Result<()> {
     browser.submit(&route, "confirm", &fields)?.shows(&[
         "Blocked by a rule",
         "ada's rule sends checkout to <code>region = nowhere</code>",
-        "Undo the rule",
+        "Undo rule",
     ])?;
     browser
         .open("/rules")?
@@ -155,7 +155,7 @@ fn pages_and_commands_show_the_numbers_of_the_api() {
         ensure!(api.command("services")?.contains("degraded (2 of 3)"));
         let mut browser = Browser::new(api.port);
         browser.open(STOCK_PAGE)?.shows(&[
-            "2 of 3 take calls",
+            "2 of 3 are serving",
             "Disabled",
             "cannot be used by any consumer",
             "%9d%b",
@@ -181,7 +181,7 @@ fn an_empty_service_is_removed_by_a_command_or_a_form() {
         }
         api.command("service delete cart")?;
         let mut browser = Browser::new(api.port);
-        browser.open("/services/mail")?.shows(&["Remove the service"])?;
+        browser.open("/services/mail")?.shows(&["Remove service"])?;
         browser.submit("/services/mail/remove", "confirm", &[])?;
         ensure_fields(&api.get("services")?, json!({"total": 0}))
     });

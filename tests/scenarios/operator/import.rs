@@ -211,7 +211,7 @@ fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
         }
         let lists = [&registries.zookeeper, &registries.orana].map(|server| access_list(server, SECRET));
         let [original, copy] = lists;
-        ensure!(original? == copy?, "the access lists differ");
+        ensure!(original? == copy?, "the ACLs differ");
         ensure!(tree.children("/locks")?.is_empty(), "locks stay where they are");
         let (directory, name) = provider(providers - 1);
         ensure!(
@@ -228,7 +228,7 @@ fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
         let (code, summary, messages) = registries.import("ann:secret@", &[])?;
         ensure!(code == Some(0), "{messages}");
         ensure_contains(&summary, " 0 created, 1 updated, 1 removed, ")?;
-        ensure_contains(&messages, "`/bulk/0/2` has other content here")?;
+        ensure_contains(&messages, "`/bulk/0/2` has different content here")?;
         ensure!(
             tree.data(RULE)?.as_deref() == Some(b"changed there"),
             "the rule is the earlier one"

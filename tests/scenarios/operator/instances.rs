@@ -111,7 +111,7 @@ fn a_drain_in_one_namespace_leaves_the_others_alone() {
     with_shops("instances-drains", |shops| {
         let api = &shops.api;
         let review = "/addresses/drain?address=127.0.0.1:1&namespace=dev";
-        shops.shows(review, &["Only in dev", "It still takes calls in"])?;
+        shops.shows(review, &["Only in dev", "It is still serving in"])?;
         shops.confirm(review, "reason=upgrade")?;
         shops.ensure_ports(&[1, 2], &[2])?;
         let drain = json!({"id": "127.0.0.1:1@dev", "namespace": "dev", "serves_elsewhere": ["public"], "safe": true});
@@ -120,7 +120,7 @@ fn a_drain_in_one_namespace_leaves_the_others_alone() {
             &format!("/instances/{DEV_SHOP}/127.0.0.1:1"),
             &["Drained here, but still in use", "upgrade"],
         )?;
-        shops.shows("/instances/shop/127.0.0.1:1", &["Takes calls"])?;
+        shops.shows("/instances/shop/127.0.0.1:1", &["Serving"])?;
         for (list, namespace, has_drain) in [
             ("drains", "dev", true),
             ("drains", "public", false),
@@ -172,7 +172,7 @@ fn several_addresses_are_judged_together() {
     with_shops("instances-bulk-drain", |shops| {
         let review = "/addresses/drain?address=127.0.0.1:1&address=127.0.0.1:2";
         shops.shows(review, &["Drain 2 addresses", "Consumers would have no provider"])?;
-        shops.send(409, &format!("POST {review}"), "do=confirm", &["Tick the warning"])?;
+        shops.send(409, &format!("POST {review}"), "do=confirm", &["Confirm the warning"])?;
         shops.ensure_ports(&[1, 2], &[1, 2])?;
         shops.confirm(review, "force=true")?;
         shops.ensure_ports(&[], &[1, 2])?;
@@ -324,7 +324,7 @@ fn a_persistent_instance_is_added_checked_and_removed() {
         eventually(TIMEOUT, || {
             shops.shows(
                 page,
-                &["Enabled, unhealthy", "does not pass its health check", "Since <time"],
+                &["Enabled, unhealthy", "is failing its health check", "Since <time"],
             )
         })?;
 

@@ -405,7 +405,7 @@ fn a_change_and_a_journal_keep_to_their_namespace() {
         registry.register_in_nacos("ip=127.0.0.2&port=80&namespaceId=dev")?;
         let switch_off = json!({"enabled": false});
         let refusal = api.expect(404, "PUT /v1/services/shop/instances/127.0.0.2:80", &switch_off)?;
-        ensure!(refusal.to_string().contains("name the namespace `dev`"));
+        ensure!(refusal.to_string().contains("specify the namespace `dev`"));
         api.expect(404, "DELETE /v1/services/shop", "")?;
         api.expect(
             200,

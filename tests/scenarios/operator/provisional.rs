@@ -103,7 +103,7 @@ fn the_console_says_that_nothing_registers_if_provisional_registrations_are_off(
             &api,
             ENGLISH,
             "/cluster",
-            "1 of 3 members can work; writes have stopped.",
+            "1 of 3 members are available; writes have stopped.",
         )
     });
 }
@@ -161,12 +161,12 @@ fn check_console(api: &AdminClient) -> Result<()> {
         (
             ENGLISH,
             "/cluster",
-            "1 of 3 members can work; registrations are provisional",
+            "1 of 3 members are available; registrations are provisional",
         ),
         (ENGLISH, "/cluster", "keeps 1 provisional registration"),
         (ENGLISH, "/services/shop", ">Provisional<"),
         (ENGLISH, "/addresses/127.0.0.1", ">Provisional<"),
-        (ENGLISH, instance, "It has registered at a member without a majority"),
+        (ENGLISH, instance, "It registered with a member that has lost quorum"),
         (ENGLISH, instance, "Registered (provisional)"),
         (CHINESE, "/cluster", "已暂存 1 个注册"),
     ];

@@ -112,8 +112,7 @@ fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
                 subject.address()
             ))?;
             let centres = ConfigCenterFactory::default();
-            let at =
-                ConfigCenter::url_from_registry(&registry).context("a ZooKeeper registry is a configuration centre")?;
+            let at = ConfigCenter::url_from_registry(&registry).context("a ZooKeeper registry is a config center")?;
             let (one, other) = (centres.get(&at)?, centres.get(&at)?);
             ensure!(centres.in_use().len() == 1);
             let mut rule = one.subscribe(DEFAULT_GROUP, "a.configurators").await?;

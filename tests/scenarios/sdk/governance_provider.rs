@@ -122,7 +122,7 @@ fn a_provider_follows_rules_while_it_is_called() {
         rules.put_overrides(&both, "executes: 1")?;
         for consumer in &mut consumers {
             // There are ten concurrent calls, and the limit allows two.
-            consumer.wait_until("calls beyond the limit are refused", |calls| {
+            consumer.wait_until("calls beyond the limit are rejected", |calls| {
                 calls.failed > 0 && calls.ok > 0
             })?;
         }

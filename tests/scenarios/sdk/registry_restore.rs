@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const INTERFACE: &str = "shop.Cart";
 const PROVIDERS: &str = "/dubbo/shop.Cart/providers";
 const MAPPING: &str = "/dubbo/mapping/shop.Cart";
-const REMOVAL_WARNING: &str = "another client has removed a registration of this program";
+const REMOVAL_WARNING: &str = "another client has removed a registration of this application";
 
 /// A program with its registrations and its log.
 struct RunningProgram {

@@ -120,10 +120,7 @@ fn we_call_java_with_tls_and_each_wrong_setting_has_its_error() {
             ensure!(greeting == "Hello Ada", "{case:?}: {greeting}");
 
             let mut wrong = vec![
-                (
-                    consumer().tls(foreign.clone()),
-                    "no authority that this consumer trusts",
-                ),
+                (consumer().tls(foreign.clone()), "no CA that this consumer trusts"),
                 (consumer().tls(right.server_name("other")), "set the server name"),
                 (consumer(), "may require TLS"),
             ];

@@ -264,7 +264,7 @@ fn calls_go_on_while_the_collector_is_missing_or_silent() {
             rust.finish(TIMEOUT)?;
         }
         let log = LogFile::new(scenario.dir().join("rust.log")).text_from(0);
-        assert_eq!(log.matches("cannot reach the collector").count(), 1, "{log}");
+        assert_eq!(log.matches("cannot reach the trace collector").count(), 1, "{log}");
         Ok(())
     });
 }

@@ -418,7 +418,7 @@ fn clients_cannot_take_the_files_of_the_store() {
         let greet = |(number, port): (u32, _)| PortClient::connect(port, ports, 1 + (number % 200) as u8)?.greet();
         let held: Vec<_> = clients.map(greet).filter_map(Result::ok).collect();
         ensure!(held.len() >= 120, "only {} clients were served", held.len());
-        health::wait_for_line(&log, 0, &["WARN", "128 connections", "limit of open files"], TIMEOUT)?;
+        health::wait_for_line(&log, 0, &["WARN", "128 connections", "open file limit"], TIMEOUT)?;
         for number in 0..100 {
             let path = format!("/node-{number}");
             ensure!(

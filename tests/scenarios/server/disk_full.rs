@@ -56,7 +56,7 @@ impl AcknowledgedWrites {
             }
         }
         bail!(
-            "{} MB were written and nothing was refused",
+            "{} MB were written and nothing was rejected",
             self.0.len() * CHUNK / 1_000_000
         )
     }
@@ -112,7 +112,7 @@ fn writes_are_refused_before_the_disk_is_full_and_accepted_once_there_is_space()
         );
         ensure!(refusal == ErrorCode::OperationTimeout, "{refusal:?}");
         ensure!(free > 8 * MIB, "only {free} bytes are left");
-        health::wait_for_line(server.log(), 0, &["ERROR", "writes are refused"], REACTION_TIMEOUT)?;
+        health::wait_for_line(server.log(), 0, &["ERROR", "writes are rejected"], REACTION_TIMEOUT)?;
         let metrics = server.four_letter_word("mntr")?;
         ensure!(metrics.contains("zk_"), "no metrics: {metrics}");
 
@@ -170,7 +170,7 @@ fn writes_are_refused_before_the_disk_is_full_and_accepted_once_there_is_space()
         drop(filler);
         eventually(REACTION_TIMEOUT, || {
             let answer = client.call(&requests::create("/again", b"", NodeMode::Persistent))?;
-            ensure!(answer.is_ok(), "still refused with {}", answer.header.err);
+            ensure!(answer.is_ok(), "still rejected with {}", answer.header.err);
             Ok(())
         })?;
         health::wait_for_line(server.log(), 0, &["writes are accepted"], REACTION_TIMEOUT)?;
@@ -214,7 +214,7 @@ fn a_snapshot_that_would_fill_the_disk_is_not_started() {
         disk.resize(512)?;
         eventually(REACTION_TIMEOUT, || {
             let answer = client.call(&requests::create("/again", b"", NodeMode::Persistent))?;
-            ensure!(answer.is_ok(), "still refused with {}", answer.header.err);
+            ensure!(answer.is_ok(), "still rejected with {}", answer.header.err);
             Ok(())
         })?;
         health::ensure_healthy(&mut server)
@@ -235,7 +235,7 @@ fn a_completely_full_disk_leaves_reads_and_loses_no_acknowledged_data() {
             matches!(refusal, Err(RawError::Closed)),
             "a failed write was answered with {refusal:?}"
         );
-        let message = health::wait_for_line(server.log(), 0, &["ERROR", "does not work"], REACTION_TIMEOUT)?;
+        let message = health::wait_for_line(server.log(), 0, &["ERROR", "is failing"], REACTION_TIMEOUT)?;
         eprintln!("{} MB were written; {message}", written.0.len() * CHUNK / 1_000_000);
         ensure!(message.contains(&*disk.path().to_string_lossy()), "{message}");
         let mut client = RawClient::open(port, &ConnectOptions::resume(SESSION_MS, client.session()))?;
@@ -250,7 +250,7 @@ fn a_completely_full_disk_leaves_reads_and_loses_no_acknowledged_data() {
         check_backup(scenario, &server, &written)?;
 
         disk.resize(512)?;
-        health::wait_for_line(server.log(), 0, &["works again"], REACTION_TIMEOUT)?;
+        health::wait_for_line(server.log(), 0, &["has recovered"], REACTION_TIMEOUT)?;
         for round in ["running", "restarted"] {
             let created = client.call(&requests::create(&format!("/{round}"), b"", NodeMode::Persistent))?;
             ensure!(created.is_ok(), "{round}: {:?}", created.header);

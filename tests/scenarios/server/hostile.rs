@@ -80,7 +80,7 @@ fn malformed_input_is_answered_with_an_error_or_a_close_and_logged_with_the_addr
                 match reaction {
                     ExpectedReaction::Error(code) | ExpectedReaction::PlainError(code) => {
                         let answer = connection.read_frame(REACTION_TIMEOUT)?;
-                        ensure!(error_of(&answer) == Some(code), "answered with {answer:?}");
+                        ensure!(error_of(&answer) == Some(code), "responded with {answer:?}");
                         let ping = connection.read_frame(REACTION_TIMEOUT)?;
                         ensure!(error_of(&ping) == Some(ErrorCode::Ok), "the ping after it: {ping:?}");
                     }
@@ -94,7 +94,7 @@ fn malformed_input_is_answered_with_an_error_or_a_close_and_logged_with_the_addr
                     }
                     ExpectedReaction::Close => {
                         let frames = connection.read_until_closed(REACTION_TIMEOUT)?;
-                        ensure!(frames.is_empty(), "answered with {frames:?}");
+                        ensure!(frames.is_empty(), "responded with {frames:?}");
                     }
                 }
                 match reaction {
@@ -137,7 +137,7 @@ fn a_wrong_password_gets_no_session_and_does_not_disturb_the_owner() {
             let mut connection = connector.connect_from(address(number))?;
             connection.send(&connect_request(10_000, Some(key)))?;
             let frames = connection.read_until_closed(REACTION_TIMEOUT)?;
-            let refusal = ConnectResponse::decode(frames.first().context("no answer")?)?;
+            let refusal = ConnectResponse::decode(frames.first().context("no response")?)?;
             ensure!(refusal.is_refused() && frames.len() == 1, "{refusal:?}");
             wait_for_warning(&server, address(number))?;
             ensure!(

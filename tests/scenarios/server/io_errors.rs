@@ -81,7 +81,7 @@ fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: Dis
     server.process()?.resume()?;
     // The other clients may all have closed their sessions. This write reaches the log and changes nothing.
     writer.send(&requests::delete("/missing"))?;
-    let message = health::wait_for_line(server.log(), before, &["ERROR", "does not work"], REACTION_TIMEOUT)?;
+    let message = health::wait_for_line(server.log(), before, &["ERROR", "is failing"], REACTION_TIMEOUT)?;
     eprintln!("{message}");
     let place = disk.path().join("data");
     ensure!(
@@ -110,7 +110,7 @@ fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: Dis
     );
 
     disk.repair()?;
-    health::wait_for_line(server.log(), before, &["works again"], RECOVERY_TIMEOUT)?;
+    health::wait_for_line(server.log(), before, &["has recovered"], RECOVERY_TIMEOUT)?;
     ensure!(
         !client.call(&requests::exists("/refused"))?.is_ok(),
         "a refused write has taken effect"

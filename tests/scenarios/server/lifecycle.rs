@@ -297,7 +297,7 @@ fn a_damaged_data_directory_is_refused_with_the_file_and_the_next_step() {
         health::wait_for_line(
             server.log(),
             0,
-            &["WARN", "a damaged snapshot was replaced"],
+            &["WARN", "a corrupted snapshot was replaced"],
             SHUTDOWN_TIMEOUT,
         )?;
         let mut client = RawClient::connect(server.port(), 20_000)?;

@@ -48,7 +48,7 @@ fn ensure_refused<T>(result: Result<T>, reason: &str) -> Result<()> {
 
 fn call(client: &mut RawClient, request: &ClientRequest<'_>) -> Result<()> {
     let code = client.call(request)?.header.err;
-    ensure!(code != ErrorCode::OperationTimeout.as_i32(), "operation time-out");
+    ensure!(code != ErrorCode::OperationTimeout.as_i32(), "operation timeout");
     ensure!(code == 0 || code == ErrorCode::NoNode.as_i32(), "error {code}");
     Ok(())
 }
@@ -121,9 +121,9 @@ fn a_full_server_refuses_data_and_keeps_registering_until_data_are_deleted() {
             writer.call(&requests::create(path, text.as_bytes(), NodeMode::Persistent))?;
         }
         let create = requests::create("/data", text.as_bytes(), NodeMode::Persistent);
-        ensure_refused(call(&mut writer, &create), "operation time-out")?;
+        ensure_refused(call(&mut writer, &create), "operation timeout")?;
         let grow = requests::set_data("/counter", text.as_bytes());
-        ensure_refused(call(&mut writer, &grow), "operation time-out")?;
+        ensure_refused(call(&mut writer, &grow), "operation timeout")?;
         call(&mut writer, &requests::set_data("/counter", b"2"))?;
         for (port, (protocol, register)) in (1..).zip(REGISTRARS) {
             register(clients, port, &text).context(protocol)?;
@@ -146,7 +146,7 @@ fn a_full_server_refuses_data_and_keeps_registering_until_data_are_deleted() {
                 .server(0)
                 .log()
                 .text_from(0)
-                .contains("write refused: the registry holds")
+                .contains("write rejected: the registry holds")
         );
         Ok(())
     });
@@ -262,7 +262,7 @@ type Subscribe = fn(FrontendPorts, &[String]) -> Result<Subscriptions>;
 
 /// Each way in which one connection follows many names.
 const SUBSCRIBERS: [(&str, &str, Subscribe); 6] = [
-    ("ZooKeeper", "operation time-out", |ports, names| {
+    ("ZooKeeper", "operation timeout", |ports, names| {
         let mut client = RawClient::connect(ports.zookeeper, SESSION_MS)?;
         for name in names {
             let path = format!("/{}", name.repeat(8));

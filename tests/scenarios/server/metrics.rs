@@ -218,7 +218,7 @@ fn certificates_backups_and_a_nearly_full_state_are_reported() {
         }
         let full = problem(&clients, OpenProblemKind::StorageNearLimit)?;
         ensure!(full.count >= Some(80), "{full:?}");
-        page_shows(ports, "/cluster", "% of their limit")
+        page_shows(ports, "/cluster", "% of its limit")
     });
 }
 
@@ -261,7 +261,7 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
                 "2 of 3 members are up; the next failure stops writes.",
             )
         })?;
-        page_shows(ports, "/cluster", &format!("{lost} does not answer"))?;
+        page_shows(ports, "/cluster", &format!("{lost} is not responding"))?;
         let first_seen = problem(&clients, OpenProblemKind::Unreachable)?;
         ensure!(first_seen.subject == *lost && first_seen.at.is_some(), "{first_seen:?}");
 
@@ -270,7 +270,7 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
         page_shows(
             ports,
             "/cluster",
-            "1 of 3 members can work; registrations are provisional",
+            "1 of 3 members are available; registrations are provisional",
         )
     });
 }
@@ -299,7 +299,7 @@ fn a_slow_disk_is_a_problem_until_it_is_fast_again() {
             let fast = scrape.get(&format!("{name}_bucket{{le=\"1.0\"}}"))?;
             ensure!(scrape.get(&format!("{name}_count"))? >= fast + 2.0, "{name}");
         }
-        page_shows(ports, "/cluster", "for a flush")?;
+        page_shows(ports, "/cluster", "Disk flushes on")?;
 
         tracer.stop()?;
         eventually(TIMEOUT, || {

@@ -59,7 +59,7 @@ impl SlowClientScenario {
 
     fn create(&mut self, path: &str, data: &[u8]) -> Result<()> {
         let answer = self.client.call(&requests::create(path, data, NodeMode::Persistent))?;
-        ensure!(answer.is_ok(), "{path} was refused with {}", answer.header.err);
+        ensure!(answer.is_ok(), "{path} was rejected with {}", answer.header.err);
         Ok(())
     }
 
@@ -109,7 +109,7 @@ fn write_many(client: &mut RawClient, count: usize, mut one: impl FnMut(usize, &
             ReceivedFrame::Reply(answer) => {
                 ensure!(
                     answer.is_ok(),
-                    "write {answered} was refused with {}",
+                    "write {answered} was rejected with {}",
                     answer.header.err
                 );
                 answered += 1;

@@ -63,7 +63,7 @@ fn clients_that_fall_silent_together_stay_listed_as_suspects() {
                 .http_request("GET", "/metrics", "")?
                 .contains("orana_suspect_leases 8")
         );
-        ensure!(leader.log().text_from(0).contains("mass expiry held back"));
+        ensure!(leader.log().text_from(0).contains("self-preservation activated"));
 
         // A renewal heals a suspect, and so do a resumed session and a new one.
         renew(near, 1)?;

@@ -94,7 +94,7 @@ fn nonsense_is_refused_and_the_lists_stay() {
         let other = || page("/services/shop", &[instance("bad", 2)]);
         let rule = page("/dubbo/config/dubbo", &[instance("shop.tag-router", 2)]);
         for (answer, expected) in [
-            ("<html>".to_owned(), "no offer"),
+            ("<html>".to_owned(), "not an offer"),
             (" ".repeat(MAX_OFFER_BYTES + 1), "more than 8388608 bytes"),
             (
                 with(other(), "", "site", json!("east")).to_string(),
@@ -112,7 +112,7 @@ fn nonsense_is_refused_and_the_lists_stay() {
                 with(other(), "/directories/0", "namespace", json!("dev")).to_string(),
                 "does not include it",
             ),
-            (rule.to_string(), "no directory of providers"),
+            (rule.to_string(), "not a directory of providers"),
         ] {
             west.link(&east)?;
             west.answer(answer);
@@ -146,11 +146,11 @@ fn rules_foreign_texts_and_too_many_instances_are_left_out() {
             with(offer, "/directories/0", field, value)
         };
         for (answer, expected, copies) in [
-            (page("/dubbo/a.B/providers", &[rule]), "its URL is no provider", 1),
+            (page("/dubbo/a.B/providers", &[rule]), "its URL is not a provider", 1),
             (page("/services/shop", &[large]), "bytes of metadata", 1),
             (
                 described("documents", json!({"dubbo": metadata_document("bank", "a.B")})),
-                "no metadata document",
+                "not a metadata document",
                 2,
             ),
             (

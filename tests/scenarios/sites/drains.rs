@@ -86,7 +86,7 @@ fn has_follower(status: &DrainStatus, site: &str, state: FollowerDrainState) -> 
 
 fn ensure_refused(site: &TestSite, arguments: &str, reason: &str) -> Result<()> {
     match site.command(arguments) {
-        Ok(output) => bail!("`orana {arguments}` is not refused: {output}"),
+        Ok(output) => bail!("`orana {arguments}` is not rejected: {output}"),
         Err(error) if error.to_string().contains(reason) => Ok(()),
         Err(error) => Err(error.context(format!("expected `{reason}`"))),
     }
@@ -397,7 +397,7 @@ fn check_console(east: &TestSite) -> Result<()> {
         json!({"total": 1, "drains": [{"id": "*"}]}),
     )?;
     let undrain = "/addresses/undrain?address=%2A";
-    ensure_page(east, undrain, "", 200, &["Bring back the whole site"])?;
+    ensure_page(east, undrain, "", 200, &["Undrain the whole site"])?;
     ensure_page(east, undrain, "do=confirm", 303, &[])?;
     ensure_page(east, "/addresses/%2A", "", 200, &["This site is not drained"])
 }

@@ -396,7 +396,7 @@ fn a_link_is_tried_before_it_is_stored() {
             (format!("west --url {url} --token {token} {wrong}"), "has a certificate"),
             (
                 format!("west --url {url} --token {token}0 {right}"),
-                "refuses the token",
+                "rejects the token",
             ),
             (format!("west --url {url} --token password {right}"), "expected a token"),
             (
@@ -406,7 +406,7 @@ fn a_link_is_tried_before_it_is_stored() {
             (format!("east --url {url} --token {token} {right}"), "name of its own"),
             (format!("west --url {}", east.url()), "each site needs its own"),
             (format!("west --url {}", nameless.url()), "has no name"),
-            (format!("west --url http://127.0.0.1:{closed}"), "does not answer"),
+            (format!("west --url http://127.0.0.1:{closed}"), "is not responding"),
             (
                 format!("west --url http://west.invalid:7710 --token {token}"),
                 "needs `https://`",
@@ -462,7 +462,7 @@ fn the_follower_keeps_a_key_that_reads_only_the_offer_and_ends_with_its_token() 
 
         west.command("token delete strong")?;
         let refused = east.wait_for_link("west", |link| link.state == LinkState::Refused)?;
-        ensure!(refused.error.is_some_and(|error| error.contains("refuses the token")));
+        ensure!(refused.error.is_some_and(|error| error.contains("rejects the token")));
         wait_for_ports(&east, "shop", &[1])?;
         east.follow(&west).map(drop)
     });

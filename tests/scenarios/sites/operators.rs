@@ -174,7 +174,7 @@ fn a_site_that_has_none_differs_from_one_that_does_not_answer_or_is_not_asked() 
         sites.local.register(&mail, Channel::Http, LOCAL)?;
         sites.set_policy("mail", "both")?;
         sites.expect_reason("mail", "site-has-none")?;
-        sites.expect_on_page("/services/mail", &["Has none"])?;
+        sites.expect_on_page("/services/mail", &["No instances"])?;
 
         sites.link.relay.cut();
         sites
@@ -183,8 +183,8 @@ fn a_site_that_has_none_differs_from_one_that_does_not_answer_or_is_not_asked() 
         sites.expect_reason("mail", "site-no-answer")?;
         let remote = &sites.expect_reason("shop", "site-no-answer-with-copies")?.own.sites[0];
         ensure!(remote.shown == 1 && remote.age_ms.is_some(), "{remote:?}");
-        sites.expect_on_page("/services/shop", &["Does not answer; the list is"])?;
-        sites.expect_on_page("/cluster", &["Does not answer", "stay until"])?;
+        sites.expect_on_page("/services/shop", &["Not responding; the list is"])?;
+        sites.expect_on_page("/cluster", &["Not responding", "are kept until"])?;
 
         let limited = AddSite {
             services: vec!["shop".to_owned()],
@@ -230,10 +230,7 @@ fn explain_overview_and_console_name_the_site_that_takes_the_calls() {
         sites.expect_on_page("/", &["Served only by west", "east · Orana"])?;
         sites.expect_on_page("/cluster", &["This site is <b>east</b>", "Following"])?;
         sites.expect_on_page("/services", &["via another site"])?;
-        sites.expect_on_page(
-            &page,
-            &[leaves, "1 in the lists of clients", "1 instance of another site"],
-        )?;
+        sites.expect_on_page(&page, &[leaves, "1 visible to clients", "1 instance of another site"])?;
         sites.expect_on_page(&format!("{page}/routing"), &[leaves])?;
         let instance = format!("/instances/{}/127.0.0.1:{REMOTE}", cart.id());
         sites.expect_on_page(&instance, &["At the site west"])?;
@@ -250,7 +247,7 @@ fn explain_overview_and_console_name_the_site_that_takes_the_calls() {
         )?;
         ensure!(answer.0 == 303, "{answer:?}");
         sites.local.wait_for_ports(&cart, &[])?;
-        sites.expect_on_page(&page, &["Waiting", "its policy is <code>local</code>"])?;
+        sites.expect_on_page(&page, &["Standby", "its policy is <code>local</code>"])?;
         sites.expect_on_page("/changes", &["set the site policy of"])
     });
 }

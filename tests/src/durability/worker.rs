@@ -223,7 +223,7 @@ impl SessionWorker {
         let may_fail = matches!(operation, TreeOperation::Set { .. }) && code == ErrorCode::BadVersion;
         ensure!(
             code == ErrorCode::Ok || may_fail,
-            "{operation:?} was refused with {code:?}"
+            "{operation:?} was rejected with {code:?}"
         );
         let path = match decoded.outcome {
             OperationOutcome::Created(path) => Some(path),

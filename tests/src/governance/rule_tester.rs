@@ -241,7 +241,7 @@ impl RuleTester {
             };
             eventually(Duration::from_secs(60), || {
                 let answers = consumer.call(std::slice::from_ref(&question))?;
-                let answer = answers.first().context("no answer")?;
+                let answer = answers.first().context("no response")?;
                 let reached = answer.reached_providers(providers::provider_number);
                 ensure!(
                     expected.matches(&reached),
@@ -274,7 +274,7 @@ impl RuleTester {
                     .call(&[call_batch(ask)])?
                     .into_iter()
                     .next()
-                    .context("no answer")?;
+                    .context("no response")?;
                 let reached = answer.reached_providers(providers::provider_number);
                 answers.push((consumer.language, reached, failure_text(&answer)));
             }
@@ -298,7 +298,7 @@ impl RuleTester {
                 let answers = consumer.call(&[call_batch(ask)])?;
                 let reached = answers
                     .first()
-                    .context("no answer")?
+                    .context("no response")?
                     .reached_providers(providers::provider_number);
                 if !expected(ask, consumer.language).matches(&reached) {
                     return Ok(false);

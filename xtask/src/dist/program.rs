@@ -54,7 +54,7 @@ pub(super) fn require_emulator(platform: Platform) -> Result<()> {
     };
     ensure!(
         succeeds(Command::new(&emulator.program).arg("--version")) && emulator.libraries.join("lib").exists(),
-        "this machine cannot run programs for `{}`; install the packages `qemu-user` and `libc6-{}-cross`",
+        "this host cannot run programs for `{}`; install the packages `qemu-user` and `libc6-{}-cross`",
         platform.name(),
         platform.debian_architecture()
     );

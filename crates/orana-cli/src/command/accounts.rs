@@ -162,7 +162,7 @@ impl DataDirectory {
     ) -> Result<String, CommandError> {
         let secret = SetupSecret::of_directory(&self.find(server)?);
         action(&secret).map_err(|error| {
-            let advice = "run this on the machine of a member, as root, and name another data directory with `--data`; \
+            let advice = "run this on the host of a member, as root, and name another data directory with `--data`; \
                           `orana user reset` replaces a used secret";
             CommandError::new(
                 FailureKind::Failed,
@@ -208,7 +208,7 @@ impl UsersCommand {
             UserAction::ChangePassword => {
                 // The client asks for the password of its login first.
                 client.api()?;
-                let current = std::env::var("ORANA_PASSWORD").or_else(|_| password::ask("Present password"))?;
+                let current = std::env::var("ORANA_PASSWORD").or_else(|_| password::ask("Current password"))?;
                 let password = password::ask("New password")?;
                 let login = client.send(&ChangePassword { current, password })?;
                 client.report(&login.user, &describe("changed the password of", &login.user))
@@ -311,7 +311,7 @@ fn wait_until_ready(server: &ServerArgs) -> Result<(), CommandError> {
 }
 
 fn new_password(user: &str) -> Result<String, CommandError> {
-    password::ask(&format!("New password of {user}"))
+    password::ask(&format!("New password for {user}"))
 }
 
 fn describe(verb: &str, user: &User) -> String {

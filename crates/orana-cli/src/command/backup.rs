@@ -102,7 +102,7 @@ impl CreateArgs {
         let header = checker.finish().map_err(failed)?;
         if !header.is_current {
             print::note(
-                "warning: the server has no contact to a majority, so writes that it has not received are missing in \
+                "warning: the server has lost quorum, so writes that it has not received are missing in \
                  this backup",
             );
         }
@@ -120,7 +120,7 @@ fn encryptor(keys: &[String]) -> Result<Option<Encryptor>, CommandError> {
         // The text is not shown, because it may be the secret key.
         let recipient = parse_recipient(key).ok_or_else(|| {
             let message = format!(
-                "`--recipient` number {} is no public key of age; `age-keygen -y KEY_FILE` prints one, which \
+                "`--recipient` number {} is not an age public key; `age-keygen -y KEY_FILE` prints one, which \
                  starts with `age1`",
                 position + 1
             );
@@ -156,7 +156,7 @@ impl PartialFile {
             fs::metadata(target).is_ok_and(|found| !found.is_file()),
         ) else {
             let message = format!(
-                "`{}` is no file that a backup can replace; choose another name",
+                "`{}` is not a file that a backup can replace; choose another name",
                 target.display()
             );
             return Err(CommandError::new(FailureKind::Usage, message));

@@ -79,22 +79,22 @@ impl CapacityCommand {
                 "traffic when an application restarts at once, MB",
                 2.0 * round / 1e6,
             ),
-            ("restart_seconds", "processor time for that restart, s", restart),
+            ("restart_seconds", "CPU time for that restart, s", restart),
             // Writes during a snapshot can copy the state.
             (
                 "machine_memory_gb",
-                "each machine: memory, GB",
+                "each host: memory, GB",
                 ((resident + state + RESERVE_BYTES) / 1e9).ceil(),
             ),
             (
                 "machine_cores",
-                "each machine: cores",
+                "each host: cores",
                 2.0 + (heartbeats + restart / 10.0).round(),
             ),
             // Two snapshots are kept while a third is written.
             (
                 "machine_disk_gb",
-                "each machine: disk, GB",
+                "each host: disk, GB",
                 (5.0 + 4.0 * snapshot / 1e9).ceil(),
             ),
         ]

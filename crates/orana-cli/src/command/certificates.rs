@@ -68,14 +68,14 @@ impl CreateArgs {
         if !request.members.is_empty() {
             print_directories("MACHINE", &request.members, &created.members)?;
             print::text(
-                "\nCopy each directory to its machine, and start the server there with `--certificates DIRECTORY`.",
+                "\nCopy each directory to its host, and start the server there with `--certificates DIRECTORY`.",
             )?;
         }
         if !request.clients.is_empty() {
             print_directories("CLIENT", &request.clients, &created.clients)?;
         }
         print::text(&format!(
-            "`{}` stays here: its key signs further certificates.",
+            "`{}` stays here: its key signs additional certificates.",
             created.authority.display()
         ))
     }

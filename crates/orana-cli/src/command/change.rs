@@ -209,7 +209,7 @@ fn describe(change: &ChangeResult, outcome: &str) -> String {
             ));
         }
         for part in &effect.not_judged {
-            lines.push(format!("not judged: {} ({})", part.count, part.why));
+            lines.push(format!("not evaluated: {} ({})", part.count, part.why));
         }
     }
     lines.push(match &change.id {

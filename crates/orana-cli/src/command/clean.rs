@@ -25,7 +25,7 @@ impl CleanCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let url = parse_registry(&self.registry).map_err(|error| CommandError::new(FailureKind::Usage, error))?;
         if url.protocol() != Some("redis") {
-            let message = "only `redis://` keeps expired entries; other registries remove them by themselves";
+            let message = "only `redis://` keeps expired entries; other registries remove them automatically";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         block_on(async {

@@ -67,7 +67,7 @@ impl ClientsCommand {
         })?;
         note_if_empty(list.page.total, namespace.as_deref());
         for member in &list.silent_members {
-            print::note(format_args!("{member} does not answer, so its clients are missing"));
+            print::note(format_args!("{member} is not responding, so its clients are missing"));
         }
         let headings = [
             "ID",

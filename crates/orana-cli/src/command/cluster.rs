@@ -81,7 +81,10 @@ impl ClusterCommand {
             ClusterAction::RemoveMember { member } => {
                 let cluster = read_cluster()?;
                 let member = find(&cluster, member)?;
-                let result = format!("{} was removed; stop its process if it still runs", describe(member));
+                let result = format!(
+                    "{} was removed; stop its process if it is still running",
+                    describe(member)
+                );
                 self.apply(
                     &RemoveMember {
                         member: member.id.clone(),
@@ -97,7 +100,7 @@ impl ClusterCommand {
                     member: old.id.clone(),
                     replacement: new.id.clone(),
                 };
-                let advice = "stop the process of the latter if it still runs";
+                let advice = "stop the process of the latter if it is still running";
                 self.apply(
                     &request,
                     &format!("{} has replaced {}; {advice}", describe(new), describe(old)),
@@ -117,7 +120,7 @@ impl ClusterCommand {
                 let request = PromoteMember {
                     member: member.id.clone(),
                 };
-                self.apply(&request, &format!("{} has a vote", describe(member)))
+                self.apply(&request, &format!("{} is a voter", describe(member)))
             }
         }
     }
@@ -134,10 +137,11 @@ impl ClusterCommand {
         match &added {
             _ if self.client.is_structured() => self.client.print(&added),
             MemberAddition::NotRunning(join) => print::text(&format!(
-                "Start the new member with an empty data directory. It gets a vote once it has received the log.\n\n  {}",
+                "Start the new member with an empty data directory. It becomes a voter once it has received the \
+                 log.\n\n  {}",
                 join.command
             )),
-            MemberAddition::Added(cluster) => print::text(&format!("{} has a vote", describe(find(cluster, address)?))),
+            MemberAddition::Added(cluster) => print::text(&format!("{} is a voter", describe(find(cluster, address)?))),
         }
     }
 
@@ -146,21 +150,21 @@ impl ClusterCommand {
             return self.client.print(cluster);
         }
         if let Some(removal) = &cluster.removal {
-            print::note(format_args!("{removal}; ask another member for the present list"));
+            print::note(format_args!("{removal}; ask another member for the current list"));
         } else if has_disk_failed(cluster) {
             print::note(
-                "the disk of this server does not work: it answers reads, and only other members know the present list",
+                "the disk of this server is failing: it serves reads, and only other members know the current list",
             );
         } else if let Some(changes) = &cluster.provisional {
             print::note(describe_provisional(changes));
         } else if cluster.leader.is_none() {
-            print::note("there is no leader: the server answers reads, but no writes until a majority is connected");
+            print::note("there is no leader: the server serves reads, but accepts no writes until quorum is restored");
         } else if cluster.members.iter().any(|member| member.reachable.is_none()) {
-            print::note("the leader does not answer, so the list is incomplete");
+            print::note("the leader is not responding, so the list is incomplete");
         } else if let Some((reachable, voters)) = lost_majority(cluster) {
             print::note(format_args!(
-                "only {reachable} of {voters} voters are reachable: the server answers reads, but no writes until a \
-                 majority is connected"
+                "only {reachable} of {voters} voters are reachable: the server serves reads, but accepts no writes \
+                 until quorum is restored"
             ));
         }
         let row = |member: &ClusterMember| {
@@ -192,9 +196,9 @@ impl ClusterCommand {
 
 fn describe_provisional(changes: &ProvisionalChanges) -> String {
     let situation = if changes.merging {
-        "the majority has returned, and the server writes its provisional changes to the log"
+        "quorum has been restored, and the server writes its provisional changes to the log"
     } else {
-        "there is no majority: the server answers reads and registers leased instances provisionally, but accepts no \
+        "quorum lost: the server serves reads and registers leased instances provisionally, but accepts no \
          other writes"
     };
     format!(
@@ -210,7 +214,7 @@ fn describe_disk(disk: &MemberDisk) -> Option<String> {
     }
     let free = disk.free.map(|free| format!("{} free", format_size(free)));
     if disk.writes_refused {
-        return Some(format!("full, {}", free.as_deref().unwrap_or("writes are refused")));
+        return Some(format!("full, {}", free.as_deref().unwrap_or("writes are rejected")));
     }
     free
 }

@@ -149,7 +149,9 @@ impl ListArgs {
         })?;
         note_if_empty(list.page.total, namespace.as_deref());
         if !list.complete {
-            print::note("warning: the search had no time for all texts; name a namespace or a group");
+            print::note(
+                "warning: the search timed out before it covered all configurations; specify a namespace or a group",
+            );
         }
         let rows = list.configs.iter().map(|config| {
             let ConfigSummary { name, current, .. } = config;

@@ -92,7 +92,7 @@ impl ContextCommand {
             }
             ContextAction::Unset => {
                 saved.current = None;
-                "commands now use the server on this machine".to_owned()
+                "commands now use the server on this host".to_owned()
             }
             ContextAction::Delete { name } => {
                 discard_session(saved.named(&name)?);

@@ -150,14 +150,14 @@ A small shop runs on Orana, in three namespaces. Its console:
 
 Three things to try:
 
-  1. The cart cannot reach the stock service. The Overview says why, and has the button that mends it.
+  1. The cart cannot reach the stock service. The Overview says why, and has the button that fixes it.
   2. Release a change of payment-service.yaml to one of its three listeners, and then to all:
      {console}/configs/public/SHOP/payment-service.yaml/gray
   3. Call a provider from another terminal:
      orana call com.shop.StockService query '\"tea\"' --server {http}
 
 Your own clients can join: Nacos {nacos}, ZooKeeper {zookeeper}, Eureka http://{eureka}/eureka
-Ctrl-C ends the demo and removes its data."
+Ctrl-C stops the demo and removes its data."
         )
     }
 }

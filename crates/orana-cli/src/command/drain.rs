@@ -74,7 +74,7 @@ impl DrainCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let started = Instant::now();
         if self.site.is_some() && self.namespace.is_given() {
-            let message = "`--site` drains all namespaces; leave out `-n`";
+            let message = "`--site` drains all namespaces; omit `-n`";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         let namespace = self.namespace.resolve(&self.client)?;
@@ -133,7 +133,7 @@ impl DrainCommand {
         let own = self.client.send(&ListSites {})?.site;
         if let Some(own) = own.filter(|own| own != name) {
             let message = format!(
-                "this server belongs to the site `{own}`; name a server of `{name}` with `--context` or `--server`"
+                "this server belongs to the site `{own}`; specify a server of `{name}` with `--context` or `--server`"
             );
             return Err(CommandError::new(FailureKind::Failed, message));
         }
@@ -200,7 +200,7 @@ impl DrainCommand {
         while !status.safe {
             let progress = describe(&status);
             if started.elapsed() > self.timeout {
-                return Err(CommandError::new(FailureKind::Failed, format!("time-out: {progress}")));
+                return Err(CommandError::new(FailureKind::Failed, format!("timeout: {progress}")));
             }
             if progress != shown {
                 print::note(&progress);

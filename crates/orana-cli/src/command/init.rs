@@ -96,7 +96,7 @@ fn read_plan(out: &Path) -> Result<Option<ClusterPlan>, CommandError> {
     let key = out.join("authority/ca-key.pem");
     if !key.exists() {
         return Err(usage(format!(
-            "`{}` is missing; bring it back, because the members refuse the certificates of a new authority",
+            "`{}` is missing; bring it back, because the members reject the certificates of a new CA",
             key.display()
         )));
     }
@@ -119,7 +119,7 @@ fn missing_machines(out: &Path, plan: &ClusterPlan) -> Result<Vec<String>, Comma
     }
     if missing.is_empty() {
         return Err(usage(format!(
-            "`{}` has all these machines already, and nothing was written; to get new files for one, move its \
+            "`{}` has all these hosts already, and nothing was written; to get new files for one, move its \
              directory away",
             out.display()
         )));
@@ -175,7 +175,7 @@ fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&C
                 .to_owned(),
         );
     }
-    lines.push("\nCopy each directory to its machine, and start the server there, as root:\n".to_owned());
+    lines.push("\nCopy each directory to its host, and start the server there, as root:\n".to_owned());
     for name in new {
         let host = url_host(name);
         lines.push(format!("  scp -r {out}/{name}/* {host}:{CONFIG_DIRECTORY}"));
@@ -185,8 +185,8 @@ fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&C
     }
     if earlier.is_some() {
         lines.push(
-            "\nIf you have changed the settings on the other machines, make the same changes first. A new member \
-             joins by itself;\n`orana cluster` shows it."
+            "\nIf you have changed the settings on the other hosts, make the same changes first. A new member \
+             joins automatically;\n`orana cluster` shows it."
                 .to_owned(),
         );
     } else if let Some(first) = plan.members.first() {

@@ -318,7 +318,7 @@ fn watch_audit(arguments: &AuditWatchArgs) -> Result<(), CommandError> {
         }
         Ok(())
     })?;
-    let message = "the server has ended the stream; continue with `--after` and the revision of the last entry";
+    let message = "the server has closed the stream; continue with `--after` and the revision of the last entry";
     Err(CommandError::new(FailureKind::Failed, message))
 }
 
@@ -407,7 +407,7 @@ pub(super) fn self_check(client: &OperatorArgs) -> Result<(), CommandError> {
         .iter()
         .any(|finding| finding.level == FindingLevel::Danger)
     {
-        let message = "clients of other machines can write rules without a user";
+        let message = "clients of other hosts can write rules without a user";
         return Err(CommandError::new(FailureKind::Failed, message));
     }
     Ok(())

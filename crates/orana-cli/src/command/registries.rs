@@ -140,7 +140,7 @@ fn list(schemes: &[SchemeDescription]) -> Result<(), CommandError> {
             ]
         })
         .collect();
-    print::table(&["SCHEME", "PORT", "REGISTRY", "CONFIG CENTRE", "PRODUCT"], &rows)?;
+    print::table(&["SCHEME", "PORT", "REGISTRY", "CONFIG CENTER", "PRODUCT"], &rows)?;
     print::text(&format!(
         "\n`orana registry get SCHEME` shows the URL parameters of a scheme.\nTo combine several registries, use \
          `{}://HOST?service-registry=ADDRESS,…&reference-registry=ADDRESS,…`.",
@@ -159,7 +159,7 @@ impl SchemeDescription {
             table("as a registry", &self.parameters)?;
         }
         if let Some(parameters) = &self.config_center {
-            table("as a configuration centre", parameters)?;
+            table("as a config center", parameters)?;
         }
         table("of all registries", &describe_parameters(COMMON_PARAMETERS))
     }

@@ -50,7 +50,7 @@ impl RestoreCommand {
                 restore_backup(&mut plain, &self.data)
             }
             (true, None) => {
-                let message = format!("`{file}` is encrypted; name the file with the secret key as `--identity`");
+                let message = format!("`{file}` is encrypted; specify the file with the secret key as `--identity`");
                 return Err(CommandError::new(FailureKind::Usage, message));
             }
         };

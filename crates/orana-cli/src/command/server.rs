@@ -100,7 +100,7 @@ fn announce_ports(ready_line: &str, config: &ServerConfig) {
         if let Some(address) = ready_address(ready_line, frontend)
             && let Err(error) = local_member::announce(frontend, address, mode, config)
         {
-            tracing::warn!(%error, frontend, "commands on this machine need `--ca` for this port");
+            tracing::warn!(%error, frontend, "commands on this host need `--ca` for this port");
         }
     }
 }

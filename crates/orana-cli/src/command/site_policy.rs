@@ -127,7 +127,7 @@ fn print_sites(client: &OperatorArgs, sites: &ServiceSites, namespace: &str) -> 
 fn local_row(selection: &SiteSelection, site: &str) -> [String; 4] {
     let state = match selection.local_instances {
         0 => "has none".to_owned(),
-        _ => format!("{} taking calls", selection.local_serving),
+        _ => format!("{} serving", selection.local_serving),
     };
     row([&selection.service, &site.to_owned(), &selection.local_instances, &state])
 }
@@ -141,7 +141,7 @@ fn remote_state(remote: &RemoteInstances) -> String {
         _ if remote.is_excluded => return "not copied by the link".to_owned(),
         LinkState::Following if remote.instances == 0 => return "has none".to_owned(),
         LinkState::Following => return copies,
-        LinkState::NoAnswer => "does not answer".to_owned(),
+        LinkState::NoAnswer => "is not responding".to_owned(),
         other => format!("link {other}"),
     };
     match remote.age_ms {

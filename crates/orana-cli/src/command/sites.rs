@@ -137,7 +137,7 @@ fn save_link(mut arguments: LinkArgs, change: LinkChange) -> Result<(), CommandE
     let authority = server.take_authority();
     let token = match (server.take_given_token(), &arguments.token_file) {
         (Some(_), Some(_)) => {
-            let message = "--token and --token-file both name the token of the other site; leave out one of them";
+            let message = "--token and --token-file both name the token of the other site; omit one of them";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         (None, Some(file)) => Some(read_text(file)?),

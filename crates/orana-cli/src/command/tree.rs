@@ -169,7 +169,7 @@ impl NodeUsers<'_> {
             ids
         };
         [
-            row([&"access list".to_owned(), &acl]),
+            row([&"ACL".to_owned(), &acl]),
             row([&"owner".to_owned(), &self.owner.map(|owner| owner.id.clone())]),
             row([&"watchers".to_owned(), &ids(self.watchers)]),
             row([&"parent watchers".to_owned(), &ids(self.parent_watchers)]),

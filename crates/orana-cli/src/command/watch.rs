@@ -174,7 +174,7 @@ impl WatchCommand {
                 notification = subscription.changed() => match notification {
                     Some(_) => watch.print_events(name, update(&subscription, &applications))?,
                     None => {
-                        let message = format!("the registry ended the subscription to `{}`", watch.about.service.key);
+                        let message = format!("the registry closed the subscription to `{}`", watch.about.service.key);
                         return Err(CommandError::new(FailureKind::Unreachable, message));
                     }
                 },

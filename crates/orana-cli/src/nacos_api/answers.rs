@@ -40,7 +40,7 @@ pub(super) fn check_change(answer: &[u8]) -> Result<(), String> {
     if is_done {
         Ok(())
     } else {
-        Err(format!("the server has answered `{}`", excerpt(answer)))
+        Err(format!("the server returned `{}`", excerpt(answer)))
     }
 }
 

@@ -107,8 +107,8 @@ fn damaged_and_foreign_files_are_refused_and_leave_no_data() {
     let bytes = fs::read(&file).expect("a backup");
     let newer = String::from_utf8_lossy(&bytes).replacen("format = 1", "format = 7", 1);
     let cases: [(&[u8], &str); 4] = [
-        (&bytes[..bytes.len() - 1], "the backup is damaged"),
-        (&bytes[..30], "the backup is damaged"),
+        (&bytes[..bytes.len() - 1], "the backup is corrupted"),
+        (&bytes[..30], "the backup is corrupted"),
         (newer.as_bytes(), "use a newer version"),
         (b"#!/bin/sh\n", "not a backup"),
     ];
@@ -139,5 +139,5 @@ fn a_failed_backup_leaves_the_earlier_one() {
 
     let (code, _, error) = orana(&["cluster", "recover", "--yes", "--data", text(&directory)]);
     assert_eq!(code, 1);
-    assert!(error.contains("is no data directory of a member"), "{error}");
+    assert!(error.contains("is not a data directory of a member"), "{error}");
 }

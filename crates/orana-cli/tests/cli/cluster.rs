@@ -185,7 +185,7 @@ fn members_are_listed_transferred_removed_and_added() {
     assert!(code == 1 && error.contains("is not reachable"), "{error}");
     let (code, _, error) = cluster(&servers[0], &["transfer-leader", lost]);
     assert_eq!(code, 1);
-    assert!(error.contains("cannot lead"), "{error}");
+    assert!(error.contains("cannot become leader"), "{error}");
     let (code, out, error) = cluster(&servers[1], &["remove-member", lost, "-o", "json"]);
     assert_eq!(code, 0, "{error}");
     let after: Value = serde_json::from_str(&out).expect("a document");
@@ -204,7 +204,7 @@ fn members_are_listed_transferred_removed_and_added() {
     let added = Server::start("cluster-added", &[&options[..], &["--http", "127.0.0.1:0"]].concat());
     let (code, text, error) = cluster(&servers[1], &["add-member", fourth]);
     assert!(
-        code == 0 && text.contains(&format!("at {fourth} has a vote")),
+        code == 0 && text.contains(&format!("at {fourth} is a voter")),
         "{text}{error}"
     );
     assert_eq!(member_at(&document(&servers[1]), fourth)["role"], "follower");
@@ -241,10 +241,10 @@ fn a_lost_member_is_replaced_in_one_step() {
     });
     // A voter keeps its vote.
     let (code, out, error) = cluster(&servers[0], &["promote-member", new]);
-    assert!(code == 0 && out.contains("has a vote"), "{out}{error}");
+    assert!(code == 0 && out.contains("is a voter"), "{out}{error}");
 
     let (code, _, error) = cluster(&servers[0], &["replace-member", new, lost]);
-    assert!(code == 1 && error.contains("name the old member first"), "{error}");
+    assert!(code == 1 && error.contains("specify the old member first"), "{error}");
     let (code, out, error) = cluster(&servers[0], &["replace-member", lost, new]);
     assert!(code == 0 && out.contains("has replaced"), "{out}{error}");
     let after = wait_for(&added, "three members", |document| members(document).len() == 3);
@@ -274,7 +274,7 @@ fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
         );
         stream.write_all(request.as_bytes()).expect("the server reads");
         let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("an answer");
+        stream.read_to_string(&mut answer).expect("a response");
         answer.split(' ').nth(1).expect("a status").to_owned()
     };
     let (body, json) = (r#"{"member":"9"}"#, "Content-Type: application/json\r\n");

@@ -47,7 +47,7 @@ impl Registrations {
             let registry = Registry::builder(&parsed).build().expect("a registry");
             (
                 registry,
-                ConfigCenter::builder(&parsed).build().expect("a configuration centre"),
+                ConfigCenter::builder(&parsed).build().expect("a config center"),
             )
         });
         Registrations {

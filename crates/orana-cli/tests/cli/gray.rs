@@ -37,11 +37,16 @@ fn a_gray_release_reaches_its_clients_and_then_all_or_none() {
     let get = format!("config get {KEY}");
     let first = demo.text(&get);
 
-    assert_fails(&demo, &start(&new, "--label zone=nowhere"), 1, "reaches no client");
+    assert_fails(
+        &demo,
+        &start(&new, "--label zone=nowhere"),
+        1,
+        "reaches no listening client",
+    );
     assert_fails(&demo, &start(&broken, "--label zone=canary"), 1, "--yes");
     demo.text(&start(&new, "--label zone=canary --dry-run"));
     for line in [&show, &promote, &stop] {
-        assert_fails(&demo, line, 3, "has no gray release");
+        assert_fails(&demo, line, 3, "has no canary release");
     }
 
     demo.text(&start(&new, "--address 127.0.0.31,127.0.0.32"));

@@ -52,7 +52,7 @@ fn a_second_run_adds_a_member_and_changes_nothing_else() {
 
     fs::remove_dir_all(out.join("authority")).expect("removed");
     let (code, _, error) = init(&["--members", "a,e"]);
-    assert!(code == 2 && error.contains("a new authority"), "{error}");
+    assert!(code == 2 && error.contains("a new CA"), "{error}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::running::{Server, WAIT_LIMIT, eventually};
 /// Sends `text` and reads until the server closes the connection.
 fn exchange(address: &str, text: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("the server listens");
-    stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a time-out");
+    stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a timeout");
     stream.write_all(text.as_bytes()).expect("the server reads");
     let mut answer = String::new();
     stream
@@ -35,7 +35,7 @@ fn get(server: &Server, path: &str) -> (String, String) {
 fn exchange_frame(stream: &mut TcpStream, out: &BytesMut) -> Vec<u8> {
     stream.write_all(out).expect("the server reads");
     let mut length = [0; 4];
-    stream.read_exact(&mut length).expect("an answer");
+    stream.read_exact(&mut length).expect("a response");
     let mut body = vec![0; u32::from_be_bytes(length) as usize];
     stream.read_exact(&mut body).expect("a whole answer");
     body
@@ -44,7 +44,7 @@ fn exchange_frame(stream: &mut TcpStream, out: &BytesMut) -> Vec<u8> {
 /// Opens a session. Also returns its id.
 fn connect(server: &Server) -> (TcpStream, i64) {
     let mut stream = TcpStream::connect(server.address("zookeeper")).expect("the server listens");
-    stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a time-out");
+    stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a timeout");
     let mut hello = BytesMut::new();
     ConnectRequest {
         protocol_version: 0,
@@ -80,7 +80,7 @@ fn session(server: &Server) -> (TcpStream, String) {
         let mut out = BytesMut::new();
         request.encode(xid, &mut out);
         let answer = exchange_frame(&mut stream, &out);
-        assert_eq!(answer.get(12..16), Some(&[0; 4][..]), "{request:?} was refused");
+        assert_eq!(answer.get(12..16), Some(&[0; 4][..]), "{request:?} was rejected");
     }
     (stream, format!("0x{id:x}"))
 }
@@ -291,7 +291,7 @@ fn members_report_their_roles_and_the_loss_of_the_majority() {
     assert_eq!(get(survivor, "/health/live").0, "200");
     assert_eq!(get(survivor, "/health/ready").0, "200");
     let (code, reason) = get(survivor, "/health/writable");
-    assert!(code == "503" && reason.contains("no majority"), "{code} {reason}");
+    assert!(code == "503" && reason.contains("quorum lost"), "{code} {reason}");
     assert_eq!(
         (
             metric(survivor, "orana_up"),

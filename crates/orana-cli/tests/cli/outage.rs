@@ -42,5 +42,5 @@ fn the_commands_show_what_is_provisional() {
         assert!(code == 0 && output.contains(text), "orana {command}: {code} {output}");
     }
     let (code, output) = run(survivor, "instance evict");
-    assert!(code != 0 && output.contains("majority"), "{code} {output}");
+    assert!(code != 0 && output.contains("quorum"), "{code} {output}");
 }

@@ -155,7 +155,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
          com.b.B        -      -        0          1          public     DEFAULT_GROUP   no provider\n"
     );
     assert!(
-        notes.contains("is no provider: its name has a broken escape: `%9d%b`"),
+        notes.contains("is not a provider: its name has a broken escape: `%9d%b`"),
         "{notes}"
     );
     let (_, out, _) = orana(&["services", "-o", "json", "--server", &script()]);

@@ -37,7 +37,7 @@ fn a_data_directory_is_imported_once_and_exported_from_the_running_server() {
         code == 0 && out.contains("(3 ephemeral) and 1 sessions"),
         "{out}{error}"
     );
-    assert!(error.contains("warning: the server still runs"), "{error}");
+    assert!(error.contains("warning: the server is still running"), "{error}");
     for secret in [data.join("marker"), returned.join("version-2")] {
         let mode = fs::metadata(&secret).expect("it exists").permissions().mode();
         assert_eq!(mode & 0o077, 0, "{}", secret.display());

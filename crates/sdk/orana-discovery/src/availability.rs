@@ -91,7 +91,7 @@ impl<P: ProductPolicy> PolicyState<P> {
     }
 
     pub(crate) fn closed_error(&self) -> RegistryError {
-        let message = format!("the {} was closed by this program", P::PRODUCT);
+        let message = format!("the {} was closed by this application", P::PRODUCT);
         self.error(RegistryErrorKind::Closed, message)
     }
 

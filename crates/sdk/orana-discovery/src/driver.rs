@@ -61,7 +61,7 @@ pub(crate) async fn run<P: ProductPolicy>(shared: Arc<PolicyState<P>>) {
                 backend_alive = changed.is_ok();
                 let current = match backend_alive {
                     true => status.borrow_and_update().clone(),
-                    false => ConnectionStatus::Disconnected { reason: "the back-end has stopped".into() },
+                    false => ConnectionStatus::Disconnected { reason: "the backend has stopped".into() },
                 };
                 connection_changed(&shared, &mut outage_log, &current);
             }
@@ -159,7 +159,7 @@ fn connection_changed<P: ProductPolicy>(
             tracing::warn!(
                 address,
                 ?status,
-                "{product} unavailable, reconnecting; the last known state stays in force"
+                "{product} unavailable, reconnecting; the last known state stays in effect"
             );
         }
         ConnectionStatus::Disconnected { .. } | ConnectionStatus::Refused { .. } => {
@@ -191,7 +191,7 @@ fn task_finished<P: ProductPolicy>(
         Ok(ended) => ended,
         // A panic in a backend counts as a failed step. An aborted task was already reported.
         Err(error) if error.is_panic() => {
-            let message = "the back-end panicked, please report this bug";
+            let message = "the backend panicked, please report this bug";
             (
                 error.id(),
                 TaskOutput::Step(Err(shared.error(RegistryErrorKind::Failed, message))),
@@ -234,7 +234,7 @@ fn registration_removed<P: ProductPolicy>(shared: &PolicyState<P>, step: Reconci
         tracing::warn!(
             address = &*shared.address,
             url = %registration.key,
-            "another client has removed a registration of this program; registering it again in {delay:.1?}"
+            "another client has removed a registration of this application; registering it again in {delay:.1?}"
         );
     }
 }

@@ -78,7 +78,7 @@ impl AddressPattern {
     pub(crate) fn problem(text: &str) -> Option<String> {
         (AddressPattern::new(text) == AddressPattern::Invalid).then(|| {
             let shown: String = text.chars().take(60).collect();
-            format!("`{shown}` is no IP address, range or network; Rust programs match no IP address with it")
+            format!("`{shown}` is not an IP address, range or network; Rust applications match no IP address with it")
         })
     }
 

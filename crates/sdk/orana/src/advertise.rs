@@ -47,8 +47,9 @@ pub(crate) struct RegistryRoute {
 }
 
 /// The error if no address can be advertised.
-pub(crate) const NO_ADDRESS: &str = "no address found that other machines can reach: listen on a reachable address (`0.0.0.0` for all \
-                               addresses of this machine), pass one to `advertise`, or set DUBBO_IP_TO_REGISTRY";
+pub(crate) const NO_ADDRESS: &str = "no address found that other hosts can reach: listen on a reachable address \
+                               (`0.0.0.0` for all addresses of this host), pass one to `advertise`, or set \
+                               DUBBO_IP_TO_REGISTRY";
 
 /// The host and the port under which a server that listens at `listening` registers in `registries`.
 ///
@@ -260,7 +261,7 @@ mod tests {
         assert_eq!(
             choose_host(&sources(true)),
             None,
-            "an unresolved registry can be on another machine"
+            "an unresolved registry can be on another host"
         );
     }
 

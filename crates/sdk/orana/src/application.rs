@@ -160,7 +160,7 @@ impl Application {
         // client would decide.
         let config_center = ConfigCenter::builder(&url)
             .build()
-            .map_err(|error| registry_error(format!("configuration centre {}", url.address()), error))?;
+            .map_err(|error| registry_error(format!("config center {}", url.address()), error))?;
         let configuration = Arc::clone(&application.configuration);
         let remote_config =
             RemoteConfig::start(config_center, Arc::clone(&application.name), layers, configuration).await?;
@@ -222,7 +222,7 @@ impl Application {
     /// # Errors
     /// The address or one of its parameters is invalid.
     pub fn config_center(mut self, url: &str) -> Result<Application, SetupError> {
-        let url = address_check::parse_address(url, "configuration centre")?;
+        let url = address_check::parse_address(url, "config center")?;
         address_check::check_config_center(&url)?;
         self.config_center_url = Some(url);
         Ok(self)
@@ -417,7 +417,7 @@ impl Application {
         let config_center = self.config_centers.get(&url);
         config_center
             .map(Some)
-            .map_err(|error| registry_error(format!("configuration centre {}", url.address()), error))
+            .map_err(|error| registry_error(format!("config center {}", url.address()), error))
     }
 
     /// All registries, in the order in which they were added.

@@ -77,8 +77,8 @@ where
                 .get(method)
                 .ok_or_else(|| crate::macros::no_such_method(method))?;
             let path = format!("/{}/{}", self.definition.interface, method.name).try_into();
-            let path =
-                path.map_err(|_| RpcError::new(RpcErrorCode::Validation, "the name of the method is no valid path"))?;
+            let path = path
+                .map_err(|_| RpcError::new(RpcErrorCode::Validation, "the name of the method is not a valid path"))?;
             let mut request = Request::new(match method.kind.has_request_stream() {
                 true => request_stream(arguments)?,
                 false => only_message(arguments.bytes()),

@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use orana_core::RpcError;
 
 /// Dubbo 3.3 answers this for an unknown method, for other parameter types, and for an argument that it cannot read.
-const UNDECODED: &str = "refused with BAD_REQUEST: Fail to decode request";
+const UNDECODED: &str = "rejected with BAD_REQUEST: Fail to decode request";
 
 /// Adds the signature that was called to Java's rejection of a request. Other errors stay as they are.
 pub(crate) fn explain_undecoded(error: RpcError, method: &str, types: &[impl Borrow<str>]) -> RpcError {
@@ -31,7 +31,7 @@ mod tests {
             let error = RpcError::new(RpcErrorCode::Network, message);
             explain_undecoded(error, "find", &["int", "java.lang.String"]).to_string()
         };
-        let of_java = "refused with BAD_REQUEST: Fail to decode request due to: RpcInvocation [methodName=find]";
+        let of_java = "rejected with BAD_REQUEST: Fail to decode request due to: RpcInvocation [methodName=find]";
         assert!(explained(of_java).contains("has the method `find(int, java.lang.String)`"));
         assert_eq!(explained("connection lost"), "connection lost [network]");
     }

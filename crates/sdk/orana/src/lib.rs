@@ -40,7 +40,7 @@
 //!
 //! | to | see |
 //! |---|---|
-//! | set timeouts, retries, tags and load balancing | [`consumer::ReferenceBuilder`], and [`Client::with`] for one call |
+//! | set timeouts, retries, tags, load balancing | [`consumer::ReferenceBuilder`], and [`Client::with`] for one call |
 //! | choose the address and the protocol of a provider, and stop it | [`provider::ProviderBuilder`], [`Provider`] |
 //! | send Java's beans, enums and exceptions | [`Hessian`], [`hessian`], [`exception`] |
 //! | read the caller and the attachments of a call | [`Context`], [`call`] |

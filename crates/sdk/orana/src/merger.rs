@@ -70,7 +70,7 @@ impl ResultMerger for ValueMerger {
 fn merge_by_type(values: Vec<Value>) -> Result<Value, RpcError> {
     merge_containers(&values).ok_or_else(|| {
         let message = "cannot merge the results of several groups: they are not lists, sets, arrays or maps of one type; \
-                       set `merger` to a merger of the program";
+                       set `merger` to a merger defined in code";
         RpcError::new(RpcErrorCode::Unknown, message)
     })
 }

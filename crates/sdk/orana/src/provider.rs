@@ -314,7 +314,7 @@ impl Provider {
                 Ok(Err(error)) => {
                     tracing::warn!(%error, "cannot unregister a service; the registration ends with the registry session");
                 }
-                Err(_) => tracing::warn!("registry does not answer; registrations end with the registry session"),
+                Err(_) => tracing::warn!("registry is not responding; registrations end with the registry session"),
             }
         }
         let stopped = self.server.stop(self.stop_limit.saturating_sub(began.elapsed())).await;

@@ -39,7 +39,7 @@ impl RemoteConfig {
         layers: Layers,
         configuration: Arc<ArcSwap<Configuration>>,
     ) -> SetupResult<RemoteConfig> {
-        let center_error = |error| registry_error(format!("configuration centre {}", config_center.address()), error);
+        let center_error = |error| registry_error(format!("config center {}", config_center.address()), error);
         let subscribe = |group| config_center.subscribe(group, PROPERTIES);
         let mut properties = RemoteProperties {
             layers,
@@ -67,7 +67,8 @@ impl RemoteConfig {
                         );
                     }
                     Err(error) => {
-                        tracing::warn!(%error, "`dubbo.properties` of the configuration centre is invalid; the previous configuration stays in force")
+                        tracing::warn!(%error, "`dubbo.properties` of the config center is invalid; the previous \
+                                                configuration stays in effect")
                     }
                 }
             }

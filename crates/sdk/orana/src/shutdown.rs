@@ -27,7 +27,7 @@ pub fn shutdown_signal() -> impl Future<Output = ()> + Send + 'static {
         let mut signals = match signals {
             Ok(signals) => signals,
             Err(error) => {
-                tracing::error!(%error, "cannot listen for signals; the program cannot stop gracefully");
+                tracing::error!(%error, "cannot listen for signals; the application cannot stop gracefully");
                 return std::future::pending().await;
             }
         };

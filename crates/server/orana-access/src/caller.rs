@@ -70,7 +70,7 @@ pub enum AccessDenied {
     #[error("this request needs a user or a token with the role `{}`", .0.name())]
     Anonymous(Role),
     /// The credentials match no account.
-    #[error("wrong user, password or token, or the token has expired")]
+    #[error("invalid username, password or token, or the token has expired")]
     WrongCredentials,
     /// The credentials came over a network without encryption.
     #[error(
@@ -297,7 +297,7 @@ impl Caller {
         } else if self.sees(namespace, path) {
             format!("`{}` may only read {place}", self.name())
         } else {
-            format!("{place} is outside the patterns of `{}`", self.name())
+            format!("{place} is outside the scopes of `{}`", self.name())
         };
         self.refuse("access", path, AccessDenied::Forbidden(reason))
     }
@@ -311,7 +311,7 @@ impl Caller {
     /// Rejects a request that leads to a place outside the patterns, without naming that place. `subject` is what
     /// the request has named.
     pub fn refuse_foreign(&self, subject: &str) -> AccessDenied {
-        let reason = format!("`{subject}` is outside the patterns of `{}`", self.name());
+        let reason = format!("`{subject}` is outside the scopes of `{}`", self.name());
         self.refuse("access", subject, AccessDenied::Forbidden(reason))
     }
 

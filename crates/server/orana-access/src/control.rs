@@ -148,9 +148,9 @@ impl AccessControl {
         };
         let reason = match withheld {
             0 => denial.to_string(),
-            _ => format!("{denial} (after {withheld} refusals that were not recorded)"),
+            _ => format!("{denial} (after {withheld} rejections that were not recorded)"),
         };
-        tracing::debug!(%client, action, subject = shorten(subject), reason = shorten(&reason), "request refused");
+        tracing::debug!(%client, action, subject = shorten(subject), reason = shorten(&reason), "request rejected");
         self.write_if_possible(audit_command(caller, action, subject, &reason, true));
     }
 

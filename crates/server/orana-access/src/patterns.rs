@@ -94,7 +94,7 @@ impl AccessPatterns {
     pub fn parse(texts: &[String]) -> Result<AccessPatterns, String> {
         if texts.len() > MAX_PATTERNS || texts.iter().any(|text| text.len() > MAX_PATTERN_BYTES) {
             return Err(format!(
-                "expected at most {MAX_PATTERNS} patterns of at most {MAX_PATTERN_BYTES} bytes"
+                "expected at most {MAX_PATTERNS} scopes of at most {MAX_PATTERN_BYTES} bytes"
             ));
         }
         texts

@@ -45,7 +45,7 @@ pub struct TicketKey(Arc<Ed25519KeyPair>);
 impl TicketKey {
     pub(crate) fn of_seed(seed: &[u8]) -> io::Result<TicketKey> {
         let pair = Ed25519KeyPair::from_seed_unchecked(seed);
-        let pair = pair.map_err(|error| io::Error::other(format!("cannot make the key for tickets: {error}")))?;
+        let pair = pair.map_err(|error| io::Error::other(format!("cannot create the session token key: {error}")))?;
         Ok(TicketKey(Arc::new(pair)))
     }
 

@@ -169,7 +169,7 @@ impl Catalog {
     ) -> Result<T, CatalogError> {
         let catalog = self.clone();
         let done = spawn_blocking(move || work(&catalog)).await;
-        done.map_err(|_| CatalogError::Overloaded("the server stops"))
+        done.map_err(|_| CatalogError::Overloaded("shutting down"))
     }
 
     /// Executes a command. `subject` names the path in a rejection by an ACL.

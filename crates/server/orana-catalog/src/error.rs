@@ -11,15 +11,13 @@ pub enum CatalogError {
     #[error(transparent)]
     Denied(#[from] AccessDenied),
     /// An ACL of a ZooKeeper client protects this path.
-    #[error(
-        "a ZooKeeper access list protects `{0}`; only ZooKeeper clients with its password and administrators can use it"
-    )]
+    #[error("a ZooKeeper ACL protects `{0}`; only ZooKeeper clients with its password and administrators can use it")]
     Protected(String),
     /// A value of the request is invalid.
     #[error("{0}")]
     Invalid(String),
     /// The text of a configuration has more than [`MAX_CONFIG_BYTES`](crate::MAX_CONFIG_BYTES).
-    #[error("the text has {0} bytes, but the limit is {limit}", limit = crate::MAX_CONFIG_BYTES)]
+    #[error("the content is {0} bytes, but the limit is {limit}", limit = crate::MAX_CONFIG_BYTES)]
     TooLarge(usize),
     /// The thing that the request names does not exist.
     #[error("{0}")]
@@ -37,7 +35,7 @@ pub enum CatalogError {
     #[error(transparent)]
     Damaged(#[from] DamagedRecord),
     /// The state has rejected the command for another reason.
-    #[error("the registry refused the write: {0}")]
+    #[error("the registry rejected the write: {0}")]
     Refused(RefusalReason),
     /// This member cannot write now.
     #[error(transparent)]

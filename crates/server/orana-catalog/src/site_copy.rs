@@ -153,7 +153,7 @@ pub fn check_copy_directory(directory: &ServiceDirectory) -> Result<(), &'static
     if is_service {
         Ok(())
     } else {
-        Err("it is no directory of providers")
+        Err("it is not a directory of providers")
     }
 }
 
@@ -169,10 +169,10 @@ fn dubbo_category(id: &ServiceId) -> Option<Category> {
 /// Why no provider can have this name.
 pub fn site_copy_name(site: &str, directory: &ServiceDirectory, name: &str) -> Result<String, String> {
     let copied = if tree::category_of_directory(&directory.path).is_some() {
-        let url = ServiceUrl::from_node_name(name).map_err(|error| format!("its name is no valid URL: {error}"))?;
+        let url = ServiceUrl::from_node_name(name).map_err(|error| format!("its name is not a valid URL: {error}"))?;
         let is_callable = url.protocol().is_some_and(|protocol| !is_rule_protocol(protocol));
         if !is_callable || url.host().is_none() || url.category() != Some(Category::Providers) {
-            return Err("its URL is no provider".to_owned());
+            return Err("its URL is not a provider".to_owned());
         }
         if url.parameters().count() + 2 > ServiceUrl::MAX_PARAMETERS {
             return Err("its URL has too many parameters".to_owned());

@@ -55,7 +55,7 @@ impl Catalog {
         if !commands.is_empty() {
             tracing::info!(
                 commands = commands.len(),
-                "moving the records of an earlier version to their present places"
+                "moving the records of an earlier version to their current places"
             );
         }
         for command in commands {

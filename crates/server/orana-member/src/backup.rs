@@ -84,7 +84,7 @@ pub enum BackupError {
         found: u32,
     },
     /// The file is not complete, or was changed.
-    #[error("the backup is damaged: {0}; use another one")]
+    #[error("the backup is corrupted: {0}; use another one")]
     Damaged(String),
     /// The data directory contains files.
     #[error("the data directory `{}` is not empty; choose another one, or move its content away", .0.display())]

@@ -260,7 +260,7 @@ impl ClusterMember {
             self.raft.wait_for_applied(index).await
         };
         let synchronized = tokio::time::timeout(ANSWER_TIMEOUT, synchronizing).await;
-        synchronized.unwrap_or_else(|_| Err("the leader does not answer".to_owned()))
+        synchronized.unwrap_or_else(|_| Err("the leader is not responding".to_owned()))
     }
 
     async fn read_index(&self) -> Result<u64, String> {
@@ -313,7 +313,7 @@ impl ClusterMember {
         };
         if index.is_none() && self.removal().is_none() {
             tracing::warn!(
-                "no majority of the members is connected: clients can read the data on the disk of this member, \
+                "quorum lost: clients can read the data on the disk of this member, \
                  but not \
                  write"
             );

@@ -58,8 +58,8 @@ impl DiskRecovery {
             self.disk.set_failure(Some(reason.clone()));
             tracing::error!(
                 reason,
-                "the disk of this member does not work: clients can read but not write here; the member tries again by \
-                 itself"
+                "the disk of this member is failing: clients can read but not write here; the member will retry \
+                 automatically"
             );
             if started.elapsed() > STABLE_TIME {
                 backoff.reset();
@@ -75,17 +75,17 @@ impl DiskRecovery {
                 };
                 let latest = error.to_string();
                 if latest != reason {
-                    tracing::warn!(reason = latest, "the disk of this member still does not work");
+                    tracing::warn!(reason = latest, "the disk of this member is still failing");
                     self.disk.set_failure(Some(latest.clone()));
                     reason = latest;
                 }
             }
             if let Err(error) = self.take_up_role().await {
-                tracing::debug!(%error, "the new engine has ended");
+                tracing::debug!(%error, "the new engine has stopped");
                 continue;
             }
             self.disk.set_failure(None);
-            tracing::info!("the disk of this member works again");
+            tracing::info!("the disk of this member has recovered");
         }
     }
 

@@ -75,7 +75,8 @@ impl DiskReserve {
         if short != self.low.swap(short, Ordering::Relaxed) {
             let (dir, reserve) = (self.dir.display(), self.reserve);
             if short {
-                tracing::error!(%dir, free, reserve, "free disk space is below the reserve: writes are refused until space is freed");
+                tracing::error!(%dir, free, reserve, "free disk space is below the reserve: writes are rejected until \
+                                                      space is freed");
             } else {
                 tracing::info!(%dir, free, reserve, "free disk space is above the reserve again: writes are accepted");
             }

@@ -12,7 +12,8 @@ pub enum MemberError {
     /// Free disk space is below the reserve. Writes are rejected before the store can fail; reads still
     /// work. The command had no effect.
     #[error(
-        "write refused: `{dir}` has {free} bytes of free disk space, less than the reserve of {reserve} bytes; free some disk space"
+        "write rejected: `{dir}` has {free} bytes of free disk space, less than the reserve of {reserve} bytes; free \
+         some disk space"
     )]
     DiskReserve {
         /// The data directory.
@@ -24,11 +25,12 @@ pub enum MemberError {
     },
     /// The disk has failed. Reads still work, and writes do again once the disk does. The command had no
     /// effect.
-    #[error("write refused: the disk of this member does not work, so it only answers reads: {0}")]
+    #[error("write rejected: the disk of this member is failing, so it only serves reads: {0}")]
     DiskFailure(String),
     /// The state has reached its limit. The command had no effect.
     #[error(
-        "write refused: the registry holds {used} bytes, and `max-state-bytes` is {limit}; delete data, or raise the setting"
+        "write rejected: the registry holds {used} bytes, and `max-state-bytes` is {limit}; delete data, or raise the \
+         setting"
     )]
     StateFull {
         /// The size of the state, in bytes.
@@ -38,7 +40,8 @@ pub enum MemberError {
     },
     /// A namespace has reached its quota. The command had no effect.
     #[error(
-        "write refused: the namespace `{namespace}` holds {used} bytes, and its quota is {quota}; delete data, or raise `namespace-quotas`"
+        "write rejected: the namespace `{namespace}` holds {used} bytes, and its quota is {quota}; delete data, or \
+         raise `namespace-quotas`"
     )]
     QuotaExceeded {
         /// Its id.
@@ -49,11 +52,12 @@ pub enum MemberError {
         quota: u64,
     },
     /// No member would accept the command, for this reason. It had no effect.
-    #[error("write refused: {0}")]
+    #[error("write rejected: {0}")]
     TooLarge(String),
     /// The command needs this format of the log, which some member may be unable to read. It had no effect.
     #[error(
-        "write refused: it needs the log format {0}, and a member has an older version or is not connected; `orana cluster` lists the members; upgrade or start it"
+        "write rejected: it needs the log format {0}, and a member has an older version or is not connected; \
+         `orana cluster` lists the members; upgrade or start it"
     )]
     OldLogFormat(u32),
     /// The member is shutting down. The command had no effect.
@@ -63,7 +67,7 @@ pub enum MemberError {
     #[error("no leader: {0}")]
     NoLeader(String),
     /// This member has no contact to a quorum. The command had no effect.
-    #[error("no majority of the members is connected; the request had no effect, send it to another member")]
+    #[error("quorum lost; the request had no effect, send it to another member")]
     NoMajority,
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]

@@ -68,8 +68,9 @@ impl LeaseExpiry {
             tracing::warn!(
                 leases = held.len(),
                 hold = ?self.hold,
-                "mass expiry held back: many clients fell silent together, and too few instances of their services would \
-                 remain; check the network between the clients and the registry, and see `orana instance list --suspect -A`"
+                "self-preservation activated: many clients missed heartbeats at the same time, and too few instances \
+                 of their services would remain; check the network between the clients and the registry, and see \
+                 `orana instance list --suspect -A`"
             );
         }
         for lease in expired {

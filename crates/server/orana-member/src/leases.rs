@@ -417,7 +417,7 @@ mod tests {
         deadline.set_silence(Some(silence(false)));
         assert!(deadlines.changed_silences(at(14)).is_empty());
         assert_eq!(deadlines.changed_silences(at(15)), [(LeaseId(1), true)]);
-        assert_eq!(deadlines.changed_silences(at(16)), [(LeaseId(1), true)], "no majority");
+        assert_eq!(deadlines.changed_silences(at(16)), [(LeaseId(1), true)], "quorum lost");
         deadline.set_silence(Some(silence(true)));
         assert!(deadlines.changed_silences(at(17)).is_empty());
         // Another leader does not know when the client was heard last.

@@ -53,8 +53,8 @@ pub(crate) fn disconnect_unconfirmed(member: &LocalMember, now: Instant) {
     if clients > 0 {
         tracing::warn!(
             clients,
-            "no leader with a majority confirms the sessions of this member: clients that may hold a lock are \
-             disconnected, and can continue at a member with a majority"
+            "no leader with quorum confirms the sessions of this member: clients that may hold a lock are \
+             disconnected, and can continue at a member with quorum"
         );
     }
 }

@@ -70,7 +70,7 @@ impl LostConnections {
             tracing::warn!(
                 connections = closed,
                 "most connections to this member have closed together: their instances stay listed until their leases \
-                 end; check the network between the clients and this member"
+                 expire; check the network between the clients and this member"
             );
             return Vec::new();
         }

@@ -132,7 +132,7 @@ fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
         if grace.is_zero() || !member.replica.state.read().has_listed_providers(lease) {
             continue;
         }
-        tracing::debug!(%lease, "the client has not returned within `lost-connection-grace`");
+        tracing::debug!(%lease, "the client has not reconnected within `lost-connection-grace`");
         // With this issuer, the state rejects the command if the client has moved to another member.
         let command = Command {
             issuer: Some(lease),

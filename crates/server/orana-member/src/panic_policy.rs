@@ -32,7 +32,7 @@ thread_local! {
 
 /// The handler of a request has panicked. The text is meant for the client.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the request failed because of a fault in Orana; nothing was changed; the log of the server has the details")]
+#[error("the request failed because of a bug in Orana; nothing was changed; the log of the server has the details")]
 pub struct RequestPanicked;
 
 /// A lock for data that requests share. A panic while it is held ends the process.
@@ -72,7 +72,7 @@ fn report_panic(request: &str) -> RequestPanicked {
     PANICKED_REQUESTS.fetch_add(1, Ordering::Relaxed);
     tracing::error!(
         request,
-        "a request has panicked, and the server continues; please report this fault"
+        "a request has panicked, and the server continues; please report this bug"
     );
     RequestPanicked
 }

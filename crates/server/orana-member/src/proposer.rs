@@ -139,7 +139,7 @@ impl Proposer {
                 .lease_deadlines
                 .insert_unwritten(lease, period_ms, secret, std::time::Instant::now())
         {
-            let reason = "too many new clients wait for a majority of the members";
+            let reason = "too many new clients are waiting for quorum";
             return fail_completions(vec![waiter], &MemberError::NoLeader(reason.to_owned()));
         }
         let mut queue = self.queue.lock();
@@ -290,7 +290,7 @@ impl Proposer {
                     // If this was the last entry, it never becomes durable.
                     proposed = None;
                     if unapplied.iter().any(|batch| batch.batch.origin.number == refused) {
-                        tracing::debug!(batch = refused, reason, "a batch of commands was refused and is sent again");
+                        tracing::debug!(batch = refused, reason, "a batch of commands was rejected and is sent again");
                         let later = unapplied.iter_mut().filter(|batch| batch.batch.origin.number >= refused);
                         later.for_each(|batch| batch.is_sent = false);
                         retry_at = Some(Instant::now() + RETRY_DELAY);

@@ -99,7 +99,7 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
                         let path = path.display();
                         tracing::warn!(
                             %path, expected, found,
-                            "a damaged snapshot was replaced by the previous one and the log since then; no data are \
+                            "a corrupted snapshot was replaced by the previous one and the log since then; no data is \
                              lost, but check the disk"
                         );
                     }
@@ -116,7 +116,7 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
             Err(error) => return Err(error),
         }
     }
-    unreachable!("the last candidate is never damaged")
+    unreachable!("the last candidate is never corrupted")
 }
 
 /// Index of the last log entry that the previous snapshot contains. The log since then must be kept.

@@ -63,10 +63,11 @@ pub struct LogExamination {
 #[non_exhaustive]
 pub enum SkipError {
     /// There is no data directory.
-    #[error("`{}` is no data directory of a member; name the directory that its server uses (`--data`)", .0.display())]
+    #[error("`{}` is not a data directory of a member; specify the directory that its server uses \
+             (`--data`)", .0.display())]
     NoData(PathBuf),
     /// A text is no position.
-    #[error("`{0}` is no position of a command; copy it from the output of `orana cluster skip`")]
+    #[error("`{0}` is not a position of a command; copy it from the output of `orana cluster skip`")]
     InvalidPosition(String),
     /// The command has taken effect for good.
     #[error("this member has applied the command {0} and has a later snapshot, so it cannot skip it")]

@@ -50,7 +50,7 @@ pub struct Reservation {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
     "the clients at {address} have as many subscriptions and watches as their share of `max-subscription-bytes` \
-     ({limit} bytes) allows; end some of them, or raise the setting"
+     ({limit} bytes) allows; cancel some of them, or raise the setting"
 )]
 pub struct ShareExceeded {
     address: IpAddr,

@@ -64,7 +64,8 @@ pub struct FormerMember {
 #[non_exhaustive]
 pub enum RecoveryError {
     /// There is no data directory.
-    #[error("`{}` is no data directory of a member; name the directory that its server uses (`--data`)", .0.display())]
+    #[error("`{}` is not a data directory of a member; specify the directory that its server uses \
+             (`--data`)", .0.display())]
     NoData(PathBuf),
     /// The member has never belonged to a cluster.
     #[error("the member in `{}` has not received any data yet; use another member", .0.display())]

@@ -24,7 +24,7 @@ use crate::{OperationError, OperationResult, Operations};
 const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1024;
 const MAX_NAME_BYTES: usize = 64;
 const SETUP_NOTICE: &str = "From now on, drains, changes of rules and configurations through the API, imports, backups and \
-    changes of members need a user or a token, also on the machine of the server: `orana token create NAME --role \
+    membership changes need a user or a token, also on the server host: `orana token create NAME --role \
     operator` (`admin` for backups and members) makes one for ORANA_TOKEN. Probes, `/metrics`, applications and `orana \
     user reset` work as before.";
 
@@ -99,7 +99,7 @@ fn set_rights(account: &mut Account, role: Option<api::Role>, patterns: Option<T
     if account.role == Role::Admin && !account.patterns.is_empty() {
         let reason = message!(
             "administrator-with-patterns",
-            "an administrator can change its own patterns; use the role `operator`"
+            "an administrator can change its own scopes; use the role `operator`"
         );
         return Err(OperationError::invalid("patterns", reason));
     }
@@ -110,7 +110,7 @@ fn set_rights(account: &mut Account, role: Option<api::Role>, patterns: Option<T
     if account.role == Role::Drainer && account.patterns.is_empty() {
         let reason = message!(
             "drainer-without-patterns",
-            "the role `drainer` needs the name of its application as a pattern, or `*` for all"
+            "the role `drainer` needs the name of its application as a scope, or `*` for all"
         );
         return Err(OperationError::invalid("patterns", reason));
     }
@@ -170,7 +170,7 @@ impl Operations {
         let wrong = || {
             OperationError::invalid(
                 "current",
-                message!("wrong-present-password", "this is not the present password"),
+                message!("wrong-present-password", "the current password is incorrect"),
             )
         };
         let proved = match self.access.authenticate(caller.origin(), credentials).await {
@@ -235,7 +235,7 @@ impl Operations {
         self.check_accounts_enabled()?;
         let refuse = |denial| OperationError::from(caller.refuse("set up", "", denial));
         let wrong_secret = || {
-            let reason = "the setup secret is wrong, used or too old; `orana user reset` on the machine of the server \
+            let reason = "the setup secret is wrong, used or too old; `orana user reset` on the server host \
                           makes a new one";
             refuse(AccessDenied::Forbidden(reason.into()))
         };
@@ -256,7 +256,7 @@ impl Operations {
         // Of two requests with the same secret, only one can remove the file.
         std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
         self.store_account(caller, "set up", None, &user, user.save()).await?;
-        tracing::info!(administrator = user.name, "the set-up is done. {SETUP_NOTICE}");
+        tracing::info!(administrator = user.name, "setup is complete. {SETUP_NOTICE}");
         Ok(Login {
             notice: Some(SETUP_NOTICE.to_owned()),
             ..new_login(&user, key.issue(&user, unix_ms()))
@@ -317,7 +317,7 @@ impl Operations {
         };
         let command = Command::of_server(CommandAction::Audited(Box::new(change)));
         match self.member.propose(command).await?.result {
-            Ok(_) => tracing::info!(administrator = name, "the set-up is done. {SETUP_NOTICE}"),
+            Ok(_) => tracing::info!(administrator = name, "setup is complete. {SETUP_NOTICE}"),
             Err(RefusalReason::BadVersion) if self.has_administrator() => {}
             Err(refusal) => return Err(refusal.into()),
         }
@@ -415,7 +415,7 @@ impl Operations {
             Ok(_) => Ok(()),
             Err(RefusalReason::BadVersion) => Err(OperationError::conflict(message!(
                 "account-exists",
-                "`{name}` exists already, or has just been changed",
+                "`{name}` already exists, or has just been changed",
                 name = name
             ))),
             Err(refusal) => Err(refusal.into()),

@@ -86,11 +86,11 @@ impl From<AccessDenied> for OperationError {
             AccessDenied::PlainText(_) | AccessDenied::Forbidden(_) => ProblemCode::Forbidden,
         };
         let mut cause = match &denial {
-            AccessDenied::Anonymous(_) => message!("login-needed", "this needs a login"),
-            AccessDenied::WrongCredentials => message!("wrong-credentials", "wrong user or password"),
+            AccessDenied::Anonymous(_) => message!("login-needed", "authentication is required"),
+            AccessDenied::WrongCredentials => message!("wrong-credentials", "invalid username or password"),
             AccessDenied::TooManyAttempts => message!("too-many-logins", "too many failed logins"),
             AccessDenied::PlainText(_) => message!("plain-login", "a login needs TLS"),
-            AccessDenied::Forbidden(_) => message!("not-permitted", "the account lacks a right"),
+            AccessDenied::Forbidden(_) => message!("not-permitted", "permission denied"),
             AccessDenied::Unavailable(_) => Message::default(),
         };
         // All protocol adapters reject with the same words.
@@ -154,8 +154,8 @@ impl From<MemberError> for OperationError {
 /// Why a member has rejected a write, in its own words and with a code.
 fn cause_of(error: &MemberError) -> Message {
     let coded = match error {
-        MemberError::NoMajority | MemberError::NoLeader(_) => message!("no-majority", "no majority"),
-        MemberError::StateFull { .. } => message!("state-full", "the state is full"),
+        MemberError::NoMajority | MemberError::NoLeader(_) => message!("no-majority", "quorum lost"),
+        MemberError::StateFull { .. } => message!("state-full", "storage is full"),
         MemberError::QuotaExceeded { namespace, .. } => {
             message!("quota-exceeded", "{namespace}", namespace = namespace)
         }

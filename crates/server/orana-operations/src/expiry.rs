@@ -70,7 +70,7 @@ impl Operations {
                 Ok(())
             });
             if let Err(error) = maintained.await {
-                tracing::warn!(%error, "cannot write the statistics of calls");
+                tracing::warn!(%error, "cannot write call statistics");
             }
             self.forget_abandoned_followers(now);
             self.shown_copies.prune(now);
@@ -127,7 +127,7 @@ impl Operations {
             undo.add_to(&mut plan, &state, &[], Author::Server)?;
             undo.subject
         };
-        let note = audit_note("revert", &subject, Some("its time is over"));
+        let note = audit_note("revert", &subject, Some("its duration has elapsed"));
         match self.catalog.commit(Author::Server, note, plan).await {
             // A text has just changed. The next round plans the revert again.
             Ok(_) | Err(CatalogError::Replaced(_)) => Ok(()),

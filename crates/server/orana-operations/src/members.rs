@@ -151,7 +151,7 @@ impl Operations {
         for answer in answers.into_iter().flat_map(|answer| answer.result) {
             match serde_json::from_slice::<Vec<T>>(&answer) {
                 Ok(more) => rows.extend(more),
-                Err(error) => tracing::debug!(%error, "cannot read the answer of a member; its version may differ"),
+                Err(error) => tracing::debug!(%error, "cannot read the response of a member; its version may differ"),
             }
         }
         rows

@@ -132,7 +132,7 @@ impl Operations {
             Ok(())
         });
         if let Err(error) = saved.await {
-            tracing::warn!(%error, "cannot save the journal and the statistics; their latest entries are lost");
+            tracing::warn!(%error, "cannot save the event log and the statistics; their latest entries are lost");
         }
     }
 
@@ -169,7 +169,7 @@ impl Operations {
             }
             let journal = self.journal.clone();
             if let Err(error) = spawn_blocking(move || journal.flush()).await {
-                tracing::warn!(%error, "cannot write the journal");
+                tracing::warn!(%error, "cannot write the event log");
             }
         }
     }

@@ -48,7 +48,7 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
             message!(
                 "check-open-tree",
                 "Every client that can connect may read and write the tree, with its instances and Dubbo's rules, \
-                 mappings, metadata and `dubbo.properties`. Other configurations, and the access lists of Dubbo's top \
+                 mappings, metadata and `dubbo.properties`. Other configurations, and the ACLs of Dubbo's top \
                  directories, need a user."
             ),
         ),
@@ -102,7 +102,7 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
     };
     let advice = message!(
         "advice-close-port",
-        "Create users with the role `client`, then remove this front-end from `anonymous`."
+        "Create users with the role `client`, then remove this protocol from `anonymous`."
     );
     finding(level, subject, text, Some(advice))
 }
@@ -116,13 +116,13 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
         let text = if has_administrator {
             message!(
                 "check-loopback-clients",
-                "Loopback only. Every process on this machine may read, register, and write through the client \
+                "Loopback only. Every process on this host may read, register, and write through the client \
                  protocols."
             )
         } else {
             message!(
                 "check-loopback-operators",
-                "Loopback only. Every process on this machine is an operator."
+                "Loopback only. Every process on this host is an operator."
             )
         };
         finding(FindingLevel::Ok, subject, text, None)
@@ -131,7 +131,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
             subject,
             message!(
                 "check-dubbo-refused",
-                "All clients are refused, because this protocol has no passwords."
+                "All clients are rejected, because this protocol has no passwords."
             ),
             message!(
                 "advice-dubbo-certificates",
@@ -153,7 +153,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
     } else {
         let text = message!(
             "check-accounts-needed",
-            "Clients need an account. They read and write what its role and its patterns allow."
+            "Clients need an account. They read and write what its role and scopes allow."
         );
         finding(FindingLevel::Ok, subject, text, None)
     }
@@ -164,18 +164,21 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
     let show_members = || message!("advice-show-members", "`orana cluster` shows the members.");
     let (text, advice) = match problem.kind {
         OpenProblemKind::Unreachable | OpenProblemKind::ReadOnly => (
-            message!("check-failing-member", "This member does not answer, or cannot write."),
+            message!(
+                "check-failing-member",
+                "This member is not responding, or cannot write."
+            ),
             show_members(),
         ),
         OpenProblemKind::SlowDisk => (
             message!(
                 "check-slow-disk",
-                "The disk of this member takes {count} ms for a flush.",
+                "The disk of this member takes {count} ms to flush.",
                 count = problem.count?
             ),
             message!(
                 "advice-slow-disk",
-                "Give the data directory a disk of its own, or a faster one."
+                "Give the data directory a dedicated or faster disk."
             ),
         ),
         OpenProblemKind::CertificateExpiry => (
@@ -225,11 +228,11 @@ fn check_plain_logins(frontend: Frontend, ports: &[ClientPort], state: &State, n
             subject,
             message!(
                 "check-plain-logins",
-                "Passwords and tokens are accepted without TLS. Any machine on their way can read them."
+                "Passwords and tokens are accepted without TLS. Any host on the network path can read them."
             ),
             message!(
                 "advice-plain-logins",
-                "Enable TLS, then remove this front-end from `plain-logins`."
+                "Enable TLS, then remove this protocol from `plain-logins`."
             ),
         );
     }
@@ -253,7 +256,7 @@ fn check_plain_logins(frontend: Frontend, ports: &[ClientPort], state: &State, n
         ),
         message!(
             "advice-plain-logins-used",
-            "`orana audit` shows these logins. Give the applications TLS, then remove this front-end from \
+            "`orana audit` shows these logins. Give the applications TLS, then remove this protocol from \
              `plain-logins`."
         ),
     )
@@ -266,7 +269,7 @@ fn check_certificate_users(policy: &AccessPolicy, users: &[Account]) -> Vec<Find
             "certificates",
             message!(
                 "check-anonymous-certificates",
-                "A certificate without a user is an anonymous client, also after its user was removed."
+                "A certificate without a user is an anonymous client, even after its user was removed."
             ),
             message!(
                 "advice-anonymous-certificates",
@@ -284,7 +287,7 @@ fn check_secrets(state: &State) -> Vec<Finding> {
     if weak > 0 {
         let text = message!(
             "check-digest-md5",
-            "Users with a DIGEST-MD5 secret, which is as good as the password: {count}.",
+            "Users with a DIGEST-MD5 secret, which is equivalent to the password: {count}.",
             count = weak
         );
         findings.push(warning(
@@ -328,7 +331,7 @@ fn check_imported_sessions(state: &State) -> Option<Finding> {
         ),
         message!(
             "advice-imported-sessions",
-            "Restart their applications when it suits you. New sessions have secret passwords."
+            "Restart their applications when convenient. New sessions have secret passwords."
         ),
     ))
 }
@@ -411,7 +414,7 @@ impl Operations {
         if usage.is_nearly_full() {
             let text = message!(
                 "check-state-full",
-                "The state holds {bytes} of {limit} bytes. Beyond that, new data are refused.",
+                "The state holds {bytes} of {limit} bytes. Beyond that, new data is rejected.",
                 bytes = usage.bytes,
                 limit = usage.max_bytes
             );
@@ -427,7 +430,7 @@ impl Operations {
         if self.member.members().len() < 3 {
             findings.push(warning(
                 "cluster",
-                message!("check-few-members", "The loss of one machine stops all writes."),
+                message!("check-few-members", "The loss of one host stops all writes."),
                 message!("advice-few-members", "Run three members."),
             ));
         }
@@ -442,7 +445,7 @@ impl Operations {
             findings.push(warning(
                 &format!("monitor {address}"),
                 text,
-                message!("advice-open-monitor", "Limit this port with a firewall."),
+                message!("advice-open-monitor", "Restrict access to this port with a firewall."),
             ));
         }
         let snapshot = self.catalog.snapshot().await?;

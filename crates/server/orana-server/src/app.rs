@@ -90,7 +90,7 @@ pub enum ServerError {
     Start(#[from] StartError),
     /// A fault of the program. After a failure of the disk, the server runs on.
     #[error(
-        "server stopped because of a fault in its Raft engine: {0}; acknowledged writes are safe; restart the server"
+        "server stopped because of a bug in its Raft engine: {0}; acknowledged writes are safe; restart the server"
     )]
     Failed(String),
 }
@@ -207,7 +207,7 @@ async fn run_until_shutdown(
         () = shutdown => {}
         reason = member.wait_for_failure() => {
             stop.send_replace(true);
-            tracing::error!(%reason, "server stops because of a fault in its Raft engine");
+            tracing::error!(%reason, "server is stopping because of a bug in its Raft engine");
             return Err(ServerError::Failed(reason));
         }
     }
@@ -334,7 +334,7 @@ fn raise_descriptor_limit() -> Option<u64> {
             },
         )
     {
-        tracing::warn!(%error, "cannot raise the limit of open files");
+        tracing::warn!(%error, "cannot raise the open file limit");
     }
     getrlimit(Resource::Nofile).current
 }

@@ -374,10 +374,10 @@ impl ServerConfig {
             let address = address.filter(|address| !is_loopback(*address))?;
             let problem = match (self.anonymous_policy().role(frontend, false), tls) {
                 (Some(_), _) if tls == TlsMode::Off || self.client_certificates == ClientAuthentication::Off => {
-                    "other machines can connect, and clients are not authenticated".to_owned()
+                    "other hosts can connect, and clients are not authenticated".to_owned()
                 }
                 (None, _) if frontend == Frontend::Dubbo && self.client_certificates == ClientAuthentication::Off => {
-                    "its clients have no passwords and are all refused; add `dubbo` to `anonymous`".to_owned()
+                    "its clients have no passwords and are all rejected; add `dubbo` to `anonymous`".to_owned()
                 }
                 // With TLS, the self-check tells whether applications make use of it.
                 _ if self.plain_logins.contains(&frontend) && (tls == TlsMode::Off || frontend == Frontend::Http) => {
@@ -579,19 +579,19 @@ impl LoadedConfig {
             .as_ref()
             .filter(|address| value::is_wildcard(address))
         {
-            format!("`client-address` is `{address}`; clients need the name or address of this machine")
+            format!("`client-address` is `{address}`; clients need the name or address of this host")
         } else if config.peer.is_some_and(|peer| peer.ip().is_unspecified())
             && config.peers.is_empty()
             && config.peer_address.is_none()
             && config.certificates.is_some()
         {
-            "`peer` does not name this machine; set `peers`, the addresses of all members, or `peer-address`".to_owned()
+            "`peer` does not name this host; set `peers`, the addresses of all members, or `peer-address`".to_owned()
         } else if let Some(peer) = config.peer
             && !peer.ip().to_canonical().is_loopback()
             && config.certificates.is_none()
         {
             format!(
-                "`peer` is `{peer}`, which other machines can reach, but `certificates` is not set; \
+                "`peer` is `{peer}`, which other hosts can reach, but `certificates` is not set; \
                  `orana certificate create` creates them"
             )
         } else if let (Some((key, ..)), None) = (encrypted_port, &config.certificates) {

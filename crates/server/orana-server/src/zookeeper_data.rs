@@ -56,18 +56,18 @@ pub enum MoveError {
         source: io::Error,
     },
     /// The directory has no files of ZooKeeper.
-    #[error("`{}` has no snapshot and no transaction log; name the `dataDir` of `zoo.cfg`", .0.display())]
+    #[error("`{}` has no snapshot and no transaction log; specify the `dataDir` of `zoo.cfg`", .0.display())]
     NoData(PathBuf),
     /// The logs are probably somewhere else.
     #[error(
-        "`{}` has no transaction log, so the latest changes would be lost; name the `dataLogDir` of `zoo.cfg` as \
+        "`{}` has no transaction log, so the latest changes would be lost; specify the `dataLogDir` of `zoo.cfg` as \
          `--data-log-dir`, or the `dataDir` again if this server has never written a log",
         .0.display()
     )]
     NoLog(PathBuf),
     /// The files are in use.
     #[error(
-        "ZooKeeper still runs: {0}; stop all its members first, because later changes would be lost, or add \
+        "ZooKeeper is still running: {0}; stop all its members first, because later changes would be lost, or add \
          `--dry-run` to rehearse"
     )]
     StillRunning(String),

@@ -59,7 +59,7 @@ pub enum SnapshotError {
     #[error("snapshot is incomplete: {0}")]
     Incomplete(String),
     /// The hash does not match.
-    #[error("snapshot is damaged: the hash is {found:016x}, expected {said:016x}")]
+    #[error("snapshot is corrupted: the hash is {found:016x}, expected {said:016x}")]
     Damaged {
         /// The hash of the data.
         found: u64,

@@ -54,7 +54,7 @@ pub enum ImageError {
     #[error("its session is missing, or its time to live is invalid")]
     Owner,
     /// The access control list is empty.
-    #[error("its access list is missing")]
+    #[error("its ACL is missing")]
     Acl,
     /// A zxid is above the latest one.
     #[error("it is newer than the last transaction")]

@@ -51,7 +51,7 @@ pub struct InstanceRequest {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InstanceRequestError {
     /// The body is not a JSON object.
-    #[error("the body is no JSON object: {0}")]
+    #[error("the body is not a JSON object: {0}")]
     Syntax(String),
     /// A field has a wrong value.
     #[error("`{field}`: {reason}")]
@@ -124,7 +124,7 @@ fn take_text(fields: &mut Map<String, Value>, field: &str) -> Result<Option<Stri
     match fields.remove(field) {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text)),
-        Some(_) => Err(InstanceRequestError::field(field, "expected a text")),
+        Some(_) => Err(InstanceRequestError::field(field, "expected a string")),
     }
 }
 
@@ -139,7 +139,7 @@ fn take_port(fields: &mut Map<String, Value>, field: &str) -> Result<Option<u16>
 }
 
 fn take_metadata(fields: &mut Map<String, Value>) -> Result<BTreeMap<String, String>, InstanceRequestError> {
-    let expected = || InstanceRequestError::field("metadata", "expected an object whose values are texts");
+    let expected = || InstanceRequestError::field("metadata", "expected an object whose values are strings");
     let metadata = match fields.remove("metadata") {
         None => return Ok(BTreeMap::new()),
         Some(Value::Object(metadata)) => metadata,

@@ -55,7 +55,7 @@ pub struct TextList(pub Vec<String>);
 /// An array of strings, or one comma-separated string.
 #[derive(Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(untagged, expecting = "expected an array of texts, or a text with commas")]
+#[serde(untagged, expecting = "expected an array of strings, or a comma-separated string")]
 enum TextListForm {
     Items(Vec<String>),
     Joined(String),

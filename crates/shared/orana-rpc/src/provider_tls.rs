@@ -61,13 +61,13 @@ pub(crate) fn check_plain_text(url: &ServiceUrl) -> Result<(), RpcError> {
 /// only then that the server does not accept its certificate.
 pub(crate) fn rejected_after_handshake(reason: impl fmt::Display) -> RpcError {
     network_error(format!(
-        "the provider ended the connection after the TLS handshake ({reason}){REJECTION_ADVICE}"
+        "the provider closed the connection after the TLS handshake ({reason}){REJECTION_ADVICE}"
     ))
 }
 
 fn handshake_error(error: io::Error) -> RpcError {
     let advice = match HandshakeFailure::of(&error) {
-        HandshakeFailure::UnknownAuthority => "; no authority that this consumer trusts has signed the certificate",
+        HandshakeFailure::UnknownAuthority => "; no CA that this consumer trusts has signed the certificate",
         HandshakeFailure::WrongName => "; set the server name to a name in the certificate of the provider",
         HandshakeFailure::Rejected => REJECTION_ADVICE,
         HandshakeFailure::NoTls => "; the provider may not use TLS",

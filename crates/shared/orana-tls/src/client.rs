@@ -127,7 +127,7 @@ fn trusting(authorities: RootCertStore) -> Result<ConfigBuilder<ClientConfig, Wa
 
 fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     let name = ServerName::try_from(host.to_owned());
-    name.map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, format!("`{host}` is no host name")))
+    name.map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, format!("`{host}` is not a host name")))
 }
 
 fn read_system_authorities() -> Result<RootCertStore, TlsError> {
@@ -139,7 +139,7 @@ fn read_system_authorities() -> Result<RootCertStore, TlsError> {
             .find(|file| file.exists()),
     };
     let Some(file) = file else {
-        let message = "this system has no file of trusted authorities; name the authority of the server";
+        let message = "this system has no file of trusted CAs; specify the CA of the server";
         return Err(TlsError::Client(message.to_owned()));
     };
     read_known_authorities(&file)

@@ -155,7 +155,7 @@ fn check_names(request: &CertificateRequest) -> Result<(), TlsError> {
 fn create_authority(directory: &Path, certificate_file: &Path, key_file: &Path) -> Result<(), TlsError> {
     let created = KeyPair::generate().and_then(authority_with_key);
     let authority = created.map_err(|error| TlsError::Create {
-        name: "the authority".to_owned(),
+        name: "the CA".to_owned(),
         reason: error.to_string(),
     })?;
     create_directory(directory)?;
@@ -174,7 +174,7 @@ fn read_authority(certificate_file: &Path, key_file: &Path) -> Result<CertifiedI
     match read_authorities(certificate_file)?.roots == expected.roots {
         true => Ok(authority),
         false => {
-            let found = format!("an authority that was not created for `{}`", key_file.display());
+            let found = format!("a CA that was not created for `{}`", key_file.display());
             Err(TlsError::invalid(certificate_file, found))
         }
     }

@@ -134,7 +134,8 @@ impl TlsIdentity {
                     self.warn_about_readable_key();
                 }
                 Err(error) => {
-                    tracing::error!(%directory, "the certificates in use stay, because the new ones are invalid: {error}");
+                    tracing::error!(%directory, "keeping the current certificates, because the new ones are invalid: \
+                                                 {error}");
                     reported = modified;
                 }
             }
@@ -161,7 +162,7 @@ impl TlsIdentity {
         let mode = std::fs::metadata(key).map_or(0, |metadata| metadata.permissions().mode());
         if mode & 0o007 != 0 {
             let key = key.display();
-            tracing::warn!("every user of this machine can read the private key `{key}`; run `chmod o= {key}`");
+            tracing::warn!("every user of this host can read the private key `{key}`; run `chmod o= {key}`");
         }
     }
 

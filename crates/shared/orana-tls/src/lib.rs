@@ -62,7 +62,7 @@ pub enum TlsError {
         found: String,
     },
     /// Certificates are never replaced, because their keys would be lost.
-    #[error("{} has a certificate already; move the directory away to create a new one", .0.display())]
+    #[error("{} already has a certificate; move the directory away to create a new one", .0.display())]
     Exists(PathBuf),
     /// A certificate could not be created.
     #[error("cannot create a certificate for {name}: {reason}")]

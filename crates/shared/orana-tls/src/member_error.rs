@@ -16,21 +16,21 @@ pub(crate) fn explain(error: io::Error) -> io::Error {
 }
 
 fn hint(error: &Error) -> Option<&'static str> {
-    const OTHER_AUTHORITY: &str = "the members have certificates of different authorities; copy the files that one \
+    const OTHER_AUTHORITY: &str = "the members have certificates of different CAs; copy the files that one \
                                    `orana certificate create` has created";
     match error {
         Error::InvalidMessage(_) => Some("the other member does not use TLS; start it with `--certificates`"),
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            Some("the certificate of the other member has expired, or the clock of this machine is wrong")
+            Some("the certificate of the other member has expired, or the clock of this host is wrong")
         }
         Error::InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
-            Some("the certificate of the other member is not valid yet; compare the clocks of the machines")
+            Some("the certificate of the other member is not valid yet; compare the clocks of the hosts")
         }
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             Some(OTHER_AUTHORITY)
         }
         Error::AlertReceived(AlertDescription::CertificateExpired) => {
-            Some("the certificate of this member has expired, or the clock of the other machine is wrong")
+            Some("the certificate of this member has expired, or the clock of the other host is wrong")
         }
         Error::AlertReceived(
             AlertDescription::DecryptError | AlertDescription::UnknownCA | AlertDescription::BadCertificate,

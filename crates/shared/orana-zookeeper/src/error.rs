@@ -26,10 +26,10 @@ pub enum ConnectionError {
     #[error("invalid reply: {0}")]
     InvalidFrame(Arc<str>),
     /// The server does not know the session any more, or grants no new one.
-    #[error("the server refuses the session")]
+    #[error("the server rejects the session")]
     SessionRefused,
     /// The server rejects the login with this index in [`ConnectionOptions::logins`](crate::ConnectionOptions).
-    #[error("the server refuses the user and the password")]
+    #[error("the server rejects the username or password")]
     LoginRefused(usize),
     /// The server serves no client without a valid login.
     #[error("the server requires a valid login")]
@@ -46,7 +46,7 @@ pub enum ReplyError {
     #[error("the node or its parent does not exist")]
     NoNode,
     /// The node exists already.
-    #[error("the node exists already")]
+    #[error("the node already exists")]
     NodeExists,
     /// The node has children.
     #[error("the node has children")]
@@ -58,7 +58,7 @@ pub enum ReplyError {
     #[error("not authorized")]
     NoAuth,
     /// The ACL has an unknown scheme, or needs a login that the connection lacks.
-    #[error("the access list is invalid")]
+    #[error("the ACL is invalid")]
     InvalidAcl,
     /// The path or another argument is invalid.
     #[error("the path or another argument is invalid")]
@@ -67,10 +67,10 @@ pub enum ReplyError {
     #[error("the server does not support the request")]
     Unimplemented,
     /// Any other code of the protocol.
-    #[error("the server answered {0}")]
+    #[error("the server returned {0}")]
     Other(ErrorCode),
     /// A code that the protocol does not have.
-    #[error("the server answered with the unknown error code {0}")]
+    #[error("the server responded with the unknown error code {0}")]
     UnknownCode(i32),
     /// The body of the reply does not fit the request.
     #[error("the reply of the server is invalid")]

@@ -23,5 +23,5 @@
 {{- end }}
 
 {{- if and .Values.restore.file (ge (int .Values.restore.member) (int .Values.members)) }}
-{{- fail "`restore.member` is no member; the first one has the number 0" }}
+{{- fail "`restore.member` is not a member; the first one has the number 0" }}
 {{- end }}

@@ -217,7 +217,7 @@ impl LeasedClient {
         let request = InstanceRequest::new(service, operation, Instance::new(HOST, self.port, BTreeMap::new()));
         match self.connection.insert(connection).call(&request) {
             Ok(_) => Ok(Answer::Done),
-            Err(error) if error.to_string().contains("majority") => Ok(Answer::Refused),
+            Err(error) if error.to_string().contains("quorum") => Ok(Answer::Refused),
             Err(error) => Err(error),
         }
     }
@@ -285,7 +285,11 @@ impl ClientGroup {
     /// Each client sends a request once, which must not be rejected.
     pub(super) fn send(&mut self, request: Request) -> Result<()> {
         for client in &mut self.0 {
-            ensure!(request(client)? != Answer::Refused, "{:?} was refused", client.protocol);
+            ensure!(
+                request(client)? != Answer::Refused,
+                "{:?} was rejected",
+                client.protocol
+            );
         }
         Ok(())
     }

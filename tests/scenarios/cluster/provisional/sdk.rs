@@ -41,7 +41,7 @@ fn wait_for_answers(runtime: &Runtime, greeter: &GreeterClient, numbers: &[u16])
     let mut missing: BTreeSet<String> = numbers.iter().map(|number| format!("{number} Ada")).collect();
     eventually(PATIENCE, || {
         missing.remove(&runtime.block_on(greeter.greet("Ada".to_owned(), 0))?);
-        ensure!(missing.is_empty(), "no answer {missing:?}");
+        ensure!(missing.is_empty(), "no response {missing:?}");
         Ok(())
     })
 }

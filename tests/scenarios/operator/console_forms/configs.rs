@@ -108,12 +108,12 @@ fn nothing_is_published_or_deleted_without_its_review() {
         ensure_texts(&listeners, &["size: 1"])?;
         browser
             .open("/changes?q=typing")?
-            .shows(&["undid a change of", "a typing error"])?;
+            .shows(&["undid a change to", "a typing error"])?;
 
         browser.open(&format!("{PAGE}/delete"))?.shows(&["1 client listens"])?;
         browser
             .confirm_review(&[("key", "other")])?
-            .shows(&["Nothing is deleted"])?;
+            .shows(&["Nothing was deleted"])?;
         write(&api, "size: 2")?;
         browser
             .confirm_review(&[("key", "pay.yaml")])?
@@ -137,7 +137,7 @@ fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
         let base = write(&api, "a: 1\r\nb: 1\r\nc: 1\r\n")?;
         browser
             .review_text("a: 1\nb: 1\nc: 1\n", &base)?
-            .shows(&["This changes nothing"])?;
+            .shows(&["No changes: the content"])?;
 
         browser.review_text("a: 2\nb: 1\nc: 1\n", &base)?;
         write(&api, "a: 1\r\nb: 1\r\nc: 3\r\n")?;
@@ -150,7 +150,7 @@ fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
 
         browser
             .review_text("a: 1\nb: 1\nc: 4\n", &base)?
-            .shows(&["What stays at line 3?"])?;
+            .shows(&["Which version do you want to keep at line 3?"])?;
         browser
             .confirm_review(&[("conflict-0", "edited")])?
             .shows(&["<ins>4</ins>"])?;
@@ -182,14 +182,14 @@ fn a_gray_release_is_started_stopped_and_published_with_forms() {
         browser.submit(&gray, "", &[("text", "a: 2"), ("etag", &etag)])?;
         browser.shows(&[r#"name="address" value="10.1.0.2""#, "zone=canary"])?;
         start(&mut browser, "address", "10.9.9.9")?;
-        browser.shows(&["No Nacos client that listens now has"])?;
+        browser.shows(&["No listening Nacos client matches"])?;
         ensure!(api.get(&PAGE[1..])?["gray"].is_null());
 
         start(&mut browser, "address", "10.1.0.1")?;
         ensure_texts(&listeners, &["a: 2", "a: 1"])?;
-        browser.open(&gray)?.shows(&["1 of 2 clients has the gray text"])?;
+        browser.open(&gray)?.shows(&["1 of 2 clients has the canary content"])?;
         browser.open(&format!("{gray}/stop"))?;
-        browser.confirm_review(&[])?.shows(&["stopped the gray release"])?;
+        browser.confirm_review(&[])?.shows(&["stopped the canary release"])?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
 
         start(&mut browser, "label", "zone=canary")?;
@@ -306,7 +306,7 @@ fn pages_say_that_the_listeners_of_a_silent_member_are_missing() {
         ensure!(!browser.html.contains("No client listens to the data ID"));
         browser
             .review_text("a: 2", &etag)?
-            .shows(&["It is not known who will receive this"])
+            .shows(&["Cannot determine which clients will receive this"])
     });
 }
 

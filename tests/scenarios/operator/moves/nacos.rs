@@ -117,7 +117,7 @@ fn a_nacos_3_without_a_right_password_is_an_error_that_says_so() {
         let anonymous = orana.run(&format!("import --from nacos://{address}"))?;
         anonymous.expect(5, &["nacos://USER:PASSWORD@HOST"])?;
         let wrong = orana.run(&format!("export --to nacos://nacos:guess@{address}"))?;
-        wrong.expect(5, &["refuses the user and the password"])
+        wrong.expect(5, &["rejects the username or password"])
     });
 }
 
@@ -132,7 +132,7 @@ fn times_that_an_operator_may_not_set_make_the_import_incomplete() {
         let import = format!("import --from nacos://127.0.0.1:{}", nacos.nacos_port);
         orana
             .run(&format!("{import} --token {token}"))?
-            .expect(6, &["only its text was copied"])?;
+            .expect(6, &["only its content was copied"])?;
         orana
             .run(&format!("{import} --user admin"))?
             .expect(0, &["1 unchanged"])?;
@@ -216,7 +216,7 @@ fn an_export_to_both_versions_of_nacos_overwrites_and_deletes_only_when_asked() 
             export("--prune --yes")?.expect(1, &["end it first"])?;
 
             tree.put("/dubbo/config/SHOP/two words", "text")?;
-            export("")?.expect(6, &["`/public/SHOP/two words` is left out", "0 only in Nacos"])?;
+            export("")?.expect(6, &["`/public/SHOP/two words` is skipped", "0 only in Nacos"])?;
         }
         Ok(())
     });
@@ -238,10 +238,10 @@ fn an_export_says_when_its_source_may_show_only_a_part() {
         let created = orana.run("token create team --scope namespace:dev --user admin")?.text;
         let token = created.lines().next().unwrap_or_default();
         let limited = format!("{export} --token {token}");
-        orana.run(&limited)?.expect(0, &["this account has patterns"])?;
+        orana.run(&limited)?.expect(0, &["this account has scopes"])?;
         orana
             .run(&format!("{limited} --prune"))?
-            .expect(5, &["without patterns"])?;
+            .expect(5, &["without scopes"])?;
 
         let full = MoveServer::start(scenario, &[("disk-reserve", "1000000GiB")])?;
         orana_tests::scenario::eventually(super::CHANGE_TIMEOUT, || {

@@ -56,7 +56,7 @@ fn move_in_and_back(line: &str, compression: &str) {
         let old_session = write_sample(original.port(), has_newer_kinds)?.session();
         let listing = list_tree(original.port(), "/")?;
         let refused = import_directory(&original.data(), &scenario.dir().join("too-early"), &[]);
-        let is_refused = refused.is_err_and(|error| error.to_string().contains("ZooKeeper still runs"));
+        let is_refused = refused.is_err_and(|error| error.to_string().contains("ZooKeeper is still running"));
         ensure!(is_refused, "the data of a running server are imported");
         original.kill()?;
         if let Some(golden) = env::var_os("ZOOKEEPER_GOLDEN") {

@@ -60,7 +60,7 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
         let explained = rig.anonymous().api().command("explain a.Missing --method find");
         ensure!(format!("{explained:?}").contains("no provider"), "{explained:?}");
         let check = rig.root.api().get("self-check")?.to_string();
-        ensure!(check.contains("Other configurations, and the access lists"), "{check}");
+        ensure!(check.contains("Other configurations, and the ACLs"), "{check}");
         Ok(())
     });
 }

@@ -15,7 +15,7 @@ use super::rig::RightsRig;
 
 const AUTH_ON: (&str, &str) = ("anonymous", "none");
 const PUBLISH: &str = "/nacos/v1/cs/configs?group=G&dataId=shop&tenant=";
-const WRONG: &str = "wrong user, password or token";
+const WRONG: &str = "invalid username, password or token";
 
 /// Where a request has its credentials.
 #[derive(Clone, Copy, Debug)]

@@ -30,7 +30,7 @@ impl RecoverCommand {
         let report = member.report();
         self.print_report(&report)?;
         if !self.yes && !confirm()? {
-            let message = "nothing was changed; add `--yes` to start the new cluster without a question";
+            let message = "nothing was changed; add `--yes` to start the new cluster without confirmation";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         let cluster = member.start_new_cluster().map_err(failure)?;
@@ -63,9 +63,9 @@ impl RecoverCommand {
              - Writes are lost if only the other members have received them.\n\
              - If another member survives, run this command there, too, without `--yes`. Continue with the member \
              whose last log entry has the highest term, and among these the highest index.\n\
-             - The other members must never run with their present data again: a majority of them would continue \
+             - The other members must never run with their current data again: a majority of them would continue \
              the earlier cluster beside the new one.\n\
-             - Copy `{}` first if you may need its present content.\n\n",
+             - Copy `{}` first if you may need its current content.\n\n",
             report.last_term,
             report.last_index,
             format_time(report.last_change),

@@ -46,7 +46,7 @@ impl SkipCommand {
         let fault = if faulty.has_panicked {
             "causes a panic"
         } else {
-            "does not end in time"
+            "does not finish in time"
         };
         print::text(&format!(
             "The command {position} {fault}. It is {description}.\n\

@@ -133,7 +133,7 @@ impl ExportArgs {
         if exported.left_out.is_empty() {
             return Ok(());
         }
-        let message = format!("the export is incomplete (left out: {})", exported.left_out.len());
+        let message = format!("the export is incomplete (skipped: {})", exported.left_out.len());
         Err(CommandError::new(FailureKind::Partial, message))
     }
 

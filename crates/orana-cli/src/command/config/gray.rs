@@ -90,7 +90,7 @@ impl OpenRelease {
         let path = scope.find(name)?;
         let stored = scope.client.send(&GetConfig { config: path.clone() })?;
         let (Some(release), Some(text)) = (stored.gray.clone(), stored.gray_text.clone()) else {
-            let message = format!("`{}` has no gray release", name.key());
+            let message = format!("`{}` has no canary release", name.key());
             return Err(CommandError::new(FailureKind::NotFound, message));
         };
         Ok(OpenRelease {
@@ -153,7 +153,7 @@ impl StartArgs {
             })?;
             let mut risks: Vec<String> = finding_risks(&plan.findings).collect();
             if plan.receivers.is_empty() {
-                risks.push("this release reaches no client that listens now".to_owned());
+                risks.push("this release reaches no listening client".to_owned());
             }
             if !risks.is_empty() {
                 self.change.confirmation.ask(&risks.join("; "))?;
@@ -178,7 +178,7 @@ impl StartArgs {
 fn show(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     let open = OpenRelease::read(scope, name)?;
     if open.is_overtaken() {
-        print::note("warning: the text for all clients was published again after the start of this release");
+        print::note("warning: the content for all clients was published again after the start of this release");
     }
     if scope.client.is_structured() {
         return scope.client.print(&open.stored);
@@ -202,8 +202,8 @@ impl PromoteArgs {
         let open = OpenRelease::read(scope, &self.name)?;
         if open.is_overtaken() {
             let message = format!(
-                "`{}` was published again after the start of its gray release, and the gray text would undo that; \
-                 merge both in the console, or edit the text of `get --canary` and publish it with `put`",
+                "`{}` was published again after the start of its canary release, and the canary content would undo \
+                 that; merge both in the console, or edit the content of `get --canary` and publish it with `put`",
                 self.name.key()
             );
             return Err(CommandError::new(FailureKind::Failed, message));

@@ -89,7 +89,7 @@ impl TextScope<'_> {
         let is_rule = is_rule_key(&key);
         if self.is_rule && !is_rule {
             return Err(usage(format!(
-                "the key of a rule ends with one of {}",
+                "the data ID of a rule ends with one of {}",
                 RULE_ENDINGS.join(", ")
             )));
         }

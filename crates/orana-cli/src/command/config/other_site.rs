@@ -111,7 +111,7 @@ pub(super) fn check_complete(left_out: &[LeftOutFile]) -> Result<(), CommandErro
         0 => Ok(()),
         count => Err(CommandError::new(
             FailureKind::Partial,
-            format!("the result is incomplete (left out: {count})"),
+            format!("the result is incomplete (skipped: {count})"),
         )),
     }
 }
@@ -123,7 +123,7 @@ fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Texts, CommandErr
     };
     if masked_lines(&stored.text.display()).next().is_some() {
         print::note(format_args!(
-            "warning: a viewer gets `{MASK}` in place of secrets, so these are not compared"
+            "warning: a viewer gets `{MASK}` instead of secrets, so these are not compared"
         ));
     }
     Ok(Texts::from([((name.group, name.key), stored.text)]))

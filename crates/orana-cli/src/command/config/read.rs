@@ -52,7 +52,7 @@ fn print_text(content: &ContentBytes) -> Result<(), CommandError> {
     let text = content.display();
     if let Some((number, _)) = masked_lines(&text).next() {
         print::note(format_args!(
-            "warning: line {number} has `{MASK}` in place of a secret, as viewers see it; do not publish this text"
+            "warning: line {number} has `{MASK}` instead of a secret, as viewers see it; do not publish this content"
         ));
     }
     if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
@@ -78,12 +78,12 @@ impl GetArgs {
             _ if client.is_structured() => client.print(&stored),
             Some(text) if self.canary => print_text(&text.as_str().into()),
             None if self.canary => {
-                let message = format!("`{}` has no gray release", self.name.key());
+                let message = format!("`{}` has no canary release", self.name.key());
                 Err(CommandError::new(FailureKind::NotFound, message))
             }
             Some(_) if stored.text.is_empty() => {
                 let message = format!(
-                    "`{}` has only a gray release; `--canary` shows its text",
+                    "`{}` has only a canary release; `--canary` shows its content",
                     self.name.key()
                 );
                 Err(CommandError::new(FailureKind::NotFound, message))
@@ -175,7 +175,7 @@ pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), Co
     // The server sorts by connection, which behind a proxy has nothing to do with the address in the table.
     list.listeners.sort_by_cached_key(listener_host);
     if list.incomplete {
-        print::note("warning: the list is incomplete, because a member of the cluster does not answer");
+        print::note("warning: the list is incomplete, because a member of the cluster is not responding");
     }
     let rows = list.listeners.iter().map(|listener| {
         let state = match (listener.current, listener.gray) {

@@ -165,7 +165,7 @@ impl ImportArgs {
         };
         let files = files.map_err(failure)?;
         if !files.is_empty() && !files.iter().any(|file| file.path.contains('/')) {
-            return usage("the directory has no folders for groups; name a group, such as `--group DEFAULT_GROUP`");
+            return usage("the directory has no folders for groups; specify a group, such as `--group DEFAULT_GROUP`");
         }
         archive::zip(&files).map_err(failure)
     }
@@ -327,7 +327,10 @@ impl PlanArgs {
             ])
         });
         let rows: Vec<_> = rows.collect();
-        print::table(&["NAMESPACE", "GROUP", "DATA_ID", "STATUS", "ACTION", "LISTENERS"], &rows)?;
+        print::table(
+            &["NAMESPACE", "GROUP", "DATA_ID", "STATUS", "ACTION", "LISTENERS"],
+            &rows,
+        )?;
         for config in &plan.configs {
             print_warnings(config);
             if self.diff && !config.diff.is_empty() {
@@ -355,7 +358,7 @@ impl PlanArgs {
 
 pub(crate) fn abort_error(conflicts: usize) -> CommandError {
     failure(format_args!(
-        "nothing was written, because some exist with other content ({conflicts}); add `--policy skip` or \
+        "nothing was written, because some exist with different content ({conflicts}); add `--policy skip` or \
          `--policy overwrite`"
     ))
 }
@@ -377,7 +380,7 @@ fn print_warnings(config: &PlannedConfig) {
     }
     if config.has_gray_release && config.written {
         print::note(format_args!(
-            "warning: the clients of the gray release of `{key}` keep its text"
+            "warning: the clients of the canary release of `{key}` keep its content"
         ));
     }
 }
@@ -385,15 +388,15 @@ fn print_warnings(config: &PlannedConfig) {
 pub(super) fn print_left_out(files: &[LeftOutFile]) {
     for LeftOutFile { path, reason } in files {
         let reason = match reason {
-            LeftOutReason::Name => "it has no name of the form GROUP/KEY",
+            LeftOutReason::Name => "it is not named GROUP/KEY",
             LeftOutReason::Binary => "it is a hidden binary file",
             LeftOutReason::Empty => "it is empty",
-            LeftOutReason::Missing => "only the metadata name it",
-            LeftOutReason::Encrypted => "it is encrypted, and a file has no place for its key",
-            LeftOutReason::Protected => "a ZooKeeper access list protects it",
-            LeftOutReason::Generated => "Dubbo applications write it by themselves",
+            LeftOutReason::Missing => "it is listed in the metadata, but the file is missing",
+            LeftOutReason::Encrypted => "it is encrypted, and its key cannot be stored in a file",
+            LeftOutReason::Protected => "a ZooKeeper ACL protects it",
+            LeftOutReason::Generated => "Dubbo applications write it automatically",
             LeftOutReason::Superseded => "its row with an empty tenant differs from its row in `public`, which is used",
         };
-        print::note(format_args!("warning: `{path}` is left out: {reason}"));
+        print::note(format_args!("warning: `{path}` is skipped: {reason}"));
     }
 }

@@ -211,7 +211,7 @@ impl EditArgs {
             )
         })?;
         if text == stored.text {
-            print::note("the text is the same; nothing was changed");
+            print::note("the content is identical; nothing was changed");
             return Ok(());
         }
         let write = PutConfig {
@@ -223,8 +223,8 @@ impl EditArgs {
         let published = self.change.publish(scope, &write);
         if matches!(published, Err(CommandError::Message(..))) {
             match rescue(&write.text) {
-                Ok(file) => print::note(format_args!("your text is in {}", file.display())),
-                Err(error) => print::note(format_args!("warning: cannot keep your text: {error}")),
+                Ok(file) => print::note(format_args!("your edits are saved in {}", file.display())),
+                Err(error) => print::note(format_args!("warning: cannot keep your content: {error}")),
             }
         }
         published

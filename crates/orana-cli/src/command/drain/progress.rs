@@ -33,7 +33,7 @@ pub(super) fn describe(status: &DrainStatus) -> String {
         ));
     }
     let silent = status.silent_members.iter();
-    parts.extend(silent.map(|member| format!("member {member} does not answer")));
+    parts.extend(silent.map(|member| format!("member {member} is not responding")));
     parts.push(verdict(status));
     let namespaces = describe_namespaces(&status.drain.namespace);
     format!(
@@ -50,11 +50,11 @@ fn describe_follower(follower: &FollowerDrain) -> String {
             format!("{} of {} in site {site}", consumers.told, consumers.total)
         }
         FollowerDrainState::NoAnswer => format!(
-            "site {site} does not answer, and may keep its copy until {} (if that site is gone: `orana site forget \
+            "site {site} is not responding, and may keep its copy until {} (if that site is gone: `orana site forget \
              {site}`)",
             Time(follower.waits_until).text()
         ),
-        FollowerDrainState::Expired => format!("site {site} has not confirmed, but its copy must have gone"),
+        FollowerDrainState::Expired => format!("site {site} has not confirmed, but its copy should have expired"),
     }
 }
 
@@ -77,7 +77,7 @@ fn verdict(status: &DrainStatus) -> String {
                 }
             }
             if names.is_empty() {
-                "waiting until its clients must have moved".to_owned()
+                "waiting for its clients to fail over".to_owned()
             } else {
                 format!("waiting for {}", names.join(", "))
             }
@@ -101,7 +101,7 @@ pub(super) fn warnings(status: &DrainStatus) -> Vec<String> {
     let mut warnings = Vec::new();
     if !status.serves_elsewhere.is_empty() {
         let others = status.serves_elsewhere.join(", ");
-        warnings.push(format!("the address still takes calls in {others}"));
+        warnings.push(format!("the address is still serving in {others}"));
     }
     for follower in status.followers.iter().filter(|one| !one.without_provider.is_empty()) {
         let services = follower.without_provider.join(", ");

@@ -134,10 +134,11 @@ impl NacosExportArgs {
     fn check_source(&self, server: &ServerArgs) -> Result<(), CommandError> {
         if !server.send(&GetSession { ticket: None })?.patterns.is_empty() {
             if self.prune {
-                let message = "`--prune` needs an account without patterns; it would delete what the patterns hide";
+                let message =
+                    "`--prune` needs an account without scopes; it would delete everything outside those scopes";
                 return Err(CommandError::new(FailureKind::Forbidden, message));
             }
-            print::note("warning: this account has patterns, and the export lacks all that they hide");
+            print::note("warning: this account has scopes, so the export omits everything outside them");
         }
         // Only a warning, because the loss of the majority is a reason to move back.
         if server.download("/health/writable", |_| Ok(())).is_err() {
@@ -250,14 +251,14 @@ fn drained_addresses(server: &ServerArgs, namespaces: &[Namespace]) -> Result<Ve
 fn print_warnings(survey: &ExportSurvey, drained: &[String]) -> usize {
     for id in &survey.left_out {
         print::note(format_args!(
-            "warning: `{}` is left out: Nacos does not allow its name, an access list protects it, or its text is \
-             blank, binary or only in a gray release",
+            "warning: `{}` is skipped: Nacos does not allow its name, an ACL protects it, or its content is \
+             blank, binary or only in a canary release",
             id.path()
         ));
     }
     for id in &survey.gray {
         print::note(format_args!(
-            "warning: the gray release of `{}` is left out; publish or end it first",
+            "warning: the canary release of `{}` is skipped; publish or end it first",
             id.path()
         ));
     }
@@ -268,7 +269,7 @@ fn print_warnings(survey: &ExportSurvey, drained: &[String]) -> usize {
     }
     for address in drained {
         print::note(format_args!(
-            "warning: `{address}` is drained, and Nacos has no drains: its persistent instances are left out, and \
+            "warning: `{address}` is drained, and Nacos has no drains: its persistent instances are skipped, and \
              its applications get calls again when they register there; end the drain first"
         ));
     }

@@ -62,7 +62,7 @@ impl ZooKeeperDataArgs {
         };
         if let Some(directory) = &self.data {
             if server.is_given() {
-                return Err(usage_error("name either a data directory (`--data`) or a server"));
+                return Err(usage_error("specify either a data directory (`--data`) or a server"));
             }
             return ZooKeeperExport::of_directory(directory, kinds).map_err(failure);
         }
@@ -72,8 +72,8 @@ impl ZooKeeperDataArgs {
             Ok(())
         })?;
         print::note(
-            "warning: the server still runs, so its next changes are missing, and a lock could get two holders; \
-             for the move itself, stop all members and add `--data`",
+            "warning: the server is still running, so its next changes are missing, and a lock could get two holders; \
+             for the actual migration, stop all members and add `--data`",
         );
         ZooKeeperExport::of_backup(&backup, kinds).map_err(failure)
     }

@@ -72,6 +72,6 @@ pub(super) fn run(import: ImportCommand) -> Result<(), CommandError> {
     if left_out.is_empty() {
         return Ok(());
     }
-    let message = format!("{} entries of the file are left out", left_out.len());
+    let message = format!("{} entries of the file are skipped", left_out.len());
     Err(CommandError::new(FailureKind::Partial, message))
 }

@@ -53,7 +53,7 @@ impl PolledRegistry for EurekaRegistry {
         let response = self.client.exchange(Method::GET, &self.path, Bytes::new()).await;
         let body = response.map_err(foreign_failure)?.into_body();
         let applications = decode_applications(&body).map_err(|error| {
-            let message = format!("unexpected answer from `{}`: {error}", self.name);
+            let message = format!("unexpected response from `{}`: {error}", self.name);
             CommandError::new(FailureKind::Failed, message)
         })?;
         let instances = applications.instances.into_iter().map(|mut instance| {

@@ -294,7 +294,8 @@ impl PolledImport<'_> {
             Err(reason) => {
                 for config in &request.configs {
                     let path = format!("/{}/{}/{}", config.namespace, config.group, config.key);
-                    self.report.fail(&path, &format!("only its text was copied; {reason}"));
+                    self.report
+                        .fail(&path, &format!("only its content was copied; {reason}"));
                 }
             }
         }

@@ -122,7 +122,7 @@ impl OldClients {
 
     fn line(&self, service: &str) -> String {
         let Some(clients) = self.services.get(service) else {
-            return format!("{service}: all clients have moved");
+            return format!("{service}: all clients have migrated");
         };
         let distinct: BTreeSet<&str> = clients.values().map(String::as_str).collect();
         let mut listed: Vec<String> = distinct
@@ -178,8 +178,8 @@ mod tests {
         assert!(clients.remove("/locks/a/1") && clients.remove(CONSUMER) && clients.remove(PROVIDER));
         assert!(!clients.remove(PROVIDER));
         let expected = [
-            "/locks/a: all clients have moved",
-            "a.Shop: all clients have moved",
+            "/locks/a: all clients have migrated",
+            "a.Shop: all clients have migrated",
             "no client is left on the other registry; it can be stopped",
         ];
         assert_eq!(clients.take_report(), expected);

@@ -172,7 +172,7 @@ impl PolledImport<'_> {
                         lost = Some(Instant::now());
                     }
                     Some(lost) if lost.elapsed() >= COPY_TTL => {
-                        print::note("the other registry is gone, and its copied registrations have ended");
+                        print::note("the other registry is gone, and its copied registrations were removed");
                         return Ok(());
                     }
                     Some(_) => {}

@@ -121,7 +121,7 @@ impl ImportReport {
     pub(super) fn keep(&mut self, path: &str) {
         self.differing += 1;
         if self.differing <= MAX_PRINTED {
-            let note = format!("note: `{path}` has other content here that was not imported, and stays as it is");
+            let note = format!("note: `{path}` has different content here that was not imported, and stays as it is");
             self.bar.suspend(|| print::note(note));
         }
     }
@@ -187,11 +187,11 @@ impl ImportReport {
             format!("{} live registrations", report.registered),
         ];
         if report.differing > 0 {
-            parts.push(format!("{} with other content here", report.differing));
+            parts.push(format!("{} with different content here", report.differing));
         }
         if report.other_ephemerals > 0 {
             let count = report.other_ephemerals;
-            parts.push(format!("{count} locks and other ephemeral nodes left out"));
+            parts.push(format!("{count} locks and other ephemeral nodes skipped"));
         }
         let (what, took) = if report.is_dry_run {
             ("would import", String::new())

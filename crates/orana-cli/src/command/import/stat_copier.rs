@@ -199,7 +199,7 @@ async fn compare(
             // A client has deleted it, with its counter.
             Err(ReplyError::NoNode) => {}
             Err(error) => report.fail(&node.path, &describe(error)),
-            Ok(_) => report.fail(&node.path, "the server did not answer with its stat"),
+            Ok(_) => report.fail(&node.path, "the server did not respond with its stat"),
         }
     }
     Ok(differences)

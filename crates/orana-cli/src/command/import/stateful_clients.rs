@@ -41,7 +41,7 @@ impl StatefulClients {
         self.0.insert(client).then(|| {
             format!(
                 "warning: `{path}` belongs to {}; a live import copies no sessions and no zxids, and servers that \
-                 use different registries can lose data; stop all its servers before the last import, or move with \
+                 use different registries can lose data; stop all its servers before the last import, or migrate with \
                  `orana import --from zookeeper-data:DIR`",
                 client.describe()
             )

@@ -439,7 +439,7 @@ impl TreeCopier<'_> {
             return NodePlan::Skip;
         };
         if is_hidden(&acl) {
-            let reason = "only its owner can read its access list; give the user in the address, as in \
+            let reason = "only its owner can read its ACL; give the user in the address, as in \
                           `zookeeper://USER:PASSWORD@HOST`";
             self.report.fail(path, reason);
             return NodePlan::Skip;

@@ -133,8 +133,8 @@ impl ZooKeeperImport<'_> {
         };
         if is_same_tree(&copier.source, &copier.destination.session).await? {
             let message = "source and destination are the same server, or one has started from the data of the other; \
-                           name Orana with `--server` and the other one with `--from`, or import into an Orana \
-                           without these data";
+                           specify Orana with `--server` and the other one with `--from`, or import into an Orana \
+                           without this data";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         if !self.command.dry_run {
@@ -162,7 +162,7 @@ impl ZooKeeperImport<'_> {
             copied?;
         }
         if copier.is_copying {
-            let message = "the import has ended during a copy, so nodes may lack their counters; run it again";
+            let message = "the import stopped during a copy, so nodes may lack their counters; run it again";
             return Err(CommandError::new(FailureKind::Partial, message));
         }
         if self.command.follow {
@@ -191,7 +191,7 @@ impl ZooKeeperImport<'_> {
                 _ => return Err(error),
             }
             if !self.reconnect(copier).await? {
-                print::note("the other registry is gone, and its copied registrations have ended");
+                print::note("the other registry is gone, and its copied registrations were removed");
                 return Ok(());
             }
         }

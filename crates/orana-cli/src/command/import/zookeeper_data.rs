@@ -52,7 +52,7 @@ pub(super) fn run(import: &ImportCommand, data_dir: &Path) -> Result<(), Command
     }
     let Some(directory) = &arguments.data else {
         return Err(usage_error(
-            "name the new data directory as `--data`, or add `--dry-run`",
+            "specify the new data directory as `--data`, or add `--dry-run`",
         ));
     };
     let found = ZooKeeperImport::read(&directories).map_err(failure)?;
@@ -61,7 +61,7 @@ pub(super) fn run(import: &ImportCommand, data_dir: &Path) -> Result<(), Command
     found.write(directory).map_err(failure)?;
     print::text(&format!(
         "imported {content}\n\n\
-         Start one server with `{}` at the address of ZooKeeper. Further members start with empty data directories.",
+         Start one server with `{}` at the address of ZooKeeper. Additional members start with empty data directories.",
         directory.display()
     ))
 }

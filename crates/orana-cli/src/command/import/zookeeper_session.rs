@@ -115,10 +115,10 @@ pub(super) struct ImportSession {
 pub(super) fn describe(error: ReplyError) -> String {
     match error {
         ReplyError::NoAuth => {
-            "its access list does not permit it; give the user in the address, as in `zookeeper://USER:PASSWORD@HOST`"
+            "its ACL does not permit it; give the user in the address, as in `zookeeper://USER:PASSWORD@HOST`"
                 .to_owned()
         }
-        ReplyError::InvalidAcl => "its access list has a scheme that the server does not know".to_owned(),
+        ReplyError::InvalidAcl => "its ACL has a scheme that the server does not know".to_owned(),
         _ => error.to_string(),
     }
 }
@@ -162,10 +162,10 @@ impl ImportSession {
                 });
             }
             Err(ConnectionError::LoginRefused(0)) if endpoints.account.is_some() => ACCOUNT_REFUSAL,
-            Err(ConnectionError::LoginRefused(_)) => "the user and the password",
+            Err(ConnectionError::LoginRefused(_)) => "the username or password",
             Err(error) => return Err(connection_failure(address, &error)),
         };
-        let message = format!("`{address}` refuses {refused}");
+        let message = format!("`{address}` rejects {refused}");
         Err(CommandError::new(FailureKind::Forbidden, message))
     }
 

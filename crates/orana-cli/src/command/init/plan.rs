@@ -33,13 +33,13 @@ impl ClusterPlan {
             let mut known = earlier.members.iter();
             if let Some(known) = known.find(|known| *known != name && known.eq_ignore_ascii_case(name)) {
                 return Err(format!(
-                    "`{name}` in `--members` is no new machine; write `{known}`, as in the earlier run"
+                    "`{name}` in `--members` is not a new host; write `{known}`, as in the earlier run"
                 ));
             }
         }
         if !self.members.iter().any(|name| earlier.members.contains(name)) {
             return Err(format!(
-                "these machines would not find the cluster of {}; list all members in `--members`, or choose another \
+                "these hosts would not find the cluster of {}; list all members in `--members`, or choose another \
                  `--out` for a new cluster",
                 earlier.members.join(", ")
             ));
@@ -54,7 +54,7 @@ impl ClusterPlan {
         ];
         if let Some((option, _)) = changes.iter().find(|(_, is_changed)| *is_changed) {
             return Err(format!(
-                "`{option}` differs from the first run, and the machines that exist would not get it; leave it out, \
+                "`{option}` differs from the first run, and the hosts that exist would not get it; leave it out, \
                  or change `{PLAN_FILE}` and move their directories away"
             ));
         }
@@ -75,11 +75,11 @@ impl ClusterPlan {
             } else if name.is_empty() || name.starts_with('.') || name.contains('/') {
                 "is neither a host name nor an IP address"
             } else if RESERVED_NAMES.contains(&name.as_str()) {
-                "is the name of a file of this command; use the full name of the machine"
+                "is the name of a file of this command; use the full name of the host"
             } else if ip.is_none() && name.contains(':') {
-                "has a port; name only the machine, and change ports in its settings"
+                "has a port; specify only the host, and change ports in its settings"
             } else if ip.is_some_and(|ip| ip.is_unspecified()) || (is_loopback && self.members.len() > 1) {
-                "is no address under which other machines reach a member"
+                "is not an address at which other hosts reach a member"
             } else {
                 continue;
             };
@@ -121,8 +121,8 @@ mod tests {
             ("..", "neither a host name"),
             ("a:7711", "has a port"),
             ("authority", "name of a file"),
-            ("0.0.0.0", "no address"),
-            ("localhost,b,c", "no address"),
+            ("0.0.0.0", "not an address"),
+            ("localhost,b,c", "not an address"),
         ];
         for (members, expected) in cases {
             let refusal = plan(members).complete(None).unwrap_err();

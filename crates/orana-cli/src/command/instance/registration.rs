@@ -157,7 +157,7 @@ impl HeldRegistration {
         let registration = async { Ok(self.api.register(&self.request).await?) };
         let registered = unless_silent(&self.api, registration).await?;
         let (Some(lease), Some(ttl)) = (&registered.lease, &registered.ttl) else {
-            return Err(failed("the server has not answered with a lease".to_owned()));
+            return Err(failed("the server has not responded with a lease".to_owned()));
         };
         let ttl = parse_duration(ttl).map_err(|error| failed(error.to_string()))?;
         let service = &self.request.service;

@@ -178,7 +178,7 @@ impl<C: Clone + Send + Sync + 'static, R: Send + 'static> SessionHandle<C, R> {
         let status = match status.wait_for(|status| *status != ConnectionStatus::Connecting).await {
             Ok(status) if !*self.closing.borrow() => status.clone(),
             _ => {
-                let reason = Arc::from("the registry was closed by this program");
+                let reason = Arc::from("the registry was closed by this application");
                 return Err(error(RegistryErrorKind::Closed, reason));
             }
         };

@@ -13,7 +13,7 @@ pub(crate) const TLS_PARAMETERS: [UrlParameter; 4] = [
     parameter(
         "ssl-ca",
         "",
-        "file with the authority of the servers; by default the authorities of the system",
+        "file with the CA of the servers; by default the system CAs",
     ),
     parameter(
         "ssl-certificate",

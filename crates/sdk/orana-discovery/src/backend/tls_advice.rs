@@ -5,8 +5,8 @@
 use orana_tls::TlsClientFiles;
 
 const ENABLE_TLS: &str = "if the port requires TLS, add `ssl-enabled=true`";
-const DISABLE_TLS: &str = "the port does not answer with TLS: enable TLS on the server, or remove `ssl-enabled=true`";
-const NAME_AUTHORITY: &str = "set `ssl-ca` to the authority that has signed the certificate of the server";
+const DISABLE_TLS: &str = "the port does not respond with TLS: enable TLS on the server, or remove `ssl-enabled=true`";
+const NAME_AUTHORITY: &str = "set `ssl-ca` to the CA that has signed the certificate of the server";
 const NAME_HOST: &str = "use a host name that the certificate of the server contains";
 const NAME_CERTIFICATE: &str =
     "if the server requires a client certificate, set `ssl-certificate` and `ssl-key` to one that it trusts";

@@ -162,7 +162,7 @@ impl CacheFile {
                 Err(PropertiesError::Read(source)) => return Err(self.io("read", source)),
                 Err(PropertiesError::Damaged { line, why }) if lock.is_none() => {
                     let path = self.path.display();
-                    tracing::warn!(%path, line, "cache file damaged or currently written by another process: {why}");
+                    tracing::warn!(%path, line, "cache file corrupted or currently written by another process: {why}");
                     return Ok(());
                 }
                 Err(PropertiesError::Damaged { line, why }) => {
@@ -170,7 +170,7 @@ impl CacheFile {
                     fs::rename(&self.path, &aside).map_err(|source| self.io("rename", source))?;
                     tracing::warn!(
                         path = %self.path.display(), line, aside = %aside.display(),
-                        "damaged cache file renamed: {why}"
+                        "corrupted cache file renamed: {why}"
                     );
                     return Ok(());
                 }

@@ -152,7 +152,7 @@ impl ConfigCenter {
         if text.len() <= limit {
             return Ok(());
         }
-        let message = format!("text too long: {} bytes, maximum {limit}", text.len());
+        let message = format!("content too long: {} bytes, maximum {limit}", text.len());
         let error = self.0.shared.error(RegistryErrorKind::Invalid, message);
         Err(error.with_path(key.to_string()))
     }

@@ -30,7 +30,7 @@ pub(super) struct SharedConfigValue {
 }
 
 impl ProductPolicy for ConfigPolicy {
-    const PRODUCT: &'static str = "configuration center";
+    const PRODUCT: &'static str = "config center";
     const MAX_CONCURRENT_REQUESTS: usize = 64;
     /// No program has that many rules; the limit stops a faulty loop.
     const MAX_WATCHES: usize = 16_384;
@@ -103,7 +103,7 @@ fn apply_update(shared: &ConfigCenterState, item: &WatchItem<ConfigPolicy>, step
         now.filter(|now| before.as_ref() != Some(now))
     };
     if let Some(problem) = problem {
-        let message = "invalid text in the configuration center, the previous one stays in force";
+        let message = "invalid content in the config center, the previous one stays in effect";
         shared.log_failure(message, &item.key, &problem);
     }
 }

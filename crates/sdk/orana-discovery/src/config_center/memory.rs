@@ -19,7 +19,7 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     connect: |url| Ok(Arc::new(MemoryConfigBackend::from_url(url)?)),
     check: |_| Ok(()),
     description: BackendDescription {
-        product: "a configuration center in memory, for tests and examples; the host of the URL is its name",
+        product: "a config center in memory, for tests and examples; the host of the URL is its name",
         port: None,
         parameters: &[],
     },
@@ -36,7 +36,7 @@ pub type MemoryConfigBackend = MemoryClient<MemoryTexts>;
 pub struct MemoryTexts(BTreeMap<ConfigKey, Arc<str>>);
 
 impl MemoryContent for MemoryTexts {
-    const PRODUCT: &'static str = "configuration center";
+    const PRODUCT: &'static str = "config center";
 
     type Watch = (ConfigKey, ConfigSender);
 

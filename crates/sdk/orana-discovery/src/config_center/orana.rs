@@ -20,7 +20,7 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     check: crate::backend::orana::ENTRY.check,
     description: BackendDescription {
         parameters: &[
-            parameter("backup", "", "further members of the cluster: HOST:PORT,HOST:PORT"),
+            parameter("backup", "", "additional members of the cluster: HOST:PORT,HOST:PORT"),
             parameter("namespace", "dubbo", "root node of all groups: /NAMESPACE/config"),
             TLS_PARAMETERS[0],
             TLS_PARAMETERS[1],

@@ -38,7 +38,7 @@ impl ConfigValue {
         let (text, problem) = match update {
             Ok(Some(text)) if text.len() > limit => {
                 let message = format!(
-                    "text too long: {} bytes, maximum {limit}; the previous text stays in force",
+                    "content too long: {} bytes, maximum {limit}; the previous content stays in effect",
                     text.len()
                 );
                 (self.text.clone(), Some(message.into()))

@@ -103,7 +103,7 @@ impl ApplicationBackend {
             (_, Category::Consumers) => return Ok(None),
             (_, Category::Providers) => {}
             _ => {
-                let message = "the instances of applications have no rules; publish them in the configuration centre";
+                let message = "the instances of applications have no rules; publish them in the config center";
                 return error(RegistryErrorKind::Unsupported, message);
             }
         }
@@ -128,7 +128,7 @@ impl ApplicationBackend {
     async fn check_connected(&self) -> Result<(), RegistryError> {
         let error = |kind, reason: &str| Err(RegistryError::new(kind, Arc::clone(&self.address), reason));
         if self.tasks.lock().is_none() {
-            return error(RegistryErrorKind::Closed, "the registry was closed by this program");
+            return error(RegistryErrorKind::Closed, "the registry was closed by this application");
         }
         let mut status = self.instances.connection_status();
         let known = status.wait_for(|status| *status != ConnectionStatus::Connecting).await;

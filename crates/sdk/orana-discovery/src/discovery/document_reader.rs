@@ -36,7 +36,7 @@ pub(super) enum DocumentError {
     Report(#[from] RegistryError),
     #[error("the metadata report has no document for this revision")]
     NotPublished,
-    #[error("`{address}` did not answer: {source}")]
+    #[error("`{address}` did not respond: {source}")]
     Call { address: String, source: RpcError },
     #[error("`{0}` does not know this revision")]
     Unknown(String),

@@ -198,7 +198,7 @@ async fn keep_registered(store: &dyn InstanceStore, instance: &InstanceRecord) {
             tracing::warn!(
                 service = instance.application,
                 instance = instance.id(),
-                "another client has removed a registration of this program; registering it again in {delay:.1?}"
+                "another client has removed a registration of this application; registering it again in {delay:.1?}"
             );
             sleep(delay).await;
         }

@@ -47,7 +47,7 @@ pub(crate) const ENTRY: BackendEntry = BackendEntry {
             parameter(
                 "metadata-type",
                 "local",
-                "where consumers read the services of this program: local (from it) or remote (from the registry)",
+                "where consumers read the services of this application: local (from it) or remote (from the registry)",
             ),
             parameter(
                 "registry",
@@ -158,7 +158,7 @@ pub fn check_metadata_report(url: &ServiceUrl) -> Result<(), RegistryError> {
 
 fn no_report(url: &ServiceUrl) -> RegistryError {
     let scheme = url.protocol().unwrap_or_default();
-    let message = format!("`{scheme}` is no metadata report; use `nacos`, `redis` or `zookeeper`");
+    let message = format!("`{scheme}` is not a metadata report; use `nacos`, `redis` or `zookeeper`");
     RegistryError::new(RegistryErrorKind::Invalid, url.address(), message)
 }
 

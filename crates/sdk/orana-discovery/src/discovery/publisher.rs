@@ -145,7 +145,7 @@ impl Publisher {
         match progress.wait_for(|progress| progress.requests >= number).await {
             Ok(progress) => progress.errors.get(application).cloned().map_or(Ok(()), Err),
             Err(_) => {
-                let message = "the registry was closed by this program";
+                let message = "the registry was closed by this application";
                 Err(RegistryError::new(
                     RegistryErrorKind::Closed,
                     Arc::clone(&self.address),
@@ -192,13 +192,13 @@ impl PublishLoop {
         };
         // No caller learns why a restoration has failed.
         if let Some(error) = self.progress.borrow().errors.get(&application) {
-            tracing::warn!(%error, application = &*application, "the last publication of this program has failed");
+            tracing::warn!(%error, application = &*application, "the last publication of this application has failed");
         }
         let delay = self.removals.next_delay(Instant::now(), fastrand::f64());
         tracing::warn!(
             registry = &*self.publisher.address,
             application = &*application,
-            "the registry has lost {record} of this program; publishing it again in {delay:.1?}"
+            "the registry has lost {record} of this application; publishing it again in {delay:.1?}"
         );
         if let Some(published) = self.published.get_mut(&application) {
             // Whatever has removed one record may have removed the others, too.

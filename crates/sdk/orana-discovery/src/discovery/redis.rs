@@ -192,7 +192,7 @@ fn text(reply: &Value) -> Option<String> {
 async fn count_changes(client: Arc<RedisReportClient>, changes: watch::Sender<u64>) {
     loop {
         let Err(error) = Box::pin(client.listen(&changes)).await;
-        tracing::debug!(?error, "cannot follow the changes of mappings, retrying");
+        tracing::debug!(?error, "cannot watch mappings for changes, retrying");
         sleep(with_jitter(RETRY_DELAY)).await;
     }
 }

@@ -44,7 +44,7 @@ impl ServiceInstance {
                 .parse()
                 .is_ok_and(|weight: f64| (0.0..=MAX_WEIGHT).contains(&weight))
         {
-            return Err(format!("the weight `{text}` is no number from 0 to {MAX_WEIGHT}"));
+            return Err(format!("the weight `{text}` is not a number from 0 to {MAX_WEIGHT}"));
         }
         if self.host().is_empty() || self.port() == 0 {
             return Err(format!("callers cannot reach `{}`", self.address()));

@@ -225,7 +225,7 @@ impl RegistryBackend for Silent {
     }
 
     fn unregister<'a>(&'a self, _: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
-        Box::pin(async { panic!("back-end failure") })
+        Box::pin(async { panic!("backend failure") })
     }
 
     fn watch<'a>(&'a self, _: &'a ServiceQuery) -> BoxFuture<'a, Result<SnapshotReceiver, RegistryError>> {

@@ -67,7 +67,7 @@ impl FailoverCluster {
             }
             if is_late {
                 return Err(add_tried_addresses(
-                    error.append_message("not retried: the total time of the call is over"),
+                    error.append_message("not retried: the call deadline was exceeded"),
                     &tried,
                 ));
             }

@@ -62,7 +62,7 @@ impl Cluster for ForkingCluster {
                 Ok(answer) => answer,
                 Err(_) => {
                     let message = format!(
-                        "none of {} providers answered within {} ms (forking)",
+                        "none of {} providers responded within {} ms (forking)",
                         chosen.len(),
                         timeout.as_millis()
                     );

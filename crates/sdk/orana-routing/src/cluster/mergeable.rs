@@ -90,7 +90,7 @@ impl MergeableCluster {
                 Err(error) if error.code() == RpcErrorCode::NoInvokerAfterFilter => last = Some(error),
                 // An exception drops only the result of its group, as in Dubbo.
                 Err(error) if error.exception().is_some() => {
-                    tracing::warn!(%error, "group returned an exception; its result is left out (mergeable)");
+                    tracing::warn!(%error, "group returned an exception; its result is skipped (mergeable)");
                 }
                 Err(error) => return Err(error),
             }

@@ -61,7 +61,8 @@ pub fn check_setting(key: &str, value: &str) -> Option<String> {
                 if !named.contains('.') =>
             {
                 Some(format!(
-                    "`{key}` is `{}`, which is neither `return …` nor `throw …`; it only works if the program defines a mock with this name",
+                    "`{key}` is `{}`, which is neither `return …` nor `throw …`; it only works if the application \
+                     defines a mock with this name",
                     truncate(value)
                 ))
             }

@@ -211,7 +211,7 @@ async fn attempts_continue_until_the_total_timeout_and_the_error_names_it() {
     // At most four attempts fit into the time; a busy host makes fewer.
     let attempts = network.called.lock().len();
     assert!((1..=4).contains(&attempts), "{attempts}");
-    let reason = "not retried: the total time of the call is over";
+    let reason = "not retried: the call deadline was exceeded";
     assert!(error.message().contains(reason), "{error}");
 }
 

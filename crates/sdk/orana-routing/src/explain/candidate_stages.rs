@@ -127,7 +127,7 @@ pub(super) fn candidate_stages(
     if !disabled_by_program.is_empty() {
         stage(
             "configurator",
-            "disabled by a configurator of the program".to_owned(),
+            "disabled by a configurator defined in code".to_owned(),
             disabled_by_program,
         );
     }

@@ -279,7 +279,7 @@ fn adaptive_avoids_a_machine_that_reports_high_load() {
     let later = EpochMillis(NOW.0 + 2_001);
     assert!(
         lab.pick_counts(&AdaptiveLoadBalance, later)[0] > 0,
-        "after twice the time-out it gets a call again"
+        "after twice the timeout it gets a call again"
     );
 }
 

@@ -84,7 +84,7 @@ fn first_variable(
         match read(&name).unwrap_or_default().into_string() {
             Ok(text) if text.trim().is_empty() => {}
             Ok(text) => return Ok(Some((name, text))),
-            Err(bytes) => return Err(refusal(&name, &bytes.to_string_lossy(), "a text in UTF-8")),
+            Err(bytes) => return Err(refusal(&name, &bytes.to_string_lossy(), "a UTF-8 string")),
         }
     }
     Ok(None)
@@ -103,7 +103,7 @@ fn parse_host(text: &str, purpose: AddressUse) -> Result<String, &'static str> {
         && text.chars().any(|one| one.is_ascii_alphabetic());
     match ip {
         Ok(ip) if ip.is_unspecified() && purpose == AddressUse::Advertise => {
-            Err("an address that other machines can connect to")
+            Err("an address that other hosts can connect to")
         }
         Ok(ip) => Ok(host_text(ip)),
         Err(_) if is_name => Ok(text.to_owned()),

@@ -39,12 +39,12 @@ pub(super) fn check_registry(address: &ServiceUrl, backends: &RegistryBackends) 
 }
 
 pub(super) fn check_config_center(url: &ServiceUrl) -> SetupResult<()> {
-    check_types(url, "configuration centre")?;
+    check_types(url, "config center")?;
     let check = || {
         ConfigBackends::built_in().check(url)?;
         ConfigSettings::from_url(url).map(drop)
     };
-    check().map_err(|error| registry_error("configuration centre", error))
+    check().map_err(|error| registry_error("config center", error))
 }
 
 pub(super) fn check_metadata_report(url: &ServiceUrl) -> SetupResult<()> {

@@ -54,7 +54,7 @@ impl fmt::Display for Origin {
                     ExternalScope::Application => "of the application",
                     ExternalScope::Global => "of all applications",
                 };
-                write!(f, "configuration centre, {name} {whose}, line {line}: {key}")
+                write!(f, "config center, {name} {whose}, line {line}: {key}")
             }
             Origin::Code => f.write_str("code"),
             Origin::File { name, line, key } => write!(f, "{name}:{line}: {key}"),

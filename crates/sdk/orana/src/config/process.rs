@@ -95,7 +95,7 @@ fn unicode_variables(all: impl Iterator<Item = (OsString, OsString)>) -> Result<
                     key: name,
                     // The value may be a secret.
                     given: "…".to_owned(),
-                    expected: "a text in UTF-8",
+                    expected: "a UTF-8 string",
                 });
             }
             Err(_) => {}

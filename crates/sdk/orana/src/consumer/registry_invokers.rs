@@ -276,7 +276,7 @@ async fn wait_for_any(registry_subscriptions: &[RegistrySubscription]) -> Result
                 .iter()
                 .map(|entry| unavailable_reason(&entry.registry))
                 .collect();
-            return Err(format!("no registry answers: {}", reason.join("; ")));
+            return Err(format!("no registry is responding: {}", reason.join("; ")));
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -291,7 +291,7 @@ fn unavailable_reason(registry: &Registry) -> String {
         }
         ConnectionStatus::Disconnected { reason } => format!("{address} is unreachable: {reason}"),
         ConnectionStatus::Connecting | ConnectionStatus::Connected { .. } => {
-            format!("{address} did not answer in time")
+            format!("{address} did not respond in time")
         }
     }
 }

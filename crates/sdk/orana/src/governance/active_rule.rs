@@ -48,7 +48,7 @@ impl<T> ActiveRule<T> {
             return Vec::new();
         };
         let stays = match self.rule {
-            Some(_) => "; the previous rule stays in force",
+            Some(_) => "; the previous rule stays in effect",
             None => "",
         };
         self.notes = match parse(&change.key, text) {

@@ -42,10 +42,14 @@ pub(crate) async fn watch_documents(
         match &subscription {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
-                tracing::warn!(%error, rule = %key, %service, "cannot read a rule document; retrying in the background, the rule is not in force");
+                tracing::warn!(%error, rule = %key, %service, "cannot read a rule document; retrying in the \
+                                                               background, the rule is not in effect");
             }
             Err(_) => {
-                tracing::warn!(rule = %key, %service, config_center = config_center.address(), "configuration centre does not answer; retrying in the background, the rule is not in force");
+                tracing::warn!(rule = %key, %service, config_center = config_center.address(), "config center is not \
+                                                                                                responding; retrying \
+                                                                                                in the background, the \
+                                                                                                rule is not in effect");
             }
         }
         (kind, key, subscription.ok().and_then(Result::ok))

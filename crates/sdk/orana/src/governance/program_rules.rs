@@ -25,19 +25,19 @@ pub(crate) struct ProgramRules {
 
 impl ProgramRules {
     pub(crate) fn add_conditions(&mut self, document: &str) {
-        let read = rule::parse_condition_rule("conditions of the program", document);
+        let read = rule::parse_condition_rule("conditions defined in code", document);
         let rule = self.accept(read);
         self.conditions.extend(rule);
     }
 
     pub(crate) fn add_overrides(&mut self, document: &str) {
-        let read = rule::parse_override_rule("overrides of the program", document);
+        let read = rule::parse_override_rule("overrides defined in code", document);
         let rule = self.accept(read);
         self.overrides.extend(rule);
     }
 
     pub(crate) fn set_tags(&mut self, document: &str) {
-        let read = rule::parse_tag_rule("tags of the program", document).and_then(check_tag_patterns);
+        let read = rule::parse_tag_rule("tags defined in code", document).and_then(check_tag_patterns);
         self.tags = self.accept(read);
     }
 

@@ -54,7 +54,7 @@ impl ConnectionSet {
                 if warnings.admit((), Instant::now()).is_some() {
                     tracing::warn!(
                         limit,
-                        "new connections wait until one ends; raise `max_connections` to serve more"
+                        "new connections wait until one closes; raise `max_connections` to serve more"
                     );
                 }
                 self.tasks.join_next().await;

@@ -117,7 +117,8 @@ impl RuleSources {
                     sources.updates.push(updates.map(update).boxed());
                 }
                 Err(error) => {
-                    tracing::warn!(%error, service = %query, "cannot subscribe to the rules of a registry; they are not in force")
+                    tracing::warn!(%error, service = %query, "cannot subscribe to the rules of a registry; they are \
+                                                              not in effect")
                 }
             }
         }

@@ -35,7 +35,7 @@ impl CollectorClient {
             .map(TlsClient::load)
             .transpose()
             .map_err(|error| {
-                let message = format!("cannot use TLS with the collector of traces: {error}");
+                let message = format!("cannot use TLS with the trace collector: {error}");
                 SetupError::invalid(message).with_source(error)
             })?;
         let runtime = runtime::Builder::new_current_thread().enable_all().build();
@@ -66,7 +66,7 @@ impl opentelemetry_http::HttpClient for CollectorClient {
                 host = uri.host(),
                 port = uri.port_u16(),
                 %error,
-                "cannot reach the collector of traces, so spans are lost; check `OTEL_EXPORTER_OTLP_ENDPOINT`"
+                "cannot reach the trace collector, so spans are lost; check `OTEL_EXPORTER_OTLP_ENDPOINT`"
             );
         }
         Ok(response?)

@@ -48,7 +48,7 @@ use crate::SetupError;
 /// - `OTEL_TRACES_SAMPLER`, `OTEL_TRACES_SAMPLER_ARG`, and `OTEL_BSP_*` for the queue
 /// - `OTEL_SDK_DISABLED=true` or `OTEL_TRACES_EXPORTER=none`, which turn it off
 #[derive(Debug)]
-#[must_use = "keep the exporter until the program ends; its drop sends the last spans"]
+#[must_use = "keep the exporter until the application exits; dropping it sends the last spans"]
 pub struct TraceExporter {
     /// `None` if the variables turn the export off.
     provider: Option<SdkTracerProvider>,
@@ -146,7 +146,7 @@ impl Drop for TraceExporter {
 
 fn flush_blocking(provider: &SdkTracerProvider) {
     if let Err(error) = provider.force_flush() {
-        tracing::warn!(%error, "the collector of traces has not accepted the last spans");
+        tracing::warn!(%error, "the trace collector has not accepted the last spans");
     }
 }
 

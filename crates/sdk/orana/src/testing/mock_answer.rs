@@ -17,7 +17,7 @@ use crate::{Error, Result};
 type ReplyFunction = dyn Fn(&MockCall) -> Result<RpcReply> + Send + Sync;
 
 /// Sets the answer of a method. Created by [`MockService::on`](super::MockService::on).
-#[must_use = "the method has no answer until `returns`, `throws`, `fails` or `answers` is called"]
+#[must_use = "the method has no response until `returns`, `throws`, `fails` or `answers` is called"]
 pub struct AnswerBuilder<'a> {
     state: &'a Mutex<MockState>,
     method: String,

@@ -117,7 +117,10 @@ impl Drop for MockService {
         // A second panic would abort all tests.
         if !unexpected.is_empty() && !thread::panicking() {
             let interface = &self.definition.interface;
-            panic!("the mock of `{interface}` had no answer for: {}", unexpected.join(", "));
+            panic!(
+                "the mock of `{interface}` had no response for: {}",
+                unexpected.join(", ")
+            );
         }
     }
 }
@@ -157,7 +160,7 @@ impl ExportedMock {
         let answer = self.state.lock().receive(&call);
         let Some(answer) = answer else {
             let message = format!(
-                "the mock has no answer for {call}; set one with `on(\"{}\")`",
+                "the mock has no response for {call}; set one with `on(\"{}\")`",
                 method.name
             );
             return Err(Error::java_exception(UNEXPECTED_CALL, message));

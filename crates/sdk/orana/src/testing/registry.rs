@@ -48,7 +48,7 @@ impl TestRegistry {
     pub fn application(&self, name: &str) -> Application {
         match Application::new(name).registry(&self.url) {
             Ok(application) => application,
-            Err(error) => unreachable!("each build has the back-end `memory`: {error}"),
+            Err(error) => unreachable!("each build has the backend `memory`: {error}"),
         }
     }
 

@@ -286,7 +286,7 @@ async fn files_and_the_configuration_centre_apply_together_with_code() {
     assert_eq!(
         parameter("retries").as_deref(),
         Some("7"),
-        "the configuration centre is stronger than the file"
+        "the config center is stronger than the file"
     );
     assert_eq!(parameter("actives").as_deref(), Some("9"));
     assert_eq!(
@@ -345,7 +345,7 @@ async fn an_unreachable_registry_does_not_delay_the_start() {
         .unwrap();
     let referring = async { application.consumer().refer::<StockClient>().check(false).await };
     let referred = tokio::time::timeout(WAIT_LIMIT, referring).await;
-    let stock = referred.expect("it does not wait for the time-out").unwrap();
+    let stock = referred.expect("it does not wait for the timeout").unwrap();
     assert!(stock.find("x".into()).await.is_err());
 }
 

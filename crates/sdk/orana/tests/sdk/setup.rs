@@ -120,7 +120,7 @@ fn the_other_addresses_are_checked_too() {
         (app().config_center("a:2181"), "no scheme"),
         (app().config_center("eureka://a:8761"), "`eureka`"),
         (app().config_center("nacos://a:8848?backup=b:x"), "`b:x`"),
-        (app().metadata_report("eureka://a:8761"), "no metadata report"),
+        (app().metadata_report("eureka://a:8761"), "not a metadata report"),
         (app().metadata_report("redis://a:6379?timeout=x"), "timeout"),
         (configured("dubbo.registry.address", "consul://a:8500"), "`consul`"),
         (configured("dubbo.config-center.address", "apollo://a:8080"), "`apollo`"),

@@ -140,10 +140,13 @@ async fn an_unexpected_call_fails_and_so_does_the_test() {
     let stock = MockService::of::<StockClient>();
     let _provider = registry.serve(&stock).await.unwrap();
     let error = client_of(&registry).await.count_all("tea".into()).await.unwrap_err();
-    assert!(error.message().contains(r#"no answer for countAll("tea")"#), "{error}");
+    assert!(
+        error.message().contains(r#"no response for countAll("tea")"#),
+        "{error}"
+    );
     assert_eq!(
         panic_of(|| drop(stock)),
-        r#"the mock of `org.example.Stock` had no answer for: countAll("tea")"#
+        r#"the mock of `org.example.Stock` had no response for: countAll("tea")"#
     );
 }
 

@@ -144,7 +144,7 @@ async fn each_wrong_setting_has_an_error_that_names_it() -> anyhow::Result<()> {
         let tls = own.server()?.require_client_certificate(own.stock.join("ca.pem"))?;
         let provider = provide(&app, protocol, Some(tls)).await?;
         for (tls, expected) in [
-            (foreign.client()?, "no authority that this consumer trusts"),
+            (foreign.client()?, "no CA that this consumer trusts"),
             (right.clone().server_name("other.internal"), "set the server name"),
             (right.clone().server_name("other.internal"), "stock.internal"),
             (own.client()?, "may require a client certificate"),
@@ -161,7 +161,7 @@ async fn each_wrong_setting_has_an_error_that_names_it() -> anyhow::Result<()> {
         // A reference with `check` has the reason, too.
         let refused = app.consumer().tls(foreign.client()?).refer::<StockClient>().await;
         let error = refused.unwrap_err().to_string();
-        assert!(error.contains("no authority that this consumer trusts"), "{error}");
+        assert!(error.contains("no CA that this consumer trusts"), "{error}");
     }
     Ok(())
 }
@@ -180,7 +180,7 @@ async fn a_consumer_with_tls_neither_calls_nor_asks_a_provider_without() -> anyh
     let refused = app.consumer().tls(certificates.client()?).refer::<StockClient>().await;
     let error = refused.unwrap_err().to_string();
     assert!(
-        error.contains("did not answer") && error.contains("may not use TLS"),
+        error.contains("did not respond") && error.contains("may not use TLS"),
         "{error}"
     );
     Ok(())

@@ -180,7 +180,7 @@ async fn a_json_caller_gets_a_stream_as_events_and_its_error_as_the_last_one() -
     let request = "GET /org.example.Bank/instalments?amount=5 HTTP/1.0\r\ntri-service-timeout: 500\r\n\r\n";
     socket.write_all(request.as_bytes()).await?;
     socket.read_to_string(&mut response).await?;
-    let events = "data:2\n\ndata:3\n\ndata:{\"message\":\"the time of the call is over\",\"status\":\"504\"}\n\n";
+    let events = "data:2\n\ndata:3\n\ndata:{\"message\":\"the call deadline was exceeded\",\"status\":\"504\"}\n\n";
     assert!(
         response.contains("text/event-stream") && response.ends_with(events),
         "{response}"

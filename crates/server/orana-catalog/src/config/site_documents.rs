@@ -125,7 +125,7 @@ impl SiteDocumentPlan {
         for (revision, text) in documents {
             let id = document_id(&application, revision);
             let id = id.filter(|id| is_metadata_document(id, text) && MetadataInfo::from_json(text).is_ok());
-            let id = id.ok_or_else(|| CatalogError::Invalid("a text is no metadata document".to_owned()))?;
+            let id = id.ok_or_else(|| CatalogError::Invalid("the content is not a metadata document".to_owned()))?;
             let config = Config::read(state, &id)?;
             if !config.exists() {
                 texts.insert(id, (text.clone(), config.changed));

@@ -296,7 +296,7 @@ mod tests {
         assert_eq!(listing.instances_of(Some(&ServiceKey::parse("a.B:1"))).len(), 1);
         let reasons: Vec<_> = listing.ignored.iter().map(|entry| &entry.reason).collect();
         assert!(
-            reasons[0].contains("rule") && reasons[1].contains("no valid URL"),
+            reasons[0].contains("rule") && reasons[1].contains("not a valid URL"),
             "{reasons:?}"
         );
         assert_eq!(

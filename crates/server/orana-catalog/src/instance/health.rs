@@ -155,21 +155,19 @@ impl Health {
 impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Health::Up => f.write_str("it takes calls"),
+            Health::Up => f.write_str("it is serving"),
             Health::Starting(StartPhase::NotReady) => f.write_str("its client reports that it is starting"),
             Health::Starting(StartPhase::WarmingUp) => f.write_str("it is warming up and gets fewer calls"),
-            Health::Suspect => f.write_str("its lease is overdue, but many clients fell silent together"),
+            Health::Suspect => f.write_str("it missed its heartbeats, but self-preservation keeps it listed"),
             Health::Disconnected => {
                 f.write_str("its client has lost its connection, but too few other instances remain")
             }
-            Health::Hidden => {
-                f.write_str("its client may have ended, so it is out of the lists until the client returns")
-            }
+            Health::Hidden => f.write_str("its client may have exited, so it is hidden until the client reconnects"),
             Health::Unhealthy(UnhealthyCause::Reported) => f.write_str("its client reports that it is down"),
-            Health::Unhealthy(UnhealthyCause::MissedBeats) => f.write_str("its client has missed its beats"),
+            Health::Unhealthy(UnhealthyCause::MissedBeats) => f.write_str("its client has missed heartbeats"),
             Health::Unhealthy(UnhealthyCause::FailedCheck(check)) => write!(f, "its health check has failed: {check}"),
             Health::SwitchedOff(SwitchCause::Registered) => f.write_str("its client has registered it as disabled"),
-            Health::SwitchedOff(SwitchCause::Operator { by, .. }) => write!(f, "`{by}` has switched it off"),
+            Health::SwitchedOff(SwitchCause::Operator { by, .. }) => write!(f, "`{by}` disabled it"),
             Health::Drained => f.write_str("its address is drained"),
         }
     }

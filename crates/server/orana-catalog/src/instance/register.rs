@@ -172,8 +172,8 @@ pub(crate) fn check_metadata_size(
     let bytes = other_bytes + metadata.iter().map(entry_bytes).sum::<usize>();
     if bytes > MAX_METADATA_BYTES {
         return Err(CatalogError::Invalid(format!(
-            "an instance of `{directory}` has {bytes} bytes of metadata, and the limit is {MAX_METADATA_BYTES}; keep large \
-             texts in a configuration"
+            "an instance of `{directory}` has {bytes} bytes of metadata, and the limit is {MAX_METADATA_BYTES}; store \
+             large values in a configuration"
         )));
     }
     Ok(())

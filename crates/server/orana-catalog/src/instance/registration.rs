@@ -123,7 +123,7 @@ impl Registration {
             return Ok((address(record.host, record.port), registration));
         };
         let url =
-            ServiceUrl::from_node_name(&entry.name).map_err(|error| format!("its name is no valid URL: {error}"))?;
+            ServiceUrl::from_node_name(&entry.name).map_err(|error| format!("its name is not a valid URL: {error}"))?;
         let host = url
             .protocol()
             .and(url.host())

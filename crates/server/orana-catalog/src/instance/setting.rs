@@ -98,7 +98,7 @@ impl SettingChange {
             setting.checked = None;
         }
         if let Some(is_healthy) = self.healthy {
-            let check = format!("`{by}` has said so");
+            let check = format!("`{by}` set it manually");
             setting.checked = Some(CheckOutcome { is_healthy, check });
         }
         setting
@@ -144,7 +144,7 @@ impl Catalog {
             let sets_check = matches!(&change.check, Some(Some(check)) if check.method != CheckMethod::Manual);
             if (sets_check || change.healthy.is_some()) && !instance.is_some_and(Instance::is_persistent) {
                 return Err(CatalogError::Invalid(format!(
-                    "`{subject}` is no persistent instance; the renewals of its client show its health"
+                    "`{subject}` is not a persistent instance; its health is determined by client heartbeats"
                 )));
             }
             if sets_check {

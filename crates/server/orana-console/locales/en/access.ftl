@@ -1,25 +1,25 @@
 ## Findings of the self-check
 
-message-check-open-tree = Every client that can connect may read and write the tree, with its instances and Dubbo's rules, mappings, metadata and <code>dubbo.properties</code>. Other configurations, and the access lists of Dubbo's top directories, need a user.
+message-check-open-tree = Every client that can connect may read and write the tree, with its instances and Dubbo's rules, mappings, metadata and <code>dubbo.properties</code>. Other configurations, and the ACLs of Dubbo's top directories, need a user.
 message-check-open-whole-tree = Every client that can connect may read and write the whole tree, with the instances, rules and configurations of <code>public</code>.
 message-check-open-nacos = Every client that can connect may read and write the instances, rules and configurations of all namespaces.
 message-check-open-dubbo = Every client that can connect may read and write the providers, consumers and rules below <code>/dubbo</code>.
 message-check-open-eureka = Every client that can connect may read, register and remove the instances of applications.
 message-check-open-api = Every client that can connect may read, register and remove instances, write mappings and metadata, and read Dubbo's rules, mappings, metadata and <code>dubbo.properties</code> in <code>public</code>. Other configurations and the audit log need a user.
 message-check-open-whole-api = Every client that can connect may read everything but accounts, register and remove instances, and write mappings and metadata.
-message-check-loopback-clients = Loopback only. Every process on this machine may read, register, and write through the client protocols.
-message-check-loopback-operators = Loopback only. Every process on this machine is an operator.
-message-check-dubbo-refused = All clients are refused, because this protocol has no passwords.
+message-check-loopback-clients = Loopback only. Every process on this host may read, register, and write through the client protocols.
+message-check-loopback-operators = Loopback only. Every process on this host is an operator.
+message-check-dubbo-refused = All clients are rejected, because this protocol has no passwords.
 message-check-no-login-possible = Clients need a user, but cannot send a password without TLS.
-message-check-accounts-needed = Clients need an account. They read and write what its role and its patterns allow.
-message-check-failing-member = This member does not answer, or cannot write.
-message-check-slow-disk = The disk of this member takes { $count } ms for a flush.
+message-check-accounts-needed = Clients need an account. They read and write what its role and scopes allow.
+message-check-failing-member = This member is not responding, or cannot write.
+message-check-slow-disk = The disk of this member takes { $count } ms to flush.
 message-check-certificate = A certificate of this member expires within 30 days, or has expired.
-message-check-plain-logins = Passwords and tokens are accepted without TLS. Any machine on their way can read them.
-message-check-anonymous-certificates = A certificate without a user is an anonymous client, also after its user was removed.
+message-check-plain-logins = Passwords and tokens are accepted without TLS. Any host on the network path can read them.
+message-check-anonymous-certificates = A certificate without a user is an anonymous client, even after its user was removed.
 message-check-digest-md5 = { $count ->
-    [one] 1 user has a DIGEST-MD5 secret, which is as good as the password.
-   *[other] { $count } users have a DIGEST-MD5 secret, which is as good as the password.
+    [one] 1 user has a DIGEST-MD5 secret, which is equivalent to the password.
+   *[other] { $count } users have a DIGEST-MD5 secret, which is equivalent to the password.
   }
 message-check-endless-tokens = { $count ->
     [one] 1 token never expires.
@@ -29,41 +29,41 @@ message-check-direct-writer = This client has written rules or configurations th
 message-check-releases = Versions in use: { $versions }.
 message-check-development-mode = The server runs in development mode, without authentication.
 message-check-no-administrator = There is no administrator yet.
-message-check-state-full = The state holds { $bytes } of { $limit } bytes. Beyond that, new data are refused.
-message-check-few-members = The loss of one machine stops all writes.
+message-check-state-full = The state holds { $bytes } of { $limit } bytes. Beyond that, new data is rejected.
+message-check-few-members = The loss of one host stops all writes.
 message-check-open-monitor = The monitor service has no passwords, so its clients may report and read all statistics.
-message-advice-close-port = Create users with the role Application, then remove this protocol from the setting <code>anonymous</code>.
-message-advice-dubbo-certificates = Require client certificates, or add <code>dubbo</code> to the setting <code>anonymous</code>.
-message-advice-allow-logins = Enable TLS for this port, or add it to the setting <code>plain-logins</code> or <code>anonymous</code>.
-message-advice-show-members = The page <a href="/cluster">Cluster</a> shows the members.
-message-advice-slow-disk = Give the data directory a disk of its own, or a faster one.
+message-advice-close-port = Create users with the Application role, then remove this protocol from the <code>anonymous</code> setting.
+message-advice-dubbo-certificates = Require client certificates, or add <code>dubbo</code> to the <code>anonymous</code> setting.
+message-advice-allow-logins = Enable TLS for this port, or add it to the <code>plain-logins</code> or <code>anonymous</code> setting.
+message-advice-show-members = See the <a href="/cluster">Cluster</a> page for the status of each member.
+message-advice-slow-disk = Give the data directory a dedicated or faster disk.
 message-advice-certificate = Replace its files. The member uses the new ones without a restart.
-message-advice-plain-logins = Enable TLS, then remove this protocol from the setting <code>plain-logins</code>.
+message-advice-plain-logins = Enable TLS, then remove this protocol from the <code>plain-logins</code> setting.
 message-advice-anonymous-certificates = Set <code>anonymous = "none"</code>, so that each certificate needs a user.
 message-advice-digest-md5 = Protect data directories and backups.
-message-advice-endless-tokens = Give new tokens a lifetime.
-message-advice-direct-writer = The page <a href="/changes">Changes</a> shows what it has written.
+message-advice-endless-tokens = Set an expiration on new tokens.
+message-advice-direct-writer = See the <a href="/changes">Changes</a> page for what it wrote.
 message-advice-development-mode = Restart the server without <code>--dev</code>, or the container with <code>NACOS_AUTH_ENABLE=true</code>.
 message-advice-no-administrator = <a href="/setup">Create the administrator</a> with the setup secret.
-message-advice-state-full = Delete data, or raise the setting <code>max-state-bytes</code> and the memory.
+message-advice-state-full = Delete data, or raise the <code>max-state-bytes</code> setting and the memory.
 message-advice-few-members = Run three members.
-message-advice-open-monitor = Limit this port with a firewall.
+message-advice-open-monitor = Restrict access to this port with a firewall.
 
 ## Errors of accounts
 
-message-invalid-account-name = A name has at most 64 letters, digits and <code>._-@</code>.
-message-administrator-with-patterns = An administrator cannot be limited, because it can change its own limits. Choose the role Operator.
-message-digest-needs-password = To switch DIGEST-MD5 on or off, set a password, too.
-message-wrong-present-password = This is not the present password.
+message-invalid-account-name = A name can contain up to 64 letters, digits and <code>._-@</code>.
+message-administrator-with-patterns = An administrator cannot be limited to scopes, because administrators can edit their own scopes. Choose the Operator role.
+message-digest-needs-password = To enable or disable DIGEST-MD5, you must also set a password.
+message-wrong-present-password = The current password is incorrect.
 message-unknown-account = There is no account <code>{ $name }</code>.
-message-invalid-password = A password has 8 to 1,024 bytes.
+message-invalid-password = The password must be 8 to 1,024 bytes long.
 message-last-administrator = <code>{ $name }</code> is the last administrator. Create another one first.
-message-account-exists = <code>{ $name }</code> exists already, or has just been changed.
-message-login-needed = This needs a login.
-message-wrong-credentials = The user, the password or the token is wrong, or the token has expired.
-message-too-many-logins = Too many logins have failed from this address or for this user. Try again in a minute.
-message-plain-login = Passwords and tokens are accepted only over TLS or on a loopback port. Enable TLS, or add this protocol to the setting <code>plain-logins</code>.
-message-administrator-needed = Only an administrator changes users and tokens.
+message-account-exists = <code>{ $name }</code> already exists, or has just been changed.
+message-login-needed = Authentication is required.
+message-wrong-credentials = The username, password or token is incorrect, or the token has expired.
+message-too-many-logins = Too many failed logins from this address or for this user. Try again in a minute.
+message-plain-login = Passwords and tokens are accepted only over TLS or on a loopback port. Enable TLS, or add this protocol to the <code>plain-logins</code> setting.
+message-administrator-needed = Only an administrator can manage users and tokens.
 
 ## The page
 
@@ -72,66 +72,66 @@ access-tokens = Tokens
 access-password = My password
 access-self-check = Self-check
 access-you-are = You are logged in as <b>{ $name }</b>, with the role { $role }.
-access-anonymous = You are not logged in. Visitors like you have the role { $role }.
-access-your-limits = It applies to { $patterns }.
+access-anonymous = You are not logged in. Anonymous users have the role { $role }.
+access-your-limits = Your role is scoped to { $patterns }.
 access-no-administrator = There is no administrator yet
-access-no-administrator-hint = Until there is one, every process on the machine of the server is an operator, and there are no users or tokens.
+access-no-administrator-hint = Until you create one, there are no users or tokens, and every process on the server host has operator permissions.
 access-filter = Filter by name
 access-no-match = Nothing matches “<b>{ $words }</b>”.
-access-no-tokens = There is no token. A token lets a script or an application in without the password of a person.
+access-no-tokens = No tokens yet. A token lets a script or an application authenticate without a user’s password.
 access-role = Role
-access-applies = Applies to
+access-applies = Scope
 access-everywhere = Everything
-access-also-by = Also logs in by
+access-also-by = Other login methods
 access-certificate = Certificate
 access-expires = Expires
 access-expires-in = In { $time }
 access-expired = Expired
 access-never-expires = Never expires
-access-last-use = Last use
+access-last-use = Last used
 access-never-used = Never
 
 ## Forms
 
 access-new-user = New user
-access-create-user = Create the user
-access-change-user = Change the user { $name }
-access-save-user = Change the user
+access-create-user = Create user
+access-change-user = Edit user { $name }
+access-save-user = Save user
 access-new-token = New token
-access-create-token = Create the token
-access-role-hint-drainer = Only drains the instances of its patterns, and reads nothing else.
-access-role-hint-viewer = Reads, with secrets masked.
-access-role-hint-client = Also registers and writes through the client protocols.
-access-role-hint-operator = Also drains, and changes rules and configurations.
-access-role-hint-admin = Also changes users, tokens and members.
-access-patterns = Limit to
-access-patterns-hint = Patterns with commas between them, such as <code>namespace:dev</code>, <code>service:shop*</code> or <code>read:service:bank</code>.
+access-create-token = Create token
+access-role-hint-drainer = Can only drain instances within its scopes, and cannot read anything else.
+access-role-hint-viewer = Read-only access, with secrets masked.
+access-role-hint-client = Can also register and write through the client protocols.
+access-role-hint-operator = Can also drain instances and edit rules and configurations.
+access-role-hint-admin = Can also manage users, tokens and members.
+access-patterns = Scopes
+access-patterns-hint = A comma-separated list, such as <code>namespace:dev</code>, <code>service:shop*</code> or <code>read:service:bank</code>.
 access-lifetime = Lifetime
 access-by-certificate = A client certificate with this name logs in as this user
 access-by-digest = ZooKeeper clients may log in with SASL DIGEST-MD5
-access-password-stays = Empty keeps the present one
+access-password-stays = Leave empty to keep the current password
 access-token-created = Copy the token { $name } now
 access-token-once = It is shown only once, because the server keeps only its hash.
 access-all-tokens = All tokens
-access-remove-users = Remove the user
-access-remove-tokens = Revoke the token
-access-remove-title-users = Remove the user { $name }
-access-remove-title-tokens = Revoke the token { $name }
-access-remove-effect-users = Its sessions end, and its clients lose their connections. This cannot be undone.
-access-remove-effect-tokens = Programs with this token are refused from now on. This cannot be undone.
-access-present-password = Present password
+access-remove-users = Remove user
+access-remove-tokens = Revoke token
+access-remove-title-users = Remove user { $name }
+access-remove-title-tokens = Revoke token { $name }
+access-remove-effect-users = The user is logged out everywhere, and their clients are disconnected. This cannot be undone.
+access-remove-effect-tokens = Clients that use this token lose access immediately. This cannot be undone.
+access-present-password = Current password
 access-new-password = New password
-access-password-hint = At least 8 characters. All your other sessions end, and applications that use your password must get the new one.
-access-change-password = Change the password
-access-password-changed = Your password is changed
-access-password-effect = All your other sessions have ended.
+access-password-hint = At least 8 characters. Your other sessions will be logged out, and applications that use this password must be updated.
+access-change-password = Change password
+access-password-changed = Your password was changed
+access-password-effect = Your other sessions were logged out.
 
 ## The self-check
 
-access-check-clean = Nothing needs a decision
-access-level-danger = Needs a change now
-access-level-warning = Needs a decision
-access-level-ok = For information
+access-check-clean = No issues found
+access-level-danger = Critical
+access-level-warning = Warning
+access-level-ok = Info
 access-subject-users = Users
 access-subject-tokens = Tokens
 access-subject-certificates = Certificates
@@ -139,16 +139,16 @@ access-subject-memory = Storage
 access-subject-cluster = Cluster
 access-subject-monitor = Monitor
 message-check-backup-failed = The scheduled backup of this member failed: { $reason }.
-message-advice-backup-failed = Make the directory of the setting <code>backup-directory</code> writable, or free space there.
+message-advice-backup-failed = Make the directory of the <code>backup-directory</code> setting writable, or free space there.
 message-check-plain-logins-unused = Applications may send passwords without TLS. The audit log has no such login.
 message-check-plain-logins-used = Accounts whose password has crossed the network without TLS: { $count }.
-message-advice-plain-logins-used = The audit log shows these logins. Give the applications TLS, then remove this protocol from the setting <code>plain-logins</code>.
-message-drainer-is-token = Only a token can have the role Drainer.
-message-drainer-without-patterns = Limit the role Drainer to the name of its application, or enter * for all.
+message-advice-plain-logins-used = The audit log shows these logins. Give the applications TLS, then remove this protocol from the <code>plain-logins</code> setting.
+message-drainer-is-token = Only a token can have the Drainer role.
+message-drainer-without-patterns = The Drainer role needs a scope: enter the application name, or * for all applications.
 message-check-imported-sessions = { $count ->
     [one] 1 session comes from ZooKeeper, and other clients can take it over.
    *[other] { $count } sessions come from ZooKeeper, and other clients can take them over.
   }
-message-advice-imported-sessions = Restart their applications when it suits you. New sessions have secret passwords.
+message-advice-imported-sessions = Restart their applications when convenient. New sessions have secret passwords.
 message-check-site-link = The link to this site is down: { $reason }.
 message-advice-site-link = <code>orana sites</code> shows how long its instances stay. <code>orana site update</code> changes the link.

@@ -1,25 +1,25 @@
 ## Messages of the API
 
-message-change-too-large = The change has too many texts. Make it in parts.
-message-rule-not-for-dubbo-2-6 = Dubbo 2.6 does not get this rule, because it names too many addresses.
-message-change-without-effect = The providers, weights, time-outs and retries of all registered consumers stay the same.
+message-change-too-large = The change includes too many configurations. Split it into smaller changes.
+message-rule-not-for-dubbo-2-6 = Dubbo 2.6 does not get this rule, because it lists too many addresses.
+message-change-without-effect = The providers, weights, timeouts and retries of all registered consumers stay the same.
 message-change-weights-ignored = Some consumers use <code>consistenthash</code>, which ignores weights.
 message-unknown-change = There is no change { $id }.
-message-undo-without-versions = This change has written no text, or its versions are no longer kept.
+message-undo-without-versions = This change did not write any content, or its versions are no longer kept.
 message-rule-not-utf8 = <code>{ $key }</code> is not valid UTF-8, so it cannot be changed automatically. Use <code>orana rule edit</code>.
-message-undo-changed-again = <code>{ $key }</code> was changed again. Undo the later changes first, or edit the text.
+message-undo-changed-again = <code>{ $key }</code> was changed again. Undo the later changes first, or edit the content.
 
 ## Differences
 
 changes-diff = Differences
-changes-diff-none = The texts are the same.
+changes-diff-none = The content is identical.
 changes-diff-unchanged = { $count ->
     [one] 1 unchanged line
    *[other] { $count } unchanged lines
   }
 changes-diff-hidden = { $count ->
-    [one] 1 further line is not shown
-   *[other] { $count } further lines are not shown
+    [one] 1 more line is not shown
+   *[other] { $count } more lines are not shown
   }
 changes-before = <b>Before</b>
 changes-after = <b>After</b>
@@ -30,10 +30,10 @@ changes-side-deleted = <b>Deleted</b> · after this change
 
 ## The review of a change
 
-changes-nothing = This changes nothing: text and attributes are the same already.
+changes-nothing = No changes: the content and attributes are already the same.
 changes-hidden-writes = { $count ->
-    [one] 1 further configuration is neither shown nor counted.
-   *[other] { $count } further configurations are neither shown nor counted.
+    [one] 1 more configuration is neither shown nor counted.
+   *[other] { $count } more configurations are neither shown nor counted.
   }
 changes-no-receivers = No running client will receive this
 changes-receivers = { $count ->
@@ -43,14 +43,14 @@ changes-receivers = { $count ->
 changes-more = and { $count } more
 changes-checks = Checks
 changes-accept-not-utf8 = Publish even though Nacos clients cannot read this content
-changes-accept-invalid = Publish although the text is not valid. Clients may fail to read it.
+changes-accept-invalid = Publish despite validation errors. Clients may fail to parse the content.
 changes-undo-title = Undo a change in { $namespaces }
 
 ## After a change
 
-changes-notice-done = The change is made
-changes-notice-replaced = A later change has followed this one
-changes-notice-unheard = Version { $version } is live. No client listens yet
+changes-notice-done = Change applied
+changes-notice-replaced = This change was superseded by a later one
+changes-notice-unheard = Version { $version } is live. No client is listening yet
 changes-notice-version = { $count ->
     [one] { $reached } of 1 client has version { $version }
    *[other] { $reached } of { $count } clients have version { $version }
@@ -63,7 +63,7 @@ changes-revert-at = The server will undo this change at { $time }.
 
 ## The log
 
-changes-intro = Who has changed what, through every protocol, and what was refused.
+changes-intro = Who changed what, across all protocols, and which requests were denied.
 changes-export = Export as CSV
 changes-filter = Filter by user, name or changed line
 changes-everywhere = All namespaces and the server
@@ -93,30 +93,30 @@ changes-instance = { $address } of { $service }
 
 ## One sentence for each action of the audit log
 
-changes-refused = A request of <b>{ $user }</b> was refused: <code>{ $action } { $subject }</code>
+changes-refused = A request by <b>{ $user }</b> was denied: <code>{ $action } { $subject }</code>
 changes-refused-login = <b>{ $user }</b> failed to log in as { $subject }
 changes-did-other = <b>{ $user }</b> made the change <code>{ $action } { $subject }</code>
 changes-did-write = <b>{ $user }</b> published { $subject }
 changes-did-delete = <b>{ $user }</b> deleted { $subject }
-changes-did-undo = <b>{ $user }</b> undid a change of { $subject }
-changes-did-revert = <b>{ $user }</b> ended a temporary change of { $subject }
+changes-did-undo = <b>{ $user }</b> undid a change to { $subject }
+changes-did-revert = <b>{ $user }</b> reverted a temporary change to { $subject }
 changes-did-roll-back = <b>{ $user }</b> rolled back { $subject }
 changes-did-restore = <b>{ $user }</b> restored { $subject }
 changes-did-import = <b>{ $user }</b> imported { $subject }
 changes-did-clone = <b>{ $user }</b> cloned { $subject }
-changes-did-gray-release = <b>{ $user }</b> released a gray text of { $subject }
-changes-did-end-gray-release = <b>{ $user }</b> stopped the gray release of { $subject }
+changes-did-gray-release = <b>{ $user }</b> started a canary release of { $subject }
+changes-did-end-gray-release = <b>{ $user }</b> stopped the canary release of { $subject }
 changes-did-weight = <b>{ $user }</b> changed weights of { $subject }
-changes-did-share = <b>{ $user }</b> changed shares of the calls of { $subject }
+changes-did-share = <b>{ $user }</b> changed the traffic split of { $subject }
 changes-did-balance = <b>{ $user }</b> changed the load balancer of { $subject }
-changes-did-timeout = <b>{ $user }</b> changed the time-out of { $subject }
+changes-did-timeout = <b>{ $user }</b> changed the timeout of { $subject }
 changes-did-retries = <b>{ $user }</b> changed the retries of { $subject }
 changes-did-disable = <b>{ $user }</b> changed which instances of { $subject } are disabled
 changes-did-access = <b>{ $user }</b> changed who may call { $subject }
 changes-did-tag = <b>{ $user }</b> changed tags of the instances of { $subject }
 changes-did-route = <b>{ $user }</b> changed a route of { $subject }
 changes-did-drain = <b>{ $user }</b> drained { $subject }
-changes-did-end-drain = <b>{ $user }</b> ended the drain of { $subject }
+changes-did-end-drain = <b>{ $user }</b> undrained { $subject }
 changes-did-switch-off = <b>{ $user }</b> disabled { $subject }
 changes-did-switch-on = <b>{ $user }</b> enabled { $subject }
 changes-did-change-instance = <b>{ $user }</b> edited { $subject }
@@ -138,18 +138,18 @@ changes-did-change-user = <b>{ $user }</b> changed the user { $subject }
 changes-did-remove-user = <b>{ $user }</b> removed the user { $subject }
 changes-did-add-token = <b>{ $user }</b> created the token { $subject }
 changes-did-remove-token = <b>{ $user }</b> revoked the token { $subject }
-changes-did-set-access-list = <b>{ $user }</b> set the access list of <code>{ $subject }</code>
+changes-did-set-access-list = <b>{ $user }</b> set the ACL of <code>{ $subject }</code>
 changes-did-back-up = <b>{ $user }</b> made a backup
 changes-did-export = <b>{ $user }</b> exported configurations
 changes-id = ID
-changes-did-enable-rule = <b>{ $user }</b> switched on { $subject }
-changes-did-disable-rule = <b>{ $user }</b> switched off { $subject }
+changes-did-enable-rule = <b>{ $user }</b> enabled { $subject }
+changes-did-disable-rule = <b>{ $user }</b> disabled { $subject }
 changes-did-create-config = <b>{ $user }</b> created { $subject }
 message-undo-already-undone = This change is already undone.
-changes-unknown-receivers = It is not known who will receive this
+changes-unknown-receivers = Cannot determine which clients will receive this
 changes-did-import-stats = <b>{ $user }</b> imported counters, versions and times from <code>{ $subject }</code>
 changes-did-add-site = <b>{ $user }</b> made this site follow { $subject }
 changes-did-change-site = <b>{ $user }</b> changed the link to the site { $subject }
 changes-did-remove-site = <b>{ $user }</b> removed the link to the site { $subject }
 changes-did-copy-metadata = <b>{ $user }</b> copied { $subject } from another site
-changes-did-forget-follower = <b>{ $user }</b> made drains no longer wait for the site { $subject }
+changes-did-forget-follower = <b>{ $user }</b> stopped drains from waiting for site { $subject }

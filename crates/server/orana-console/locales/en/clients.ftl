@@ -4,26 +4,26 @@ message-unknown-client = There is no client <code>{ $name }</code>. It may have 
 message-several-clients = { $count } clients have the address <code>{ $name }</code>.
 message-invalid-node-path = A path looks like <code>/dubbo/config</code>.
 message-unknown-node = There is no node <code>{ $path }</code>.
-message-protected-node = The access list of <code>{ $path }</code> does not let you read it. An administrator can.
+message-protected-node = The ACL of <code>{ $path }</code> denies you read access. Ask an administrator.
 
 ## The list of clients
 
 clients-none = No client is connected.
 clients-all-current = { $count ->
-    [one] 1 client is connected, and it has the newest lists and texts.
-   *[other] { $count } clients are connected, and all have the newest lists and texts.
+    [one] 1 client is connected, and it is up to date.
+   *[other] { $count } clients are connected, and all are up to date.
   }
 clients-some-behind = { $count ->
-    [one] 1 client is connected; { $behind } still without the newest list or text.
-   *[other] { $count } clients are connected; { $behind } still without the newest list or text.
+    [one] 1 client is connected; { $behind } not up to date yet.
+   *[other] { $count } clients are connected; { $behind } not up to date yet.
   }
 clients-incomplete = This list is incomplete
-clients-silent-members = The clients of { $members } are missing, because no answer came from there.
+clients-silent-members = No response from { $members }, so the clients connected there are not shown.
 clients-filter = Filter by address, application or SDK
 clients-protocol = Protocol
 clients-all = All
 clients-everywhere = All namespaces
-clients-empty = There is no such client. A client appears here while it is connected, or for 40 s after a poll.
+clients-empty = No matching clients. A client is listed while it is connected, or for 40 s after its last poll.
 clients-no-match = No client in { $namespace } matches “<b>{ $words }</b>”.
 clients-no-match-anywhere = No client in any namespace matches “<b>{ $words }</b>”.
 clients-address = Address
@@ -38,31 +38,31 @@ clients-kind-grpc = gRPC
 clients-kind-connection = Connection
 clients-kind-stream = Event stream
 clients-kind-poll = Poll
-clients-kind-renewal = Renewals
+clients-kind-renewal = Heartbeats
 clients-kind-disconnected = Disconnected
 
 ## One client
 
-clients-kind-hint-session = Its ephemeral nodes end with the session.
-clients-kind-hint-grpc = Its ephemeral instances end with the connection.
-clients-kind-hint-connection = Its registrations end with the connection.
+clients-kind-hint-session = Its ephemeral nodes are deleted when the session closes or expires.
+clients-kind-hint-grpc = Its ephemeral instances are removed when the connection closes.
+clients-kind-hint-connection = Its registrations are removed when the connection closes.
 clients-kind-hint-stream = It receives each change over HTTP.
-clients-kind-hint-poll = All processes of this host that ask over HTTP count as one client.
-clients-kind-hint-renewal = The instances of this host are renewed over HTTP.
-clients-kind-hint-disconnected = No member that answers has its connection.
-clients-is-current = It has the newest version of all that it follows.
+clients-kind-hint-poll = All processes on this host that poll over HTTP count as one client.
+clients-kind-hint-renewal = The instances on this host send heartbeats over HTTP.
+clients-kind-hint-disconnected = It is not connected to any reachable member.
+clients-is-current = All of its subscriptions are up to date.
 clients-is-behind = { $count ->
-    [one] It lacks the newest version of 1 list or text.
-   *[other] It lacks the newest version of { $count } lists or texts.
+    [one] 1 of its subscriptions is out of date.
+   *[other] { $count } of its subscriptions are out of date.
   }
-clients-is-disconnected = Its registrations stay until it comes back or its lease expires.
-clients-follows-nothing = It follows no list and no configuration.
+clients-is-disconnected = Its registrations are kept until it reconnects or its lease expires.
+clients-follows-nothing = It does not subscribe to any service or configuration.
 clients-host = Everything on this host
 clients-since = Since
-clients-holds = What it registers and follows
-clients-holds-nothing = This client registers and follows nothing.
-clients-uses = Uses
-clients-has = Has
+clients-holds = Registrations and subscriptions
+clients-holds-nothing = This client has no registrations or subscriptions.
+clients-uses = Activity
+clients-has = Status
 clients-use-registers = Registers
 clients-use-calls = Consumer of
 clients-use-subscribes = Subscribes to
@@ -75,8 +75,8 @@ clients-instances = { $count ->
     [one] 1 instance
    *[other] { $count } instances
   }
-clients-state-takes-calls = Takes calls
-clients-state-takes-no-calls = Takes no calls
+clients-state-takes-calls = Serving
+clients-state-takes-no-calls = Not serving
 clients-state-current = Up to date
 clients-state-behind = Behind
 clients-state-missing = Does not exist
@@ -87,7 +87,7 @@ tree-subtitle = All ZooKeeper nodes, with their owners and watchers. ZooKeeper c
 tree-nodes = Nodes
 tree-go = Go to a /path, or search the children
 tree-selected = Selected node
-tree-root = The root
+tree-root = Root
 tree-more = { $count } more
 tree-hidden = { $count ->
     [one] 1 more is hidden from ZooKeeper clients, for example by a drain.
@@ -96,11 +96,11 @@ tree-hidden = { $count ->
 tree-protected = protected
 tree-rule-for = Rule for { $address }
 tree-ephemeral = Ephemeral
-tree-open-config = Open the configuration
-tree-open-instance = Open the instance
-tree-open-service = Open the service
+tree-open-config = Open configuration
+tree-open-instance = Open instance
+tree-open-service = Open service
 tree-owner = Owner
-tree-no-owner = None: the node does not end with a session
+tree-no-owner = None: the node is not tied to a session
 tree-owner-unknown = A lease whose client is not connected, or which you may not see
 tree-owner-session = The session of { $client }
 tree-owner-disconnected = { $client }, which is disconnected
@@ -114,23 +114,23 @@ tree-no-watchers = None
 tree-watchers-here = { $count } on this node
 tree-watchers-above = None on this node, <a href="{ $parent }">{ $above } on its parent</a>
 tree-watchers-both = { $count } on this node, <a href="{ $parent }">{ $above } on its parent</a>
-tree-decoded = Name, decoded
+tree-decoded = Decoded name
 tree-data = { $count ->
     [one] Data, 1 byte
    *[other] Data, { $count } bytes
   }
 tree-hex = Binary, shown as hexadecimal digits
-tree-withheld = Your account may not see these data.
+tree-withheld = You do not have permission to view this data.
 tree-no-data = The node has no data.
 tree-stat = Stat
 tree-versions = Versions
 tree-version-numbers = data { $data }, children { $children }, ACL { $acl }
 tree-children = Children
-tree-access = Access (ACL)
-tree-all-rights = All rights
+tree-access = ACL
+tree-all-rights = All permissions
 tree-right-c = Create
 tree-right-d = Delete
 tree-right-r = Read
 tree-right-w = Write
 tree-right-a = Administer
-tree-path = Path, as stored
+tree-path = Raw path

@@ -1,40 +1,40 @@
 ## Messages of the API
 
 message-unknown-member = The cluster has no such member.
-message-silent-member = This member does not answer.
+message-silent-member = This member is not responding.
 
 ## The verdict
 
 cluster-alone = This server is up, and it is the only member.
 cluster-alone-read-only = This server cannot write. Clients can still read.
-cluster-stopped = { $up } of { $total } members can work; writes have stopped.
-cluster-only-registrations = { $up } of { $total } members can work; registrations are provisional, and other writes have stopped.
+cluster-stopped = { $up } of { $total } members are available; writes have stopped.
+cluster-only-registrations = { $up } of { $total } members are available; registrations are provisional, and other writes have stopped.
 cluster-next-failure = { $up } of { $total } members are up; the next failure stops writes.
 cluster-survives = { $count ->
     [one] { $up } of { $total } members are up. Writes would survive one failure.
    *[other] { $up } of { $total } members are up. Writes would survive { $count } failures.
   }
-cluster-subtitle-alone = Its failure stops reads and writes; three members would survive one. It runs version { $versions }.
-cluster-subtitle = Writes need { $count } members. All that answer run version { $versions }.
-cluster-subtitle-versions = Writes need { $count } members. They run different versions: { $versions }.
+cluster-subtitle-alone = If it fails, reads and writes stop; a three-member cluster tolerates one failure. It runs version { $versions }.
+cluster-subtitle = Quorum is { $count } members. All reachable members run version { $versions }.
+cluster-subtitle-versions = Quorum is { $count } members. The members run different versions: { $versions }.
 
 ## Problems
 
-cluster-notice-no-majority = { $member } reaches no majority of the members
-cluster-advice-no-majority = Since { $since }, its clients can read but not write. Start the missing members, or mend the network between them.
+cluster-notice-no-majority = { $member } has lost quorum
+cluster-advice-no-majority = Since { $since }, its clients can read but not write. Start the missing members, or fix the network between them.
 cluster-notice-provisional = { $count ->
-    [one] { $member } has no majority, and keeps { $count } provisional registration
-   *[other] { $member } has no majority, and keeps { $count } provisional registrations
+    [one] { $member } has lost quorum, and keeps { $count } provisional registration
+   *[other] { $member } has lost quorum, and keeps { $count } provisional registrations
   }
-cluster-advice-provisional = Since { $since }, it keeps the ephemeral instances of Nacos, Eureka, HTTP and <code>orana://</code> clients in its memory. ZooKeeper and <code>dubbo://</code> clients cannot register, and configurations and rules cannot change. Start the missing members, or mend the network between them.
-cluster-notice-unreachable = { $member } does not answer
-cluster-advice-unreachable = It has been missing since { $since }. Start it again: it catches up by itself. If its disk is lost, start it with an empty directory.
+cluster-advice-provisional = Since { $since }, it keeps the ephemeral instances of Nacos, Eureka, HTTP and <code>orana://</code> clients in its memory. ZooKeeper and <code>dubbo://</code> clients cannot register, and configurations and rules cannot change. Start the missing members, or fix the network between them.
+cluster-notice-unreachable = { $member } is not responding
+cluster-advice-unreachable = It has been unreachable since { $since }. Restart it and it will catch up automatically. If its disk was lost, start it with an empty data directory.
 cluster-notice-read-only = { $member } cannot write
-cluster-advice-read-only = Since { $since }, its disk is full or does not work. Free space or mend the disk: the member continues by itself.
-cluster-notice-slow-disk = The disk of { $member } takes { $flush } for a flush
-cluster-advice-slow-disk = It has been slow since { $since }. A write waits for the disks of a majority. Give the data directory a disk of its own, or a faster one.
-cluster-notice-storage = The data have reached { $count } % of their limit
-cluster-advice-storage = At the limit, new data are refused. Delete data, or raise the setting <code>max-state-bytes</code> and the memory.
+cluster-advice-read-only = Its disk has been full or failing since { $since }. Free up space or repair the disk, and the member will recover automatically.
+cluster-notice-slow-disk = Disk flushes on { $member } take { $flush }
+cluster-advice-slow-disk = It has been slow since { $since }. A write waits for a quorum of members to flush. Give the data directory a dedicated or faster disk.
+cluster-notice-storage = Storage has reached { $count } % of its limit
+cluster-advice-storage = At the limit, new data is rejected. Delete data, or raise the <code>max-state-bytes</code> setting and the memory.
 cluster-notice-certificate = A certificate of { $member } expires at { $until }
 cluster-advice-certificate = Replace its files. The member uses the new ones without a restart.
 cluster-notice-expired = A certificate of { $member } has expired
@@ -48,21 +48,21 @@ cluster-role-leader = Leader
 cluster-role-follower = Follower
 cluster-role-learner = Joining
 cluster-state-unreachable = Unreachable
-cluster-state-read-only = Cannot write
-cluster-fact-missing = Missing since
-cluster-fact-uptime = Up for
+cluster-state-read-only = Read-only
+cluster-fact-missing = Unreachable since
+cluster-fact-uptime = Uptime
 cluster-fact-leading = Leader for
-cluster-fact-lag = Behind by
+cluster-fact-lag = Lag
 cluster-fact-clients = Clients
 cluster-fact-memory = Memory
-cluster-fact-free = Free on disk
-cluster-fact-slow-flush = A flush takes
+cluster-fact-free = Free disk space
+cluster-fact-slow-flush = Flush latency
 cluster-entries = { $count ->
     [one] 1 entry
    *[other] { $count } entries
   }
 cluster-load = Load
-cluster-load-hint = Requests and pushes are those of ZooKeeper and Dubbo since the start.
+cluster-load-hint = Requests and pushes are ZooKeeper and Dubbo totals since startup.
 cluster-load-version = Version
 cluster-load-zookeeper = ZooKeeper
 cluster-load-nacos = Nacos gRPC
@@ -81,10 +81,10 @@ cluster-all-clients = All clients
 cluster-last-hour = Last hour
 cluster-show = Show
 cluster-charts-of = Measured by { $member }
-cluster-no-samples = There are no measurements of { $member }. A member keeps them in its memory, and takes the first one 10 s after its start.
+cluster-no-samples = No metrics for { $member } yet. Metrics are kept in memory, and the first sample is taken 10 s after startup.
 cluster-chart-requests = Requests per second
-cluster-chart-errors = { $errors } fail
-cluster-chart-commits = Commit time, p99
+cluster-chart-errors = { $errors } failed
+cluster-chart-commits = Commit latency, p99
 cluster-chart-flush = flush { $time }
 cluster-chart-pushes = Push delay, p99
 cluster-chart-push-remark = change to client
@@ -105,7 +105,7 @@ cluster-warnings = { $count ->
    *[other] { $count } warnings
   }
 cluster-all-checks = All checks
-cluster-check-elsewhere = Open all checks to see the findings on ports, logins and tokens.
+cluster-check-elsewhere = Open all checks to see warnings about ports, logins and tokens.
 
 ## The card of the overview
 
@@ -120,4 +120,4 @@ cluster-card-clients = { $count ->
   }
 cluster-card-storage = storage { $share }
 cluster-notice-backup-failed = The scheduled backup of { $member } failed
-cluster-advice-backup-failed = The earlier backups stay, and the member tries again. The reason: { $reason }.
+cluster-advice-backup-failed = Earlier backups are kept, and the member will retry. Reason: { $reason }.

@@ -2,27 +2,27 @@
 
 message-invalid-syntax = Line { $line } is not valid { $syntax }: { $reason }
 message-invalid-text = Line { $line } has an error: { $reason }
-message-syntax-not-checked = The text is too large for a check of its syntax.
+message-syntax-not-checked = The content is too large for syntax validation.
 message-unknown-config = There is no configuration <code>{ $key }</code> in the group <code>{ $group }</code>.
 message-unknown-version = Version { $number } of <code>{ $key }</code> is no longer kept.
-message-version-without-text = Version { $number } has no text.
+message-version-without-text = Version { $number } has no content.
 message-not-utf8 = <code>{ $key }</code> is not valid UTF-8, so Nacos clients see it as missing. Convert it if they need it.
 message-content-read-only = This content is not UTF-8 text, so editing it in a browser would corrupt it. Use <code>orana config edit</code>, which keeps every byte.
-message-config-only-gray = Only the clients of a gray release get this configuration.
-message-config-protected = A ZooKeeper access list protects <code>{ $key }</code>. Only administrators, and ZooKeeper clients with its password, can use it.
-message-config-replaced = Someone has changed <code>{ $key }</code> in the meantime.
+message-config-only-gray = Only the clients of a canary release get this configuration.
+message-config-protected = A ZooKeeper ACL protects <code>{ $key }</code>. Only administrators, and ZooKeeper clients with its password, can use it.
+message-config-replaced = Someone else changed <code>{ $key }</code> in the meantime.
 message-config-contested = Other clients keep changing <code>{ $key }</code>. Try again.
-message-config-too-large = The text has { $count } bytes. The limit is 10 MB.
+message-config-too-large = The content is { $count } bytes. The limit is 10 MB.
 message-configs-not-selected = Select from 1 to { $count } configurations.
 message-too-many-drafts = You have { $own } of { $all } drafts. Publish or discard some.
-message-draft-too-large = A draft has at most { $count } bytes.
-message-gray-not-an-address = <code>{ $address }</code> is no IP address.
+message-draft-too-large = A draft is limited to { $count } bytes.
+message-gray-not-an-address = <code>{ $address }</code> is not an IP address.
 message-gray-not-a-label = A label has the form <code>zone=canary</code>.
 message-gray-no-audience = Choose either listeners, at most { $count }, or a label.
-message-gray-unmatched = No Nacos client that listens now has <code>{ $selector }</code>.
-message-gray-not-open = <code>{ $key }</code> has no gray release.
-message-config-name-invalid = A name must not be empty or have a slash.
-message-config-exists = <code>{ $key }</code> exists already in this group.
+message-gray-unmatched = No listening Nacos client matches <code>{ $selector }</code>.
+message-gray-not-open = <code>{ $key }</code> has no canary release.
+message-config-name-invalid = A name must not be empty or contain a slash.
+message-config-exists = <code>{ $key }</code> already exists in this group.
 
 ## The list
 
@@ -42,8 +42,8 @@ configs-any-tag = Tag: all
 configs-filter = Filter by data ID or content
 configs-filter-names = Filter by data ID or group
 configs-verdict-behind = { $count ->
-    [one] 1 listener has not read the latest text.
-   *[other] { $count } listeners have not read the latest text.
+    [one] 1 listener has not received the latest content.
+   *[other] { $count } listeners have not received the latest content.
   }
 configs-verdict-count = { $count ->
     [one] 1 configuration.
@@ -54,16 +54,16 @@ configs-verdict-current = { $count ->
    *[other] { $count } configurations. All listeners are up to date.
   }
 configs-verdict-gray = { $count ->
-    [one] One gray release is open.
-   *[other] { $count } gray releases are open.
+    [one] One canary release is in progress.
+   *[other] { $count } canary releases are in progress.
   }
 configs-listeners-none = None
 configs-listeners-behind = { $behind } behind, { $count } up to date
-configs-listeners-gray = { $gray } gray, { $count } up to date
+configs-listeners-gray = { $gray } canary, { $count } up to date
 configs-listeners-current = { $count } up to date
 configs-none = { $namespace } has no configuration yet. Create one, or import them from Nacos.
 configs-no-match = No configuration in { $namespace } matches these filters.
-configs-incomplete = The search had no time for all texts. Choose a group or a type to search fewer.
+configs-incomplete = The search timed out before it covered all configurations. Narrow it down by group or type.
 configs-your-draft = Your draft
 configs-new = New configuration
 configs-import = Import
@@ -84,7 +84,7 @@ configs-deleted-none = No deleted configuration was found in { $namespace }.
 configs-restore = Restore
 configs-restored = Restored
 configs-restore-title = Restore version { $version } of { $key } in
-configs-can-be-restored = Version { $version } was its last text.
+configs-can-be-restored = Version { $version } was its last version.
 configs-delete-title = Delete { $key } from
 configs-delete-several = { $count ->
     [one] Delete 1 configuration from
@@ -97,17 +97,17 @@ configs-delete-listeners = { $count ->
   }
 configs-delete-effect = They will be told that it does not exist.
 configs-delete-type = Type <code class="value">{ $key }</code> to confirm
-configs-delete-wrong = That was not its name. Nothing is deleted.
+configs-delete-wrong = The name does not match. Nothing was deleted.
 configs-delete-accept = { $count ->
-    [one] Delete although 1 client listens. They will be told that the configurations do not exist.
-   *[other] Delete although { $count } clients listen. They will be told that the configurations do not exist.
+    [one] Delete even though 1 client is listening. It will be told that the configurations do not exist.
+   *[other] Delete even though { $count } clients are listening. They will be told that the configurations do not exist.
   }
 
 ## One configuration
 
 configs-content = Content
 configs-listeners = Listeners
-configs-gray = Gray release
+configs-gray = Canary release
 configs-history = History
 configs-attributes = Attributes
 configs-about = About this configuration
@@ -116,14 +116,14 @@ configs-is-deleted = This configuration is deleted.
 configs-is-new = A new configuration in the group { $group }. No client sees it before you publish.
 configs-published = Version { $version }, published by { $user } at { $time }.
 configs-published-earlier = The history does not have this version.
-configs-nobody-listens = No client listens.
+configs-nobody-listens = No client is listening.
 configs-some-behind = { $count ->
-    [one] { $count } of { $all } listeners has not read it yet.
-   *[other] { $count } of { $all } listeners have not read it yet.
+    [one] { $count } of { $all } listeners has not received it yet.
+   *[other] { $count } of { $all } listeners have not received it yet.
   }
 configs-some-gray = { $count ->
-    [one] { $count } of { $all } listeners has the gray text instead.
-   *[other] { $count } of { $all } listeners have the gray text instead.
+    [one] { $count } of { $all } listeners has the canary content instead.
+   *[other] { $count } of { $all } listeners have the canary content instead.
   }
 configs-all-have-it = { $count ->
     [one] Its listener has it.
@@ -133,7 +133,7 @@ configs-version-number = Version { $version }
 configs-read-only = Read-only
 configs-show-secrets = Show secrets
 configs-hide-secrets = Hide secrets
-configs-text-of = Text of { $key }
+configs-text-of = Content of { $key }
 configs-valid = Valid { $syntax }
 configs-try = Preview a change
 
@@ -141,17 +141,17 @@ configs-try = Preview a change
 
 configs-reported-address = Reported address
 configs-through = through { $address }
-configs-has = Has
+configs-has = Status
 configs-connection = Connection
 configs-labels = Labels
 configs-sdk = SDK
 configs-long-poll = Long poll
 configs-grpc = gRPC
 configs-has-older = Behind
-configs-has-tag = Text for the tag { $tag }
-configs-has-nothing = No text
+configs-has-tag = Content for tag { $tag }
+configs-has-nothing = No content
 configs-has-present = Up to date
-configs-no-listeners = No client listens to the data ID <code>{ $key }</code> in the group <code>{ $group }</code> and the namespace <code>{ $namespace }</code>. A client must name all three like this.
+configs-no-listeners = No client listens to the data ID <code>{ $key }</code> in the group <code>{ $group }</code> and the namespace <code>{ $namespace }</code>. A client must match all three exactly.
 
 ## History
 
@@ -173,17 +173,17 @@ configs-newer-version = To version
 ## The editor
 
 configs-new-title = New configuration in
-configs-new-hint = Clients ask for it by its data ID and its group.
-configs-to-editor = Write the text
+configs-new-hint = Clients request it by data ID and group.
+configs-to-editor = Edit content
 configs-open-draft = Open your draft
 configs-is-editing = { $user } is editing
 configs-draft-saved = Draft, saved at { $time }
 configs-no-draft = Editing
 configs-draft-unsaved = Not saved as a draft. { $reason }
-configs-save-draft = Save the draft
-configs-discard = Discard the draft
+configs-save-draft = Save draft
+configs-discard = Discard draft
 configs-review = Review and publish
-configs-review-gray = Review the gray text
+configs-review-gray = Review canary content
 configs-preview = Preview
 configs-key-leave = <kbd>Esc</kbd> <kbd>Tab</kbd> leaves the field
 configs-key-review = <kbd>Ctrl Enter</kbd> review
@@ -197,10 +197,10 @@ configs-publish-to = { $count ->
   }
 configs-publish-title = Publish { $key } to
 configs-review-hint = Group { $group } · you can undo this afterwards
-configs-check-valid = The text is valid { $syntax }
+configs-check-valid = The content is valid { $syntax }
 configs-check-newest = Version { $version } is still the newest
-configs-check-no-gray = No gray release is open
-configs-check-is-gray = The gray release ends. Its clients have this text already
+configs-check-no-gray = No canary release is in progress
+configs-check-is-gray = This completes the canary release. Its clients already have this content
 configs-check-attribute = { $name } will be “{ $value }”
 configs-check-cleared = { $name } will be empty
 configs-revert-after = Undo automatically
@@ -211,40 +211,40 @@ configs-revert-2h = After 2 hours
 configs-revert-24h = After 24 hours
 configs-published-meanwhile = { $user } has published version { $version } in the meantime
 configs-deleted-meanwhile = The configuration was deleted in the meantime
-configs-merged = Your changes now apply to that state. Look at the difference again before you publish.
-configs-edit-merged = Edit the merged text
+configs-merged = Your changes were merged into the latest version. Review the diff again before you publish.
+configs-edit-merged = Edit merged content
 configs-merge-title = Merge { $key } in
 configs-merge = Merge and review
 configs-conflicts = { $count ->
-    [one] Both of you have changed 1 place. All other changes of both stay.
-   *[other] Both of you have changed { $count } places. All other changes of both stay.
+    [one] There is 1 conflict. All other changes from both sides are kept.
+   *[other] There are { $count } conflicts. All other changes from both sides are kept.
   }
-configs-conflict-at = What stays at line { $line }?
+configs-conflict-at = Which version do you want to keep at line { $line }?
 configs-side-draft = <b>Your draft</b>
 configs-keep-published = The published lines
 configs-keep-edited = My lines
 configs-keep-both = Both, mine last
 
-## Gray releases
+## Canary releases
 
-configs-gray-text = Gray text
-configs-side-gray = <b>Gray text</b>
+configs-gray-text = Canary content
+configs-side-gray = <b>Canary content</b>
 configs-gray-show = Show
-configs-gray-open-for = Open for { $duration }
-configs-gray-none = None is open. Try a draft on a few listeners before all receive it.
-configs-gray-closed = No gray release is open
-configs-gray-how = Write a draft first. Then choose here, or in its review, which Nacos clients try it.
+configs-gray-open-for = Running for { $duration }
+configs-gray-none = None in progress. Test a draft on a few listeners before you publish it to all.
+configs-gray-closed = No canary release is in progress
+configs-gray-how = Write a draft first, then choose which Nacos clients receive it, either here or when you review it. Nacos calls this a gray or beta release.
 configs-gray-write = Write a draft
-configs-gray-instead = Start a gray release instead
+configs-gray-instead = Start a canary release instead
 configs-gray-state = { $count ->
-    [one] { $count } of { $all } clients has the gray text
-   *[other] { $count } of { $all } clients have the gray text
+    [one] { $count } of { $all } clients has the canary content
+   *[other] { $count } of { $all } clients have the canary content
   }
-configs-gray-started = It has been open for { $duration }.
+configs-gray-started = It has been running for { $duration }.
 configs-gray-started-by = { $user } started it { $duration } ago.
-configs-gray-for-label = It is for the label <code>{ $label }</code>.
+configs-gray-for-label = It targets the label <code>{ $label }</code>.
 configs-gray-who = Which listeners receive your draft?
-configs-gray-who-has = Which listeners receive the gray text?
+configs-gray-who-has = Which listeners receive the canary content?
 configs-gray-by = How to select listeners
 configs-gray-by-address = By address
 configs-gray-by-label = By label
@@ -255,22 +255,22 @@ configs-gray-label-count = { $count ->
     [one] 1 listener
    *[other] { $count } listeners
   }
-configs-gray-no-listeners = No Nacos client listens now. Only Nacos clients can get a gray release.
-configs-gray-apply = Apply the selection
-configs-gray-start = Start the gray release
-configs-gray-change = Change the gray release
-configs-gray-edit = Edit the gray text
+configs-gray-no-listeners = No Nacos client is listening. Only Nacos clients can receive a canary release.
+configs-gray-apply = Apply selection
+configs-gray-start = Start canary release
+configs-gray-change = Update canary release
+configs-gray-edit = Edit canary content
 configs-gray-publish = Review and publish to all
-configs-gray-stop = Stop the gray release
-configs-gray-title = Gray release of { $key } in
+configs-gray-stop = Stop canary release
+configs-gray-title = Canary release of { $key } in
 configs-gray-hint = All other clients get the live version.
-configs-gray-accept-nobody = Go on although no running client will receive it. It waits for clients that start later.
-configs-gray-stop-title = Stop the gray release of { $key } in
-configs-gray-stop-hint = Its clients get the live version again. The gray text is not kept.
+configs-gray-accept-nobody = Continue even though no running client will receive it. Matching clients that start later will.
+configs-gray-stop-title = Stop the canary release of { $key } in
+configs-gray-stop-hint = Its clients get the live version again. The canary content is not kept.
 
 ## Findings of a write
 
-message-ends-gray-release = This ends the gray release of <code>{ $key }</code>. An undo does not bring it back.
-message-gray-release-stays = The gray release of <code>{ $key }</code> stays, so its clients do not get this change.
-message-adds-mask = Line { $line } of <code>{ $key }</code> has the mask that viewers see in place of a secret. Clients would get the mask.
-configs-listeners-incomplete = The list of listeners is incomplete, because a member of the cluster does not answer.
+message-ends-gray-release = This ends the canary release of <code>{ $key }</code>. An undo does not restore it.
+message-gray-release-stays = The canary release of <code>{ $key }</code> continues, so its clients do not receive this change.
+message-adds-mask = Line { $line } of <code>{ $key }</code> has the mask that viewers see instead of a secret. Clients would get the mask.
+configs-listeners-incomplete = The list of listeners is incomplete, because a member of the cluster is not responding.

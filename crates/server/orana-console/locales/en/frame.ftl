@@ -52,63 +52,63 @@ section-cluster = Cluster
 section-namespaces = Namespaces
 section-access = Access
 frame-inspect = Inspect
-frame-administer = Administer
-frame-skip = Skip to the content
+frame-administer = Administration
+frame-skip = Skip to content
 frame-navigation = Main navigation
 frame-menu = Menu
 frame-breadcrumb = Breadcrumb
-frame-theme = Light or dark
+frame-theme = Toggle dark mode
 frame-search-all = Search in all namespaces
-frame-search-hint = Search name, IP address or text
+frame-search-hint = Search name, IP or content
 frame-services = { $count ->
     [one] 1 service
    *[other] { $count } services
   }
 frame-manage-namespaces = Manage namespaces
-frame-as-command = The same as a command
-frame-show-changes = The list has changed. Show it
+frame-as-command = Equivalent command
+frame-show-changes = The list has changed. Refresh
 frame-copied = Copied
-frame-offline = The server does not answer. This page is from
+frame-offline = The server is not responding. Last updated
 frame-development-mode = Development mode: no authentication.
 frame-development-mode-hint = Anyone who can reach this server can read and change all data. Do not use it in production.
-frame-read-only = This member accepts no changes from operators now. Clients can still read.
-frame-open-cluster = Open the cluster
-frame-to-overview = Go to the overview
+frame-read-only = This member is not accepting changes from operators. Clients can still read.
+frame-open-cluster = Open cluster
+frame-to-overview = Go to overview
 frame-keys = Keyboard shortcuts
-frame-keys-on = Use single keys as shortcuts
+frame-keys-on = Enable single-key shortcuts
 frame-keys-rows = Next and previous row
-frame-keys-select = Select the row
+frame-keys-select = Select row
 frame-keys-go = Go to services, configurations, rules
 
 ## Login
 
 login-log-in = Log in
 login-log-out = Log out
-login-set-up = Create the administrator
+login-set-up = Create administrator
 login-secret = Setup secret
 login-secret-hint = The setup secret is in the file <code>setup-secret</code> in the data directory of the server.
 
 ## The heading of an error, by its code
 
-error-bad-request = The request cannot be read
-error-unauthorized = The login has failed
-error-forbidden = Your account may not do this
+error-bad-request = Invalid request
+error-unauthorized = Login failed
+error-forbidden = Permission denied
 error-not-found = Not found
-error-method-not-allowed = This is not possible here
-error-request-timeout = The request took too long
-error-conflict = This is not possible now
+error-method-not-allowed = Method not allowed
+error-request-timeout = The request timed out
+error-conflict = Not possible in the current state
 error-last-instance = Consumers would have no provider
 error-service-in-use = The service is in use
-error-precondition-failed = Someone else has changed it
-error-payload-too-large = This is too large
-error-invalid-field = A value is not valid
-error-invalid-text = The text has errors
+error-precondition-failed = Modified by someone else
+error-payload-too-large = Request too large
+error-invalid-field = Invalid value
+error-invalid-text = The content has validation errors
 error-precondition-required = The version to replace is missing
 error-too-many-requests = Too many attempts
-error-internal = The server has failed
-error-bad-gateway = Another server did not answer correctly
-error-unavailable = The server cannot do this now
-error-other = The request has failed
+error-internal = Internal server error
+error-bad-gateway = Invalid response from an upstream server
+error-unavailable = Temporarily unavailable
+error-other = The request failed
 
 ## Messages of the API
 
@@ -117,11 +117,11 @@ message-no-such-page = There is no such page.
 message-too-many-fields = A form has at most { $limit } fields. Select fewer rows.
 message-unknown-namespace = There is no namespace <code>{ $namespace }</code>.
 message-unreadable-value = <code>{ $value }</code> is not valid here.
-message-not-permitted = Your account lacks the role or the grant for this, or an access list protects it. An administrator can change that.
-message-no-majority = Too few members of the cluster answer. Nothing was changed; try again when they are back.
+message-not-permitted = Your account does not have the required role or scope, or an ACL protects this resource. Ask an administrator for access.
+message-no-majority = The cluster has lost quorum. Nothing was changed; try again when quorum is restored.
 message-state-full = The storage is full. Delete data, or raise <code>max-state-bytes</code>.
 message-quota-exceeded = The namespace <code>{ $namespace }</code> has reached its quota. Delete data, or raise <code>namespace-quotas</code>.
-message-outcome-unknown = The change may or may not have been made. Look at the list of changes before you try again.
-message-invalid-change-id = This is not the number of a change.
+message-outcome-unknown = The change may or may not have been applied. Check the Changes page before you try again.
+message-invalid-change-id = This is not a valid change ID.
 message-rules-contested = Others keep changing these rules. Try again.
 message-compared-instances = Select 2 to 8 instances.

@@ -1,7 +1,7 @@
 ## Messages of the API
 
 message-statistics-of-hosts = The statistics of a host are not divided by service or method.
-message-statistics-period = The period must start before its end, and has at most 31 days.
+message-statistics-period = The period must start before it ends and span at most 31 days.
 
 ## The page
 
@@ -16,10 +16,10 @@ monitor-span-6h = Last 6 hours
 monitor-span-24h = Last 24 hours
 monitor-span-7d = Last 7 days
 monitor-span-30d = Last 30 days
-monitor-span-own = Chosen period
-monitor-side = Who reports
-monitor-side-provider = As providers report
-monitor-side-consumer = As consumers report
+monitor-span-own = Custom range
+monitor-side = Reported by
+monitor-side-provider = Reported by providers
+monitor-side-consumer = Reported by consumers
 monitor-list = Top list
 monitor-compare = Compare with yesterday
 monitor-filter-service = Service: { $value }
@@ -31,25 +31,25 @@ monitor-earlier = Earlier
 monitor-later = Later
 monitor-zoom-out = Zoom out
 monitor-zoom-in = Zoom in
-monitor-as-table = The same as a table
+monitor-as-table = View as table
 monitor-time = Time
-monitor-setup = How to get statistics of calls
+monitor-setup = How to collect call statistics
 monitor-setup-reports = Dubbo 2.6 to 3.2 and the Rust SDK send reports once a minute. Start the server with <code>--monitor 127.0.0.1:7070</code>, and give each application this property. Outside of the default namespace, set <code>dubbo.monitor.address</code> to that address instead.
-monitor-setup-prometheus = Dubbo 3.3 has metrics for Prometheus instead. Let Prometheus find the processes here, and give its address to the server as the setting <code>prometheus</code>:
+monitor-setup-prometheus = Dubbo 3.3 has metrics for Prometheus instead. Let Prometheus find the processes here, and give its address to the server as the <code>prometheus</code> setting:
 
 ## Charts
 
 monitor-all-calls = All calls
 monitor-top-methods = The { $count } busiest methods
-monitor-of-all-methods = all methods together
+monitor-of-all-methods = all methods combined
 monitor-chart-calls = Calls per minute
 monitor-chart-errors = Failed calls
-monitor-chart-time = Average time
+monitor-chart-time = Average latency
 monitor-today = This period
 monitor-yesterday = A day earlier
-monitor-mark-release = Start on { $address }
+monitor-mark-release = { $address } started
 monitor-mark-drain = { $address } drained
-monitor-mark-end-drain = { $address } back
+monitor-mark-end-drain = { $address } undrained
 monitor-mark-undo = Change undone
 monitor-mark-change = { $name } changed
 
@@ -71,4 +71,4 @@ monitor-per-minute = Calls/min
 monitor-errors = Errors
 monitor-average = Average
 monitor-slowest = Slowest
-monitor-concurrent = Most at once
+monitor-concurrent = Peak concurrency

@@ -1,32 +1,32 @@
 ## Errors
 
-message-namespace-id = The id of a namespace has up to { $limit } letters, digits, hyphens and underscores.
+message-namespace-id = A namespace ID can contain up to { $limit } letters, digits, hyphens and underscores.
 message-namespace-label = Enter one line of at most { $limit } characters.
 message-namespace-name-taken = Another namespace is called { $name }.
-message-namespace-exists = The namespace { $namespace } exists already.
-message-namespace-default = { $namespace } is the namespace of all clients that name none, so it cannot be deleted.
+message-namespace-exists = The namespace { $namespace } already exists.
+message-namespace-default = { $namespace } is the namespace of all clients that do not specify one, so it cannot be deleted.
 message-namespace-not-empty = Only an empty namespace can be deleted, and { $namespace } is in use (services: { $services }, configurations: { $configs }).
 message-namespace-has-drains = End the drains of { $namespace } before you delete it (drains: { $drains }).
-message-transfer-too-large = One transfer has at most { $count } configurations and 10 MiB of text. Take one group at a time.
+message-transfer-too-large = A transfer is limited to { $count } configurations and 10 MiB of content. Transfer one group at a time.
 message-clone-onto-itself = Choose another namespace or another group.
-message-transfer-aborted = Nothing was written, because some configurations exist with other content ({ $count }). Choose Skip or Overwrite.
+message-transfer-aborted = Nothing was written, because some configurations exist with different content ({ $count }). Choose Skip or Overwrite.
 message-transfer-missing = There is no configuration { $key } in the group { $group }.
 message-transfer-nothing-selected = { $scope } has no configurations.
-message-transfer-outdated = { $key } was changed after the preview. Look at the preview again.
+message-transfer-outdated = { $key } was changed after the preview. Load the preview again.
 message-transfer-duplicate = Several configurations would get the name { $key } in the group { $group }.
 message-archive-unreadable = This is neither a readable ZIP file nor a SQL dump with the table config_info ({ $reason }).
 message-dump-malformed = Line { $line } of the SQL dump: { $reason }.
 message-dump-empty = The SQL dump has no configs to import. It needs INSERT INTO config_info statements in MySQL syntax.
 message-dump-too-large = A SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content. Split it with mysqldump --where.
 message-dump-other-namespaces = The SQL dump has no configs in { $namespace }. Switch to public to import the whole dump, or to one of { $namespaces }.
-message-archive-metadata = The file .metadata.yml is wrong ({ $reason }).
-message-archive-empty = No configuration was found. Each must be a text file GROUP/KEY, without a folder around the groups.
+message-archive-metadata = The file .metadata.yml is invalid ({ $reason }).
+message-archive-empty = No configuration was found. Each must be a text file GROUP/KEY, with no parent folder above the groups.
 
 ## Namespaces
 
-namespaces-lead = People see the name and the colour; clients use the id. Only an empty namespace can be deleted.
-namespaces-id = Id
-namespaces-id-hint = Clients name it in their settings, and it never changes. Leave it empty for a random one.
+namespaces-lead = The name and color are for display; clients use the ID. Only an empty namespace can be deleted.
+namespaces-id = ID
+namespaces-id-hint = Clients use this ID in their settings, and it cannot be changed. Leave it empty to generate one.
 namespaces-description = Description
 namespaces-state = State
 namespaces-instances = Instances
@@ -40,10 +40,10 @@ namespaces-new = New namespace
 namespaces-new-hint = Its services, configurations and rules are separate from all others.
 namespaces-create = Create
 namespaces-edit = Edit { $namespace }
-namespaces-edit-hint = The id { $id } stays, so no client notices this.
+namespaces-edit-hint = The ID { $id } does not change, so clients are not affected.
 namespaces-save = Save
 namespaces-delete = Delete { $namespace }
-namespaces-delete-hint = It has no services and no configurations. If a client uses its id again, it comes back without its name.
+namespaces-delete-hint = It has no services or configurations. If a client uses its ID again, the namespace is recreated without its name.
 
 ## Import, export and clone
 
@@ -51,16 +51,16 @@ transfer-data-id = Data ID
 transfer-group = Group
 transfer-preview = Preview
 transfer-left-out = { $count ->
-    [one] 1 file is left out
-   *[other] { $count } files are left out
+    [one] 1 file is skipped
+   *[other] { $count } files are skipped
   }
-transfer-left-out-name = { $path } has no name of the form GROUP/KEY.
+transfer-left-out-name = { $path } is not named GROUP/KEY.
 transfer-left-out-binary = { $path } is a hidden binary file.
 transfer-left-out-empty = { $path } is empty.
 transfer-left-out-missing = { $path } is named in the metadata, but there is no such file.
-transfer-left-out-encrypted = { $path } is encrypted, and a file has no place for its key.
-transfer-left-out-protected = A ZooKeeper access list protects { $path }.
-transfer-left-out-generated = Dubbo applications write { $path } by themselves.
+transfer-left-out-encrypted = { $path } is encrypted, and its key cannot be stored in a file.
+transfer-left-out-protected = A ZooKeeper ACL protects { $path }.
+transfer-left-out-generated = Dubbo applications write { $path } automatically.
 transfer-left-out-superseded = The row of { $path } with an empty tenant differs from its row in public, which is used.
 import-dump-title = Import into the namespaces of the SQL dump
 import-title = Import into { $namespace }
@@ -68,7 +68,7 @@ import-hint = Choose a ZIP file that Nacos or Orana has exported, or a MySQL dum
 import-file = ZIP file or SQL dump
 import-directory = The command line also imports a directory:
 export-title = Export from { $namespace }
-export-hint = Orana and Nacos can import the ZIP file. It has passwords in plain text, and no tags, history or gray releases.
+export-hint = Both Orana and Nacos can import the ZIP file. It contains passwords in plain text, and does not include tags, history or canary releases.
 export-button = { $count ->
     [one] Download 1 configuration
    *[other] Download { $count } configurations
@@ -80,8 +80,8 @@ clone-hint = { $count ->
    *[other] { $count } configurations are selected. Type, description, application and tags are copied too.
   }
 clone-hint-all = All configurations and rules are copied, with type, description, application and tags.
-clone-to = To the namespace
-clone-keep-group = Keep each group
+clone-to = Target namespace
+clone-keep-group = Keep original groups
 
 ## The plan of an import or a clone
 
@@ -96,7 +96,7 @@ plan-invalid = { $count ->
    *[other] { $count } have a syntax error, which would be copied too.
   }
 plan-error-line = Error in line { $line }
-plan-gray-stays = Its gray release stays
+plan-gray-stays = Its canary release continues
 plan-status = Status
 plan-status-new = New
 plan-status-changed = Changed
@@ -111,10 +111,10 @@ plan-lines-differ = { $count ->
    *[other] { $count } lines differ
   }
 plan-attributes-differ = Only attributes differ
-plan-show-difference = Show the difference of { $key }
-plan-present = Now
-plan-outcome = What happens
-plan-nothing = Nothing
+plan-show-difference = Show diff for { $key }
+plan-present = Current
+plan-outcome = Action
+plan-nothing = None
 plan-create = Create
 plan-create-followed = { $count ->
     [one] Create · 1 listener
@@ -124,27 +124,27 @@ plan-overwrite-followed = { $count ->
     [one] Overwrite · 1 listener
    *[other] Overwrite · { $count } listeners
   }
-plan-stops = Stops everything
-plan-policy = If a data ID exists with another text
+plan-stops = Aborts everything
+plan-policy = If a data ID exists with different content
 plan-policy-abort = Abort
 plan-policy-skip = Skip
 plan-policy-overwrite = Overwrite
 plan-policy-hint-abort = Write nothing at all
-plan-policy-hint-skip = Keep the present text
-plan-policy-hint-overwrite = The old text stays in history
+plan-policy-hint-skip = Keep the current content
+plan-policy-hint-overwrite = The old content is kept in the history
 plan-aborts = { $count ->
-    [one] 1 text differs, so nothing will be written. Choose Skip or Overwrite.
-   *[other] { $count } texts differ, so nothing will be written. Choose Skip or Overwrite.
+    [one] 1 configuration differs, so nothing will be written. Choose Skip or Overwrite.
+   *[other] { $count } configurations differ, so nothing will be written. Choose Skip or Overwrite.
   }
 plan-changes-nothing = Nothing will change.
 plan-no-client = No running client is affected.
 plan-clients = { $count ->
-    [one] 1 listener will receive a new text.
-   *[other] { $count } listeners will receive a new text.
+    [one] 1 listener will receive new content.
+   *[other] { $count } listeners will receive new content.
   }
 plan-clients-at-least = { $count ->
-    [one] At least 1 listener will receive a new text.
-   *[other] At least { $count } listeners will receive a new text.
+    [one] At least 1 listener will receive new content.
+   *[other] At least { $count } listeners will receive new content.
   }
 plan-button-create = Create { $count }
 plan-button-overwrite = Overwrite { $count }
@@ -157,7 +157,7 @@ compare-button = Compare
 compare-heading = { $first } compared with { $second }
 compare-with = Compare with
 compare-verdict = { $different } different, { $single } in one namespace only, { $same } the same.
-compare-all-same = The texts are the same in both.
+compare-all-same = The content is identical in both namespaces.
 compare-nothing = Neither namespace has anything to compare.
 compare-no-other = There is no other namespace.
 compare-different = Different

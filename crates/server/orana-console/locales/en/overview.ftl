@@ -1,14 +1,14 @@
 ## The verdict
 
-overview-all-well = All services can be called.
+overview-all-well = All services are available.
 overview-no-services = This namespace has no services yet.
 overview-more-problems = { $count ->
     [one] 1 more problem needs attention.
    *[other] { $count } more problems need attention.
   }
 overview-things-to-do = { $count ->
-    [one] 1 thing needs attention.
-   *[other] { $count } things need attention.
+    [one] 1 item needs attention.
+   *[other] { $count } items need attention.
   }
 overview-healthy = { $count ->
     [one] { $healthy } of 1 service is healthy.
@@ -31,122 +31,122 @@ problem-verdict-blocked = { $named ->
     [0] Consumers cannot call { $subject }.
    *[other] { $callers } cannot call { $subject }.
   }
-problem-action-blocked = Show the rule
-problem-undo-rule = Undo the rule
+problem-action-blocked = Show rule
+problem-undo-rule = Undo rule
 problem-no-provider = No provider
 problem-cause-no-provider = { $count ->
-    [one] 1 consumer waits for it, and no instance is registered.
-   *[other] { $count } consumers wait for it, and no instance is registered.
+    [one] 1 consumer is waiting for it, and no instance is registered.
+   *[other] { $count } consumers are waiting for it, and no instance is registered.
   }
 problem-verdict-no-provider = { $subject } has no provider.
 problem-action-no-provider = Show why
-problem-only-drained = No instance takes calls
+problem-only-drained = No instance is serving
 problem-cause-only-drained = Its instances are drained, disabled or still starting.
-problem-verdict-only-drained = No instance of { $subject } takes calls.
-problem-action-only-drained = Show the instances
-problem-degraded = { $count } of { $total } instances take calls
+problem-verdict-only-drained = No instance of { $subject } is serving.
+problem-action-only-drained = Show instances
+problem-degraded = { $count } of { $total } instances are serving
 problem-cause-degraded = Some instances are unhealthy.
-problem-verdict-degraded = Only { $count } of { $total } instances of { $subject } take calls.
-problem-action-degraded = Show the instances
-problem-error-jump = { $share } of calls fail
+problem-verdict-degraded = Only { $count } of { $total } instances of { $subject } are serving.
+problem-action-degraded = Show instances
+problem-error-jump = { $share } of calls are failing
 problem-cause-error-jump = { $method ->
-    [none] Usually { $usual } fail.
-   *[other] Usually { $usual } fail. Most errors are in <code>{ $method }</code>.
+    [none] The usual error rate is { $usual }.
+   *[other] The usual error rate is { $usual }. Most errors are in <code>{ $method }</code>.
   }
-problem-verdict-error-jump = { $share } of the calls of { $subject } fail.
-problem-action-error-jump = Show the calls
-message-fault-silent = { $address } has stopped renewing its registration.
+problem-verdict-error-jump = { $share } of calls to { $subject } are failing.
+problem-action-error-jump = Show calls
+message-fault-silent = { $address } has stopped sending heartbeats.
 message-fault-disconnected = { $address } has lost its connection to the registry.
 message-fault-reported = { $address } reports that it is down.
-message-fault-check = { $address } fails its health check.
+message-fault-check = { $address } is failing its health check.
 
 ## Problems of hosts
 
 problem-expired = Registrations have expired
 problem-cause-expired = { $count ->
-    [one] 1 registration of this host ended without a goodbye. A process may have crashed.
-   *[other] { $count } registrations of this host ended without a goodbye. A process may have crashed.
+    [one] 1 registration on this host expired after a heartbeat timeout. A process may have crashed.
+   *[other] { $count } registrations on this host expired after a heartbeat timeout. A process may have crashed.
   }
-problem-action-expired = Show the host
-problem-held-back = Silent, but still listed
-problem-cause-held-back = Many clients fell silent together, so their instances stay in the lists for now. Check the network.
-problem-action-held-back = Show the host
+problem-action-expired = Show host
+problem-held-back = Self-preservation is active
+problem-cause-held-back = Many clients missed heartbeats at the same time, so their instances stay listed for now. Check the network.
+problem-action-held-back = Show host
 
 ## Problems of rules and configurations
 
 problem-invalid = The rule has an error
-problem-cause-invalid = Consumers ignore it, or keep the rule that they had.
-problem-action-invalid = Edit the rule
+problem-cause-invalid = Consumers ignore it or keep using the previous version.
+problem-action-invalid = Edit rule
 problem-no-match = The rule has no effect
 problem-cause-no-match = No registered process reads this kind of rule under its name.
-problem-action-no-match = Open the rule
+problem-action-no-match = Open rule
 problem-misplaced = The rule has no effect
 problem-cause-misplaced = Dubbo reads rules only in the group <code>dubbo</code>.
-problem-action-misplaced = Open the rule
-problem-gray-release = A gray release is open
-problem-cause-gray-release = Some clients get another text than the rest. Publish it to all, or stop it.
-problem-action-gray-release = Finish the release
+problem-action-misplaced = Open rule
+problem-gray-release = A canary release is in progress
+problem-cause-gray-release = Some clients receive different content than the rest. Publish it to all clients, or stop the release.
+problem-action-gray-release = Finish release
 
 ## Problems of the server
 
 problem-unreachable = Unreachable
-problem-cause-unreachable = This member does not answer. Its clients move to the other members.
-problem-verdict-unreachable = The member { $subject } does not answer.
-problem-action-unreachable = Open the cluster
-problem-read-only = Refuses writes
-problem-cause-read-only = The disk of this member is full or does not work.
-problem-verdict-read-only = The member { $subject } refuses writes.
-problem-action-read-only = Open the cluster
-problem-provisional = No majority
+problem-cause-unreachable = This member is not responding. Its clients move to the other members.
+problem-verdict-unreachable = Member { $subject } is not responding.
+problem-action-unreachable = Open cluster
+problem-read-only = Read-only
+problem-cause-read-only = The disk of this member is full or failing.
+problem-verdict-read-only = Member { $subject } is rejecting writes.
+problem-action-read-only = Open cluster
+problem-provisional = Quorum lost
 problem-cause-provisional = { $count ->
-    [one] Too few members answer. Nacos, Eureka and HTTP clients still register: { $count } registration is provisional. ZooKeeper clients cannot write, and configurations cannot change.
-   *[other] Too few members answer. Nacos, Eureka and HTTP clients still register: { $count } registrations are provisional. ZooKeeper clients cannot write, and configurations cannot change.
+    [one] Too few members are reachable. Nacos, Eureka and HTTP clients still register: { $count } registration is provisional. ZooKeeper clients cannot write, and configurations cannot change.
+   *[other] Too few members are reachable. Nacos, Eureka and HTTP clients still register: { $count } registrations are provisional. ZooKeeper clients cannot write, and configurations cannot change.
   }
-problem-verdict-provisional = The cluster has no majority: registrations are provisional, and other writes have stopped.
-problem-action-provisional = Open the cluster
-problem-no-majority = No majority
-problem-cause-no-majority = Too few members answer. Clients can read, but nothing can register or change.
-problem-verdict-no-majority = Writes have stopped: the cluster has no majority.
-problem-action-no-majority = Open the cluster
+problem-verdict-provisional = The cluster has lost quorum: registrations are provisional, and other writes have stopped.
+problem-action-provisional = Open cluster
+problem-no-majority = Quorum lost
+problem-cause-no-majority = Too few members are reachable. Clients can read, but nothing can register or change.
+problem-verdict-no-majority = Writes have stopped: the cluster has lost quorum.
+problem-action-no-majority = Open cluster
 problem-slow-disk = Slow disk
 problem-cause-slow-disk = A flush takes { $duration }, and registrations wait for it. Give the data directory a faster disk.
 problem-verdict-slow-disk = The disk of { $subject } slows down writes.
-problem-action-slow-disk = Open the cluster
+problem-action-slow-disk = Open cluster
 problem-storage-near-limit = Storage is { $count } % full
-problem-cause-storage-near-limit = At the limit, new data are refused. Delete data, or raise <code>max-state-bytes</code>.
+problem-cause-storage-near-limit = At the limit, new data is rejected. Delete data, or raise <code>max-state-bytes</code>.
 problem-verdict-storage-near-limit = The storage is { $count } % full.
-problem-action-storage-near-limit = Open the cluster
-problem-certificate-expiry = The certificate expires
+problem-action-storage-near-limit = Open cluster
+problem-certificate-expiry = Certificate expiring
 problem-cause-certificate-expiry = It is valid until { $until }. Replace its files; the server reloads them.
-problem-action-certificate-expiry = Open the cluster
+problem-action-certificate-expiry = Open cluster
 problem-no-administrator = No administrator
-problem-cause-no-administrator = Until there is one, every user of the server’s computer can change everything.
+problem-cause-no-administrator = Until you create one, any user on the server host can change everything.
 problem-action-no-administrator = Create one
 problem-undecodable = Cannot be read
-problem-cause-undecodable = This stored record is damaged, or a newer version has written it.
-problem-action-undecodable = Open the cluster
+problem-cause-undecodable = This stored record is corrupted, or a newer version has written it.
+problem-action-undecodable = Open cluster
 
 ## The first run
 
 first-run-title = Orana is running. Nothing has registered yet.
 first-run-subtitle = Applications keep their ZooKeeper, Nacos or Eureka client. Only the address changes.
 first-run-listening = Listening
-first-run-off = Switched off
+first-run-off = Disabled
 first-run-connect = Connect an application
-first-run-connect-hint = This page changes as soon as the first instance registers.
+first-run-connect-hint = This page updates as soon as the first instance registers.
 first-run-client = Client
 first-run-waiting = Waiting for the first instance
 first-run-switch-on = Start the server with <code>--{ $frontend } HOST:PORT</code> to serve these clients.
-first-run-import = Bring your data
+first-run-import = Migrate your data
 first-run-import-hint = Copy a running ZooKeeper, Nacos or Eureka, or upload a Nacos export. You see a preview first.
 first-run-upload = Upload a zip file
-first-run-no-login = No login yet
+first-run-no-login = Authentication is not set up
 
 ## The search
 
 search-title = Search for “{ $words }”
 search-suggestions = Suggestions
-search-nothing = No namespace has anything with “{ $words }”.
+search-nothing = No results for “{ $words }” in any namespace.
 search-examples = Also try 10.0.2 or revision=2.4.0
 search-in-services = Search the list of services
 search-move = Move
@@ -159,8 +159,8 @@ search-kind-instance = Instances
 search-kind-config = Configurations
 search-kind-rule = Rules
 problem-backup-failed = The scheduled backup failed
-problem-cause-backup-failed = The earlier backups stay. The reason: { $reason }.
-problem-action-backup-failed = Open the cluster
+problem-cause-backup-failed = Earlier backups are kept. Reason: { $reason }.
+problem-action-backup-failed = Open cluster
 problem-site-link-down = The link to this site is down
-problem-cause-site-link-down = Changes of its instances do not arrive. The reason: { $reason }.
-problem-action-site-link-down = Open the cluster
+problem-cause-site-link-down = Changes to its instances are not being replicated. Reason: { $reason }.
+problem-action-site-link-down = Open cluster

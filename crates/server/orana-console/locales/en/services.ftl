@@ -2,7 +2,7 @@
 
 message-unknown-service = There is no service <code>{ $id }</code> in this namespace.
 message-misspelt-service = There is no service <code>{ $id }</code> in this namespace. Did you mean <code>{ $nearest }</code>?
-message-ambiguous-service = <code>{ $id }</code> names several services, such as <code>{ $one }</code> and <code>{ $other }</code>.
+message-ambiguous-service = <code>{ $id }</code> matches several services, such as <code>{ $one }</code> and <code>{ $other }</code>.
 
 ## States and columns
 
@@ -12,7 +12,7 @@ services-state-blocked = Blocked by a rule
 services-state-no-provider = No provider
 services-state-unused = Unused
 services-state-unknown = Not confirmed
-services-calls-fail = Calls fail
+services-calls-fail = Calls failing
 services-service = Service
 services-state = State
 services-instances = Instances
@@ -20,7 +20,7 @@ services-protocol = Protocol
 services-consumers = Consumers
 services-calls-per-minute = Calls/min
 services-errors = Errors
-services-average = Average time
+services-average = Average latency
 services-slowest = Slowest
 services-address = Address
 services-application = Application
@@ -44,12 +44,12 @@ services-via-import = via an import
 ## The list
 
 services-verdict = { $count ->
-    [one] { $count } of { $services } services needs attention. { $serving } of { $instances } instances take calls.
-   *[other] { $count } of { $services } services need attention. { $serving } of { $instances } instances take calls.
+    [one] { $count } of { $services } services needs attention. { $serving } of { $instances } instances are serving.
+   *[other] { $count } of { $services } services need attention. { $serving } of { $instances } instances are serving.
   }
 services-verdict-fine = { $count ->
-    [one] 1 service, and none needs attention. { $serving } of { $instances } instances take calls.
-   *[other] { $count } services, and none needs attention. { $serving } of { $instances } instances take calls.
+    [one] 1 service, and none needs attention. { $serving } of { $instances } instances are serving.
+   *[other] { $count } services, and none needs attention. { $serving } of { $instances } instances are serving.
   }
 services-cause-errors = { $share } of the calls failed in the last minute
 services-cause-blocked = { $count ->
@@ -57,16 +57,16 @@ services-cause-blocked = { $count ->
    *[other] { $count } of { $all } consumers have no provider
   }
 services-cause-waiting = { $count ->
-    [one] 1 consumer waits for one
-   *[other] { $count } consumers wait for one
+    [one] 1 consumer is waiting for a provider
+   *[other] { $count } consumers are waiting for a provider
   }
 services-cause-withdrawn = { $count ->
     [one] 1 instance is drained or disabled
    *[other] { $count } instances are drained or disabled
   }
 services-cause-unhealthy = { $count ->
-    [one] 1 instance is not healthy
-   *[other] { $count } instances are not healthy
+    [one] 1 instance is unhealthy
+   *[other] { $count } instances are unhealthy
   }
 services-add-instance = Add an instance
 services-export-csv = Export as CSV
@@ -87,7 +87,7 @@ services-only-no-provider = No provider
 services-only-degraded = Degraded
 services-only-ok = Healthy
 services-only-no-consumer = No consumer
-services-only-only-drained = No instance takes calls
+services-only-only-drained = No instance is serving
 services-only-unused = Unused
 services-only-under-rule = With rules
 services-only-several-versions = Several versions
@@ -114,16 +114,16 @@ services-provided-by = provided by { $applications }
 services-test-call = Test call
 services-open-in = Open in { $namespace }
 services-open-other = Open { $name } in { $namespace }
-services-remove = Remove the service
+services-remove = Remove service
 services-remove-title = Remove { $name }
-services-remove-effect = It has no instances and no consumers. Its settings go with it. It returns when a client registers it again.
+services-remove-effect = It has no instances or consumers. Its settings are deleted too. The service reappears if a client registers it again.
 services-remove-in-use = It has instances or consumers, so it cannot be removed.
 services-tab-summary = Summary
 services-tab-consumers = Consumers
 services-tab-routing = Routing
 services-tab-calls = Calls
 services-tab-methods = Methods
-services-tab-journal = Journal
+services-tab-journal = Events
 services-blocked = { $count ->
     [one] { $count } of { $all } consumers has no provider
    *[other] { $count } of { $all } consumers have no provider
@@ -132,28 +132,28 @@ services-blocked-since = { $count ->
     [one] { $count } of { $all } consumers has had no provider since { $time }
    *[other] { $count } of { $all } consumers have had no provider since { $time }
   }
-services-blocked-all = A rule leaves no instance that takes calls
+services-blocked-all = A rule excludes all serving instances
 services-other-values = The instances have { $values }.
-services-edit-rule = Edit the rule
-services-undo-rule = Undo the rule
-services-nothing-serves = No instance takes calls
+services-edit-rule = Edit rule
+services-undo-rule = Undo rule
+services-nothing-serves = No instance is serving
 services-consumers-wait = { $count ->
     [one] 1 consumer has no provider
    *[other] { $count } consumers have no provider
   }
-services-all-out = Drained or disabled instances: { $withdrawn }. Instances that are not healthy: { $failing }. Bring one back, or open it to see why.
+services-all-out = Drained or disabled instances: { $withdrawn }. Unhealthy instances: { $failing }. Undrain or enable an instance, or open it to see the cause.
 services-last-left = The last provider left at { $time }. Start one again.
-services-never-provided = The journal knows no provider with this name. Check the name, the version, the group and the namespace of the consumers.
+services-never-provided = No provider with this name appears in the events. Check the name, version, group and namespace that the consumers use.
 services-provided-elsewhere = These have providers: { $services }
-services-open-journal = Open the journal
-services-show-calls = Show the calls
+services-open-journal = View events
+services-show-calls = Show calls
 services-others-serve = { $count ->
-    [one] The other one takes all calls.
-   *[other] The other { $count } take all calls.
+    [one] The other instance serves all calls.
+   *[other] The other { $count } serve all calls.
   }
 services-unused = This service has no instances and no consumers
 services-mapped = { $count ->
-    [one] 1 instance has registered only their application
+    [one] 1 instance has registered only its application
    *[other] { $count } instances have registered only their application
   }
 services-mapped-text = They count here because Dubbo maps this interface to their application.
@@ -177,29 +177,29 @@ services-cut-off = { $count ->
    *[other] { $count } consumers, no provider
   }
 services-taking-calls = { $count ->
-    [one] { $count } of { $all } takes calls
-   *[other] { $count } of { $all } take calls
+    [one] { $count } of { $all } is serving
+   *[other] { $count } of { $all } are serving
   }
 services-columns = Metadata columns
 services-filter-processes = Filter by address or application
 services-no-instances = No instance is registered.
 services-no-rows = Nothing in this service matches the filter.
-services-instance-up = Takes calls
+services-instance-up = Serving
 services-instance-starting = Starting
 services-instance-unhealthy = Unhealthy
 services-instance-switched-off = Disabled
 services-instance-drained = Drained
-services-instance-suspect = Not heard from
+services-instance-suspect = Missed heartbeats
 services-weight-rule = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by a rule</small>
 services-weight-warm-up = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>while it warms up</small>
 services-weight-drain = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by the drain</small>
 services-weight-state = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by its state</small>
 services-drain = Drain
-services-undrain = Bring back
+services-undrain = Undrain
 services-set-weight = Set weight
 services-compare = Compare
-services-in-force = { $count } in force
-services-no-rules = No rule changes the calls of this service.
+services-in-force = { $count } active
+services-no-rules = No rules apply to this service.
 services-compare-title = Compare instances
 services-differences = { $count ->
     [one] 1 parameter differs. { $equal } are the same.
@@ -211,23 +211,23 @@ services-no-difference = These instances differ only in their addresses and star
 
 ## Its other tabs
 
-services-no-consumers = No client has registered as a consumer, and none follows the list of instances.
-services-list = List of instances
+services-no-consumers = No client has registered as a consumer or subscribed to this service.
+services-list = Instance list
 services-list-current = Up to date
-services-list-behind = Has an older list
-services-list-unknown = Not known
+services-list-behind = Out of date
+services-list-unknown = Unknown
 services-known-as = Known as
 services-registered = Registered consumer
 services-subscriber = Subscriber
 services-client = Client
-services-reaches = A call of <code>{ $method }</code> from { $caller } can go to { $count } of { $all } instances
-services-reaches-none = A call of <code>{ $method }</code> from { $caller } finds no provider
+services-reaches = A call to <code>{ $method }</code> from { $caller } can go to { $count } of { $all } instances
+services-reaches-none = A call to <code>{ $method }</code> from { $caller } finds no provider
 services-reaches-no-method = No provider has a method <code>{ $method }</code>, so this call fails
 services-stage-listed = { $count ->
     [one] The registry lists 1 instance
    *[other] The registry lists { $count } instances
   }
-services-not-listed = It leaves out { $count } that are drained, disabled or not healthy
+services-not-listed = It omits { $count } that are drained, disabled or unhealthy
 services-stage-usable = The consumer cannot use some instances: they are disabled, or have another protocol
 services-stage-method = Only some instances have the method
 services-stage-tag = A call goes only to instances with its own tag
@@ -241,8 +241,8 @@ services-source-default = Default
 services-source-consumer = Set by the consumer
 services-source-provider = Set by the provider
 services-source-rule = Set by a rule
-services-reached = Instances that can get the call
-services-no-calls = No application has reported calls of this service in the last hour. Dubbo reports them with <code>dubbo.monitor.protocol=registry</code>.
+services-reached = Instances that can receive the call
+services-no-calls = No application has reported calls to this service in the last hour. Dubbo reports them with <code>dubbo.monitor.protocol=registry</code>.
 services-calls-by-method = By method
 services-calls-by-application = By caller
 services-last-hour = last hour
@@ -250,6 +250,6 @@ services-open-monitor = Open in the monitor
 services-no-methods = The providers have not published their methods.
 services-parameters = Parameters
 services-result = Result
-services-comings-and-goings = Instances and consumers that came and went
-services-no-events = The journal has no entry for this service.
+services-comings-and-goings = Instance and consumer events
+services-no-events = No events for this service.
 services-weight-of-rule = <b>{ $count }</b> <small>by a rule</small>

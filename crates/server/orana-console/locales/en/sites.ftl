@@ -7,7 +7,7 @@ services-via-site = via another site
 message-remote-instance = <code>{ $address }</code> is registered at the site <b>{ $site }</b>. Change it there, or drain its address here.
 sites-registered-at = At the site { $site }
 sites-changed-there = Only that site can change or remove it.
-sites-last-answer = Last answer of its site
+sites-last-answer = Last response from its site
 
 ## The links on the Cluster page
 
@@ -17,18 +17,18 @@ sites-follows = This site is <b>{ $site }</b>
 sites-no-links = This site follows no other. <code>orana site create</code> adds one.
 sites-link-connecting = Connecting
 sites-link-following = Following
-sites-link-no-answer = Does not answer
-sites-link-refused = Refused
+sites-link-no-answer = Not responding
+sites-link-refused = Rejected
 sites-link-unknown = Unknown
 sites-column-lag = Lag
-sites-column-age = Since the last answer
+sites-column-age = Since last response
 sites-column-services = Services
 sites-column-instances = Instances
-sites-column-shown = In the lists of clients
-sites-copies-end = The instances of <b>{ $site }</b> stay until { $time }, unless it answers.
+sites-column-shown = Visible to clients
+sites-copies-end = If <b>{ $site }</b> does not respond, its instances are kept until { $time }.
 sites-skipped = { $count ->
-    [one] { $count } instance of <b>{ $site }< not copied.
-   *[other] b> is/{ $count } instances of <b>{ $site }</b> are not copied.
+    [one] { $count } instance of <b>{ $site }</b> is not copied.
+   *[other] { $count } instances of <b>{ $site }</b> are not copied.
   }
 sites-error = <b>{ $site }</b> · { $error }
 
@@ -37,46 +37,46 @@ sites-error = <b>{ $site }</b> · { $error }
 sites-this-site = { $site } <small>this site</small>
 sites-list = List
 sites-taking-calls = { $count ->
-    [one] { $count } takes calls
-   *[other] { $count } take calls
+    [one] { $count } is serving
+   *[other] { $count } are serving
   }
-sites-has-none = Has none
-sites-waiting = Waiting
-sites-shown = { $count } in the lists of clients
+sites-has-none = No instances
+sites-waiting = Standby
+sites-shown = { $count } visible to clients
 sites-excluded = Not copied by the link
 sites-link-with-age = { $state }; the list is { $age } old
-sites-change-policy = Change the policy
-sites-set-policy = Set the policy
+sites-change-policy = Change policy
+sites-set-policy = Set policy
 sites-policy-title = Other sites for { $name }
-sites-policy-effect = The clients of this site get their new lists at once. Each site has its own policies.
+sites-policy-effect = The clients of this site get their new lists immediately. Each site has its own policies.
 sites-policy-question = When do clients get the instances of other sites?
 sites-policy-fallback = Only as a fallback
 sites-policy-both = Always
 sites-policy-local = Never
-sites-policy-hint-fallback = While no local instance takes calls. This is the default.
-sites-policy-hint-both = Beside the local ones. Clients spread their calls over all sites, unless they prefer a zone.
-sites-policy-hint-local = Calls fail if no local instance takes them.
+sites-policy-hint-fallback = While no local instance is serving. This is the default.
+sites-policy-hint-both = Alongside local instances. Clients spread their calls across all sites unless they prefer a zone.
+sites-policy-hint-local = Calls fail if no local instance is serving.
 sites-policy-applications = Consumers with application discovery read the lists of { $applications }. These get the same policy, for all their interfaces.
 changes-did-site-policy-fallback = <b>{ $user }</b> set the site policy of { $subject } to <code>fallback</code>
 changes-did-site-policy-both = <b>{ $user }</b> set the site policy of { $subject } to <code>both</code>
 changes-did-site-policy-local = <b>{ $user }</b> set the site policy of { $subject } to <code>local</code>
 problem-remote-only = Served only by { $reason }
-problem-cause-remote-only = No instance at this site takes calls.
-problem-verdict-remote-only = The calls of { $subject } go to { $reason }.
-problem-action-remote-only = Show the instances
+problem-cause-remote-only = No instance at this site is serving.
+problem-verdict-remote-only = The calls to { $subject } go to { $reason }.
+problem-action-remote-only = Show instances
 
 ## Why calls leave the site, or stay
 
 message-site-stays-by-policy = { $count ->
-    [one] Calls of <code>{ $service }</code> stay at this site, because its policy is <code>local</code>. Other sites have { $count } instance.
-   *[other] Calls of <code>{ $service }</code> stay at this site, because its policy is <code>local</code>. Other sites have { $count } instances.
+    [one] Calls to <code>{ $service }</code> stay at this site, because its policy is <code>local</code>. Other sites have { $count } instance.
+   *[other] Calls to <code>{ $service }</code> stay at this site, because its policy is <code>local</code>. Other sites have { $count } instances.
   }
-message-site-stays-served = Calls of <code>{ $service }</code> stay at this site, because a local instance takes calls.
-message-site-stays-alone = Calls of <code>{ $service }</code> cannot leave this site, because its list has no instance of another site.
-message-site-leaves-by-policy = Calls of <code>{ $service }</code> can go to <b>{ $sites }</b>, because its policy is <code>both</code>.
-message-site-leaves-by-mapping = Calls of <code>{ $service }</code> can go to <b>{ $sites }</b>, because consumers with application discovery also call <code>{ $applications }</code>.
-message-site-leaves-absent = Calls of <code>{ $service }</code> go to <b>{ $sites }</b>, because it has no instance at this site.
-message-site-leaves-unserved = Calls of <code>{ $service }</code> go to <b>{ $sites }</b>, because no local instance takes calls.
+message-site-stays-served = Calls to <code>{ $service }</code> stay at this site, because a local instance is serving.
+message-site-stays-alone = Calls to <code>{ $service }</code> cannot leave this site, because its list has no instance of another site.
+message-site-leaves-by-policy = Calls to <code>{ $service }</code> can go to <b>{ $sites }</b>, because its policy is <code>both</code>.
+message-site-leaves-by-mapping = Calls to <code>{ $service }</code> can go to <b>{ $sites }</b>, because consumers with application discovery also call <code>{ $applications }</code>.
+message-site-leaves-absent = Calls to <code>{ $service }</code> go to <b>{ $sites }</b>, because it has no instance at this site.
+message-site-leaves-unserved = Calls to <code>{ $service }</code> go to <b>{ $sites }</b>, because no local instance is serving.
 message-site-drained = { $count ->
     [one] { $count } local instance is drained.
    *[other] { $count } local instances are drained.
@@ -94,22 +94,22 @@ message-site-starting = { $count ->
    *[other] { $count } local instances are not ready yet.
   }
 message-site-silent = { $count ->
-    [one] { $count } local instance is disconnected or silent.
-   *[other] { $count } local instances are disconnected or silent.
+    [one] { $count } local instance is disconnected or missing heartbeats.
+   *[other] { $count } local instances are disconnected or missing heartbeats.
   }
 message-site-without-weight = { $count ->
-    [one] { $count } local instance has the weight 0.
-   *[other] { $count } local instances have the weight 0.
+    [one] { $count } local instance has weight 0.
+   *[other] { $count } local instances have weight 0.
   }
 message-site-excluded = The link to <b>{ $site }</b> is limited to other namespaces or services.
 message-site-has-none = <b>{ $site }</b> has no instance of <code>{ $service }</code>.
-message-site-has-no-usable = The instances of <b>{ $site }</b> take no calls, or have the address of a local instance.
-message-site-no-answer = <b>{ $site }</b> does not answer, so this site does not know whether it has instances.
-message-site-no-answer-with-copies = <b>{ $site }</b> does not answer. The list of its instances is { $count } s old.
+message-site-has-no-usable = The instances of <b>{ $site }</b> are not serving, or have the address of a local instance.
+message-site-no-answer = <b>{ $site }</b> is not responding, so this site does not know whether it has instances.
+message-site-no-answer-with-copies = <b>{ $site }</b> is not responding. The list of its instances is { $count } s old.
 message-site-not-followed = The link to <b>{ $site }</b> is in the state <code>{ $state }</code>, so its instances may be old or missing. The Cluster page says why.
 sites-has-policy = Policy <code>{ $policy }</code>
 sites-remote-instances = { $count ->
     [one] The list has { $count } instance of another site
    *[other] The list has { $count } instances of other sites
   }
-sites-remote-instances-text = Calls can leave this site. The card “Sites” of the summary says why.
+sites-remote-instances-text = Calls can leave this site. The Sites card on the Summary tab explains why.

@@ -1,6 +1,6 @@
 ## Findings of the self-check
 
-message-check-open-tree = 任何能连接的客户端都可以读写节点树，包括其中的实例以及 Dubbo 的规则、映射、元数据和 <code>dubbo.properties</code>。其他配置和 Dubbo 顶层目录的访问列表需要登录。
+message-check-open-tree = 任何能连接的客户端都可以读写节点树，包括其中的实例以及 Dubbo 的规则、映射、元数据和 <code>dubbo.properties</code>。其他配置和 Dubbo 顶层目录的 ACL 需要登录。
 message-check-open-whole-tree = 任何能连接的客户端都可以读写整棵节点树，包括 <code>public</code> 的实例、规则和配置。
 message-check-open-nacos = 任何能连接的客户端都可以读写所有命名空间的实例、规则和配置。
 message-check-open-dubbo = 任何能连接的客户端都可以读写 <code>/dubbo</code> 下的提供者、消费者和规则。
@@ -11,11 +11,11 @@ message-check-loopback-clients = 仅监听回环地址。本机的任何进程�
 message-check-loopback-operators = 仅监听回环地址。本机的任何进程都拥有运维权限。
 message-check-dubbo-refused = 此协议不支持密码，因此所有客户端都会被拒绝。
 message-check-no-login-possible = 客户端需要登录，但没有 TLS 就无法发送密码。
-message-check-accounts-needed = 客户端需要账号，只能读写其角色和授权范围允许的内容。
-message-check-failing-member = 此成员没有响应，或无法写入。
-message-check-slow-disk = 此成员的磁盘每次刷盘需要 { $count } 毫秒。
-message-check-certificate = 此成员有证书将在 30 天内过期，或已经过期。
-message-check-plain-logins = 未使用 TLS 也接受密码和令牌，链路上的任何机器都能读取它们。
+message-check-accounts-needed = 客户端需要账号，只能读写其角色和权限范围允许的内容。
+message-check-failing-member = 此节点没有响应，或无法写入。
+message-check-slow-disk = 此节点的磁盘每次刷盘需要 { $count } 毫秒。
+message-check-certificate = 此节点有证书将在 30 天内过期，或已经过期。
+message-check-plain-logins = 未使用 TLS 也接受密码和令牌，链路上的任何主机都能读取它们。
 message-check-anonymous-certificates = 没有对应用户的证书会被视为匿名客户端，用户被删除后也是如此。
 message-check-digest-md5 = { $count } 个用户存有 DIGEST-MD5 密钥，其效力等同于密码。
 message-check-endless-tokens = { $count } 个令牌永不过期。
@@ -24,14 +24,14 @@ message-check-releases = 正在使用的版本：{ $versions }。
 message-check-development-mode = 服务端运行在开发模式，未开启鉴权。
 message-check-no-administrator = 尚未创建管理员。
 message-check-state-full = 数据已占用 { $bytes } 字节，上限为 { $limit } 字节。超出后将拒绝新数据。
-message-check-few-members = 一台机器故障就会使所有写入停止。
+message-check-few-members = 一台主机故障就会使所有写入停止。
 message-check-open-monitor = 监控服务不支持密码，其客户端可以上报和读取全部统计数据。
 message-advice-close-port = 先创建“应用”角色的用户，再从设置 <code>anonymous</code> 中移除此协议。
 message-advice-dubbo-certificates = 请要求客户端证书，或将 <code>dubbo</code> 加入设置 <code>anonymous</code>。
 message-advice-allow-logins = 请为此端口启用 TLS，或将其加入设置 <code>plain-logins</code> 或 <code>anonymous</code>。
-message-advice-show-members = 可在<a href="/cluster">集群</a>页面查看成员。
+message-advice-show-members = 可在<a href="/cluster">集群</a>页面查看节点。
 message-advice-slow-disk = 请为数据目录使用独立的或更快的磁盘。
-message-advice-certificate = 请替换证书文件，成员无需重启即可使用新证书。
+message-advice-certificate = 请替换证书文件，节点无需重启即可使用新证书。
 message-advice-plain-logins = 先启用 TLS，再从设置 <code>plain-logins</code> 中移除此协议。
 message-advice-anonymous-certificates = 请设置 <code>anonymous = "none"</code>，使每张证书都必须对应一个用户。
 message-advice-digest-md5 = 请妥善保护数据目录和备份。
@@ -40,13 +40,13 @@ message-advice-direct-writer = 可在<a href="/changes">变更记录</a>页面�
 message-advice-development-mode = 去掉 <code>--dev</code> 后重启服务端，或为容器设置 <code>NACOS_AUTH_ENABLE=true</code>。
 message-advice-no-administrator = 请使用初始化密钥<a href="/setup">创建管理员</a>。
 message-advice-state-full = 请删除数据，或调高设置 <code>max-state-bytes</code> 并增加内存。
-message-advice-few-members = 请运行三个成员。
+message-advice-few-members = 请运行三个节点。
 message-advice-open-monitor = 请用防火墙限制此端口。
 
 ## Errors of accounts
 
 message-invalid-account-name = 名称最多 64 个字符，只能包含字母、数字和 <code>._-@</code>。
-message-administrator-with-patterns = 管理员可以修改自己的授权范围，因此不能对其设限。请选择运维角色。
+message-administrator-with-patterns = 管理员可以修改自己的权限范围，因此不能对其设限。请选择运维角色。
 message-digest-needs-password = 开启或关闭 DIGEST-MD5 时必须同时设置密码。
 message-wrong-present-password = 当前密码不正确。
 message-unknown-account = 账号 <code>{ $name }</code> 不存在。
@@ -67,14 +67,14 @@ access-password = 我的密码
 access-self-check = 自检
 access-you-are = 你以 <b>{ $name }</b> 的身份登录，角色为{ $role }。
 access-anonymous = 你尚未登录，访客的角色为{ $role }。
-access-your-limits = 授权范围为 { $patterns }。
+access-your-limits = 权限范围为 { $patterns }。
 access-no-administrator = 尚未创建管理员
 access-no-administrator-hint = 创建之前，服务器本机的任何进程都拥有运维权限，也没有用户和令牌。
 access-filter = 按名称筛选
 access-no-match = 没有与“<b>{ $words }</b>”匹配的结果。
 access-no-tokens = 暂无令牌。脚本和应用可以使用令牌访问，无需个人密码。
 access-role = 角色
-access-applies = 授权范围
+access-applies = 权限范围
 access-everywhere = 全部
 access-also-by = 其他登录方式
 access-certificate = 证书
@@ -93,13 +93,13 @@ access-change-user = 修改用户 { $name }
 access-save-user = 保存用户
 access-new-token = 新建令牌
 access-create-token = 创建令牌
-access-role-hint-drainer = 只能对授权范围内的实例摘流，不能读取其他内容。
+access-role-hint-drainer = 只能对权限范围内的实例摘流，不能读取其他内容。
 access-role-hint-viewer = 只读，敏感信息会被隐藏。
 access-role-hint-client = 还可以通过客户端协议注册和写入。
 access-role-hint-operator = 还可以摘流、修改规则和配置。
-access-role-hint-admin = 还可以管理用户、令牌和集群成员。
-access-patterns = 限定范围
-access-patterns-hint = 多个模式用逗号分隔，例如 <code>namespace:dev</code>、<code>service:shop*</code> 或 <code>read:service:bank</code>。
+access-role-hint-admin = 还可以管理用户、令牌和集群节点。
+access-patterns = 权限范围
+access-patterns-hint = 多个范围用逗号分隔，例如 <code>namespace:dev</code>、<code>service:shop*</code> 或 <code>read:service:bank</code>。
 access-lifetime = 有效期
 access-by-certificate = 允许同名的客户端证书以此用户登录
 access-by-digest = 允许 ZooKeeper 客户端使用 SASL DIGEST-MD5 登录
@@ -132,13 +132,13 @@ access-subject-certificates = 证书
 access-subject-memory = 存储
 access-subject-cluster = 集群
 access-subject-monitor = 监控
-message-check-backup-failed = 此成员的定时备份失败：{ $reason }。
+message-check-backup-failed = 此节点的定时备份失败：{ $reason }。
 message-advice-backup-failed = 请确保设置 <code>backup-directory</code> 指定的目录可写，或释放其所在磁盘的空间。
 message-check-plain-logins-unused = 应用可以不经 TLS 发送密码。审计日志中没有这类登录。
 message-check-plain-logins-used = 密码未经 TLS 在网络上传输过的账号：{ $count } 个。
 message-advice-plain-logins-used = 审计日志中列出了这些登录。请为应用启用 TLS，然后从设置 <code>plain-logins</code> 中移除此协议。
 message-drainer-is-token = 只有令牌可以使用摘流专用角色。
-message-drainer-without-patterns = 摘流专用角色须以应用名作为授权范围；全部应用请填 *。
+message-drainer-without-patterns = 摘流专用角色须以应用名作为权限范围；全部应用请填 *。
 message-check-imported-sessions = { $count } 个会话来自 ZooKeeper，可能被其他客户端接管。
 message-advice-imported-sessions = 请择机重启这些应用，新会话的密码无法推算。
 message-check-site-link = 与该站点的连接已中断：{ $reason }。

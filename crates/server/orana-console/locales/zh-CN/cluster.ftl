@@ -1,43 +1,43 @@
 ## Messages of the API
 
-message-unknown-member = 集群中没有此成员。
-message-silent-member = 此成员没有响应。
+message-unknown-member = 集群中没有此节点。
+message-silent-member = 此节点没有响应。
 
 ## The verdict
 
-cluster-alone = 服务器运行正常，它是唯一的成员。
+cluster-alone = 服务器运行正常，它是唯一的节点。
 cluster-alone-read-only = 服务器无法写入，客户端仍可读取。
-cluster-stopped = { $total } 个成员中仅 { $up } 个可用，写入已停止。
-cluster-only-registrations = { $total } 个成员中仅 { $up } 个可用：注册暂存于内存，其他写入已停止。
-cluster-next-failure = { $total } 个成员中 { $up } 个在线，再有一个故障写入就会停止。
-cluster-survives = { $total } 个成员中 { $up } 个在线，再有 { $count } 个故障仍可写入。
-cluster-subtitle-alone = 它一旦故障，读写都会停止；三个成员可以承受一个故障。当前版本为 { $versions }。
-cluster-subtitle = 写入需要 { $count } 个成员。有响应的成员均运行版本 { $versions }。
-cluster-subtitle-versions = 写入需要 { $count } 个成员。各成员版本不一致：{ $versions }。
+cluster-stopped = { $total } 个节点中仅 { $up } 个可用，写入已停止。
+cluster-only-registrations = { $total } 个节点中仅 { $up } 个可用：注册暂存于内存，其他写入已停止。
+cluster-next-failure = { $total } 个节点中 { $up } 个在线，再有一个故障写入就会停止。
+cluster-survives = { $total } 个节点中 { $up } 个在线，再有 { $count } 个故障仍可写入。
+cluster-subtitle-alone = 它一旦故障，读写都会停止；三个节点可以承受一个故障。当前版本为 { $versions }。
+cluster-subtitle = 写入需要 { $count } 个节点。有响应的节点均运行版本 { $versions }。
+cluster-subtitle-versions = 写入需要 { $count } 个节点。各节点版本不一致：{ $versions }。
 
 ## Problems
 
-cluster-notice-no-majority = { $member } 无法连接到多数成员
-cluster-advice-no-majority = 自 { $since } 起，其客户端只能读取，不能写入。请启动缺失的成员，或修复它们之间的网络。
-cluster-notice-provisional = { $member } 无法连接到多数成员，已暂存 { $count } 个注册
-cluster-advice-provisional = 自 { $since } 起，该成员将 Nacos、Eureka、HTTP 和 <code>orana://</code> 客户端的临时实例暂存于内存。ZooKeeper 和 <code>dubbo://</code> 客户端无法注册，配置和规则无法变更。请启动缺失的成员，或修复它们之间的网络。
+cluster-notice-no-majority = { $member } 已失去多数派
+cluster-advice-no-majority = 自 { $since } 起，其客户端只能读取，不能写入。请启动缺失的节点，或修复它们之间的网络。
+cluster-notice-provisional = { $member } 已失去多数派，已暂存 { $count } 个注册
+cluster-advice-provisional = 自 { $since } 起，该节点将 Nacos、Eureka、HTTP 和 <code>orana://</code> 客户端的临时实例暂存于内存。ZooKeeper 和 <code>dubbo://</code> 客户端无法注册，配置和规则无法变更。请启动缺失的节点，或修复它们之间的网络。
 cluster-notice-unreachable = { $member } 没有响应
 cluster-advice-unreachable = 自 { $since } 起失联。重新启动后它会自动追平数据；如果磁盘已损坏，请用空目录启动。
 cluster-notice-read-only = { $member } 无法写入
-cluster-advice-read-only = 自 { $since } 起，其磁盘已满或发生故障。释放空间或修复磁盘后，成员会自动恢复。
+cluster-advice-read-only = 自 { $since } 起，其磁盘已满或发生故障。释放空间或修复磁盘后，节点会自动恢复。
 cluster-notice-slow-disk = { $member } 的磁盘每次刷盘需要 { $flush }
-cluster-advice-slow-disk = 自 { $since } 起变慢。每次写入都要等待多数成员刷盘。请为数据目录使用独立的或更快的磁盘。
+cluster-advice-slow-disk = 自 { $since } 起变慢。每次写入都要等待多数节点刷盘。请为数据目录使用独立的或更快的磁盘。
 cluster-notice-storage = 数据量已达上限的 { $count } %
 cluster-advice-storage = 达到上限后将拒绝新数据。请删除数据，或调高设置 <code>max-state-bytes</code> 并增加内存。
 cluster-notice-certificate = { $member } 的证书将于 { $until } 过期
-cluster-advice-certificate = 请替换证书文件，成员无需重启即可使用新证书。
+cluster-advice-certificate = 请替换证书文件，节点无需重启即可使用新证书。
 cluster-notice-expired = { $member } 的证书已过期
-cluster-advice-expired = 自 { $until } 起，新的 TLS 连接都会失败。请替换证书文件，成员无需重启即可使用新证书。
+cluster-advice-expired = 自 { $until } 起，新的 TLS 连接都会失败。请替换证书文件，节点无需重启即可使用新证书。
 
 ## Members
 
-cluster-members = 成员
-cluster-member = 成员
+cluster-members = 节点
+cluster-member = 节点
 cluster-role-leader = 主节点
 cluster-role-follower = 从节点
 cluster-role-learner = 加入中
@@ -72,7 +72,7 @@ cluster-all-clients = 全部客户端
 cluster-last-hour = 最近一小时
 cluster-show = 显示
 cluster-charts-of = 由 { $member } 测得
-cluster-no-samples = 暂无 { $member } 的测量数据。成员将其保存在内存中，启动 10 秒后开始记录。
+cluster-no-samples = 暂无 { $member } 的测量数据。节点将其保存在内存中，启动 10 秒后开始记录。
 cluster-chart-requests = 每秒请求数
 cluster-chart-errors = 其中 { $errors } 个失败
 cluster-chart-commits = 提交耗时 p99
@@ -98,8 +98,8 @@ cluster-check-elsewhere = 打开全部检查项，可查看端口、登录和令
 ## The card of the overview
 
 cluster-open = 查看
-cluster-card-members = { $count } 个成员中 { $up } 个在线
+cluster-card-members = { $count } 个节点中 { $up } 个在线
 cluster-card-clients = { $count } 个客户端
 cluster-card-storage = 存储 { $share }
 cluster-notice-backup-failed = { $member } 的定时备份失败
-cluster-advice-backup-failed = 之前的备份仍然保留，该成员会自动重试。原因：{ $reason }。
+cluster-advice-backup-failed = 之前的备份仍然保留，该节点会自动重试。原因：{ $reason }。

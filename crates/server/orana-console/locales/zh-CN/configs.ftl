@@ -9,7 +9,7 @@ message-version-without-text = 版本 { $number } 没有内容。
 message-not-utf8 = <code>{ $key }</code> 不是有效的 UTF-8，Nacos 客户端会认为该配置不存在。如需供其读取，请先转换编码。
 message-content-read-only = 配置内容不是 UTF-8 文本，在浏览器中编辑会损坏内容。请使用 <code>orana config edit</code>，它会保留所有字节。
 message-config-only-gray = 只有灰度客户端能获取此配置。
-message-config-protected = <code>{ $key }</code> 受 ZooKeeper 访问列表保护，只有管理员和持有其密码的 ZooKeeper 客户端可以使用。
+message-config-protected = <code>{ $key }</code> 受 ZooKeeper ACL 保护，只有管理员和持有其密码的 ZooKeeper 客户端可以使用。
 message-config-replaced = <code>{ $key }</code> 已被他人修改。
 message-config-contested = 其他客户端正在不断修改 <code>{ $key }</code>，请重试。
 message-config-too-large = 内容有 { $count } 字节，上限为 10 MB。
@@ -189,7 +189,7 @@ configs-keep-published = 已发布的内容
 configs-keep-edited = 我的内容
 configs-keep-both = 两者都保留，我的在后
 
-## Gray releases
+## Canary releases
 
 configs-gray-text = 灰度内容
 configs-side-gray = <b>灰度内容</b>
@@ -231,4 +231,4 @@ configs-gray-stop-hint = 灰度客户端将重新获取当前版本，灰度内�
 message-ends-gray-release = 这会结束 <code>{ $key }</code> 的灰度发布，撤销也无法恢复。
 message-gray-release-stays = <code>{ $key }</code> 的灰度发布仍会保留，灰度客户端不会收到此变更。
 message-adds-mask = <code>{ $key }</code> 的第 { $line } 行是只读用户看到的掩码，而不是真实的密钥。客户端会收到该掩码。
-configs-listeners-incomplete = 集群中有成员未响应，监听者列表不完整。
+configs-listeners-incomplete = 集群中有节点未响应，监听者列表不完整。

@@ -51,10 +51,10 @@ message-fault-check = { $address } 未通过健康检查。
 ## Problems of hosts
 
 problem-expired = 注册已过期
-problem-cause-expired = 此主机的 { $count } 个注册未经注销即过期，进程可能已崩溃。
+problem-cause-expired = 此主机的 { $count } 个注册因心跳超时而过期，进程可能已崩溃。
 problem-action-expired = 查看主机
-problem-held-back = 已失联，仍在列表中
-problem-cause-held-back = 大量客户端同时失联，其实例暂时保留在列表中。请检查网络。
+problem-held-back = 已进入自我保护
+problem-cause-held-back = 大量客户端同时心跳超时，其实例暂时保留在列表中。请检查网络。
 problem-action-held-back = 查看主机
 
 ## Problems of rules and configurations
@@ -75,20 +75,20 @@ problem-action-gray-release = 处理灰度
 ## Problems of the server
 
 problem-unreachable = 无法连接
-problem-cause-unreachable = 此成员无响应，其客户端会转移到其他成员。
-problem-verdict-unreachable = 成员 { $subject } 无响应。
+problem-cause-unreachable = 此节点无响应，其客户端会转移到其他节点。
+problem-verdict-unreachable = 节点 { $subject } 无响应。
 problem-action-unreachable = 查看集群
 problem-read-only = 拒绝写入
-problem-cause-read-only = 此成员的磁盘已满或出现故障。
-problem-verdict-read-only = 成员 { $subject } 拒绝写入。
+problem-cause-read-only = 此节点的磁盘已满或出现故障。
+problem-verdict-read-only = 节点 { $subject } 拒绝写入。
 problem-action-read-only = 查看集群
-problem-provisional = 未达多数派
-problem-cause-provisional = 响应的成员过少。Nacos、Eureka 和 HTTP 客户端仍可注册，已暂存 { $count } 个注册。ZooKeeper 客户端无法写入，配置无法变更。
-problem-verdict-provisional = 集群未达多数派：注册暂存于内存，其他写入已停止。
+problem-provisional = 失去多数派
+problem-cause-provisional = 响应的节点过少。Nacos、Eureka 和 HTTP 客户端仍可注册，已暂存 { $count } 个注册。ZooKeeper 客户端无法写入，配置无法变更。
+problem-verdict-provisional = 集群失去多数派：注册暂存于内存，其他写入已停止。
 problem-action-provisional = 查看集群
-problem-no-majority = 未达多数派
-problem-cause-no-majority = 响应的成员过少。客户端可以读取，但无法注册或变更。
-problem-verdict-no-majority = 集群未达多数派，写入已停止。
+problem-no-majority = 失去多数派
+problem-cause-no-majority = 响应的节点过少。客户端可以读取，但无法注册或变更。
+problem-verdict-no-majority = 集群失去多数派，写入已停止。
 problem-action-no-majority = 查看集群
 problem-slow-disk = 磁盘缓慢
 problem-cause-slow-disk = 每次刷盘耗时 { $duration }，注册请求需要等待。请为数据目录更换更快的磁盘。
@@ -119,7 +119,7 @@ first-run-connect-hint = 第一个实例注册后，本页会立即更新。
 first-run-client = 客户端
 first-run-waiting = 等待第一个实例
 first-run-switch-on = 启动服务器时加上 <code>--{ $frontend } HOST:PORT</code> 即可支持此类客户端。
-first-run-import = 迁入数据
+first-run-import = 迁移数据
 first-run-import-hint = 复制运行中的 ZooKeeper、Nacos 或 Eureka，或上传 Nacos 导出文件。导入前可以预览。
 first-run-upload = 上传 zip 文件
 first-run-no-login = 尚未启用登录

@@ -2,8 +2,8 @@
 
 message-unknown-method = 没有提供者具有方法 <code>{ $method }</code>。现有方法：{ $available }。
 message-unknown-rule = 没有可以开关的规则 <code>{ $key }</code>。
-message-rule-layout = <code>{ $key }</code> 的格式无法安全地修改，请直接编辑其文本。
-message-rule-ignored = 规则 <code>{ $key }</code> 已关闭，或其 key 不是 <code>{ $inner_key }</code>。请先开启它，或编辑其文本。
+message-rule-layout = <code>{ $key }</code> 的格式无法安全地修改，请直接编辑其内容。
+message-rule-ignored = 规则 <code>{ $key }</code> 已关闭，或其 key 不是 <code>{ $inner_key }</code>。请先开启它，或编辑其内容。
 message-no-dubbo-interface = 规则仅适用于 Dubbo 接口。
 message-intent-range = 请输入 { $min } 到 { $max } 之间的整数。
 message-intent-unknown-address = <code>{ $address }</code> 上没有已注册的提供者。
@@ -53,12 +53,12 @@ rules-parameter-method = 对 <code>{ $method }</code> 的调用使用 <code>{ $v
 rules-disabled = 调用不发往 { $instances }
 rules-only-at = { $rule }（仅限实例 { $instances }）
 rules-only-for = { $rule }（仅限 { $callers }）
-rules-only-if = { $rule }（须满足其文本中的条件）
+rules-only-if = { $rule }（须满足其内容中的条件）
 rules-weight = { $instances } 的权重为 <b>{ $weight }</b>
 rules-share = <b>{ $share }</b> 的调用发往 { $target }
 rules-tag = 仅带标签 <code>{ $tag }</code> 的调用发往 { $instances }
 rules-tag-by-parameters = 带标签 <code>{ $tag }</code> 的调用发往具有特定参数的实例
-rules-other = 此规则的作用请查看其文本
+rules-other = 此规则的作用请查看其内容
 
 ## How a rule blocks consumers
 
@@ -90,7 +90,7 @@ rules-kind-condition-router = { $name } 的路由
 rules-kind-tag-router = { $name } 的标签
 rules-kind-other = { $name } 的规则
 rules-state-no-match = 没有已注册的进程读取它
-rules-state-invalid = 其文本有错误
+rules-state-invalid = 其内容有错误
 rules-state-misplaced = 未存放在 dubbo 分组中，Dubbo 不会读取
 rules-leaves-consumers = <span class="level">使 { $count } 个消费者没有提供者</span>
 rules-switched-off = 已关闭
@@ -127,7 +127,7 @@ rules-nothing-changes = 现有规则已是如此，不会有任何变更。
 
 ## The forms
 
-rules-kinds = 规则类型
+rules-kinds = 规则模板
 rules-tab-timeout = 超时
 rules-tab-retries = 重试
 rules-tab-route = 路由

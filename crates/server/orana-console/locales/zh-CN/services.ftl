@@ -96,7 +96,7 @@ services-tab-consumers = 消费者
 services-tab-routing = 路由
 services-tab-calls = 调用
 services-tab-methods = 方法
-services-tab-journal = 日志
+services-tab-journal = 事件
 services-blocked = { $all } 个消费者中有 { $count } 个没有提供者
 services-blocked-since = 自 { $time } 起，{ $all } 个消费者中有 { $count } 个没有提供者
 services-blocked-all = 规则使所有实例都不可用
@@ -107,9 +107,9 @@ services-nothing-serves = 没有可用实例
 services-consumers-wait = { $count } 个消费者没有提供者
 services-all-out = 已摘流或已下线的实例：{ $withdrawn } 个；不健康的实例：{ $failing } 个。请恢复其中一个，或打开实例查看原因。
 services-last-left = 最后一个提供者于 { $time } 离开。请重新启动提供者。
-services-never-provided = 日志中没有此名称的提供者。请检查消费者的名称、版本、分组和命名空间。
+services-never-provided = 事件中没有此名称的提供者。请检查消费者的名称、版本、分组和命名空间。
 services-provided-elsewhere = 以下服务有提供者：{ $services }
-services-open-journal = 查看日志
+services-open-journal = 查看事件
 services-show-calls = 查看调用
 services-others-serve = 其余 { $count } 个实例承担全部调用。
 services-unused = 此服务没有实例，也没有消费者
@@ -138,7 +138,7 @@ services-instance-starting = 启动中
 services-instance-unhealthy = 不健康
 services-instance-switched-off = 已下线
 services-instance-drained = 已摘流
-services-instance-suspect = 失去联系
+services-instance-suspect = 心跳超时
 services-weight-rule = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>由规则决定</small>
 services-weight-warm-up = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>预热中</small>
 services-weight-drain = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>因摘流</small>
@@ -194,5 +194,5 @@ services-no-methods = 提供者未发布其方法。
 services-parameters = 参数
 services-result = 返回值
 services-comings-and-goings = 实例与消费者的上下线记录
-services-no-events = 日志中没有此服务的记录。
+services-no-events = 此服务暂无事件。
 services-weight-of-rule = <b>{ $count }</b> <small>由规则决定</small>

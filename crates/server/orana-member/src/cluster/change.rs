@@ -46,7 +46,7 @@ impl ClusterMember {
                 return self.forward_change(leader, change).await;
             }
             Leadership::Unknown => {
-                return Err("there is no leader; start the members that do not run, then repeat the change".to_owned());
+                return Err("there is no leader; start the stopped members, then retry the change".to_owned());
             }
         }
         self.check(change).await?;
@@ -54,7 +54,7 @@ impl ClusterMember {
             && self.lacks_space(next).await
         {
             return Err(format!(
-                "member {next} cannot lead, because its disk has too little free space"
+                "member {next} cannot become leader, because its disk has too little free space"
             ));
         }
         let changing = async {
@@ -65,7 +65,7 @@ impl ClusterMember {
                     self.hand_over(CALL_TIMEOUT).await;
                     match self.raft.leader() {
                         Leadership::Other { leader, .. } => self.forward_change(leader, change).await,
-                        _ => Err("no other member has taken over the leadership; repeat the change".to_owned()),
+                        _ => Err("no other member has taken over leadership; retry the change".to_owned()),
                     }
                 }
                 _ => self.raft.change_members(change).await,
@@ -74,7 +74,7 @@ impl ClusterMember {
         let changed = tokio::time::timeout(CHANGE_TIMEOUT, changing).await;
         changed.unwrap_or_else(|_| {
             Err(format!(
-                "no majority has confirmed the change within {CHANGE_TIMEOUT:?}; `orana cluster` shows whether it took \
+                "no quorum has confirmed the change within {CHANGE_TIMEOUT:?}; `orana cluster` shows whether it took \
                  effect"
             ))
         })
@@ -82,7 +82,7 @@ impl ClusterMember {
 
     async fn forward_change(&self, leader: MemberId, change: ChangeRequest) -> Result<(), String> {
         let Some(permit) = self.report_to(leader, Instant::now()).await.permit else {
-            return Err(format!("the leader {leader} does not respond; repeat the change"));
+            return Err(format!("the leader {leader} does not respond; retry the change"));
         };
         self.call_member(leader, method::CHANGE, &ForwardedChange { change, permit })
             .await
@@ -103,14 +103,12 @@ impl ClusterMember {
             let refusal = match (check_change(&self.ask_members().await, change), change) {
                 (Err(refusal), _) => refusal.to_string(),
                 // The engine rejects entries until a quorum has answered a new leader.
-                (Ok(()), _) if !self.raft.has_majority() => {
-                    "the leader has no contact to a majority of the members; repeat the change".to_owned()
-                }
+                (Ok(()), _) if !self.raft.has_majority() => "the leader has lost quorum; retry the change".to_owned(),
                 // As a voter, it would delay all writes until it has received the data.
                 (Ok(()), ChangeRequest::Promote(added) | ChangeRequest::Replace(_, added))
                     if !self.raft.has_sent_state(added) =>
                 {
-                    format!("member {added} has not received the data yet; repeat the change later")
+                    format!("member {added} has not received the data yet; retry the change later")
                 }
                 (Ok(()), _) => return Ok(()),
             };
@@ -153,9 +151,9 @@ impl ClusterMember {
 
     async fn hand_over_to(&self, next: MemberId, timeout: Duration) {
         match tokio::time::timeout(timeout, self.transfer(next)).await {
-            Ok(Ok(())) => tracing::info!(member = %next, "another member leads now"),
-            Ok(Err(reason)) => tracing::warn!(reason, "cannot hand over the leadership"),
-            Err(_elapsed) => tracing::warn!(member = %next, "the member has not taken over the leadership"),
+            Ok(Ok(())) => tracing::info!(member = %next, "another member is now the leader"),
+            Ok(Err(reason)) => tracing::warn!(reason, "cannot transfer leadership"),
+            Err(_elapsed) => tracing::warn!(member = %next, "the member has not taken over leadership"),
         }
     }
 
@@ -188,7 +186,7 @@ impl ClusterMember {
             .wait_for(|leader| matches!(leader, Leadership::Other { .. }))
             .await;
         match changed.map(|leader| *leader) {
-            Ok(Leadership::Other { leader, .. }) if leader != next => Err(format!("member {leader} leads now")),
+            Ok(Leadership::Other { leader, .. }) if leader != next => Err(format!("member {leader} is now the leader")),
             Ok(_) => Ok(()),
             Err(error) => Err(error.to_string()),
         }
@@ -206,7 +204,7 @@ pub(super) async fn avoid_full_disk(member: Arc<ClusterMember>) {
             && member.proposer.disk().is_low()
             && let Some((false, next)) = member.find_next_leader().await
         {
-            tracing::warn!(%next, "free disk space is below the reserve: another member takes over the leadership");
+            tracing::warn!(%next, "free disk space is below the reserve: another member takes over leadership");
             member.hand_over_to(next, CALL_TIMEOUT).await;
         }
     }
@@ -224,7 +222,7 @@ pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
             && half == previous
             && let Err(reason) = member.raft.complete_change().await
         {
-            tracing::warn!(reason, "cannot complete a change of the members, will retry");
+            tracing::warn!(reason, "cannot complete a membership change, will retry");
         }
         previous = half;
     }
@@ -260,7 +258,7 @@ pub(super) async fn promote_learners(member: Arc<ClusterMember>) {
             None => ChangeRequest::Promote(learner.member),
         };
         match member.change(change).await {
-            Ok(()) => tracing::info!(member = %learner.member, "a new member takes part in majorities"),
+            Ok(()) => tracing::info!(member = %learner.member, "a new member was promoted to voter"),
             Err(reason) => tracing::debug!(member = %learner.member, reason, "the member stays a learner"),
         }
     }

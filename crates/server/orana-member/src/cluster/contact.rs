@@ -196,7 +196,7 @@ impl ClusterMember {
         if has_refused || clients > 0 {
             tracing::info!(
                 clients,
-                "a majority of the members is connected again: writes are accepted, and clients with a refused write \
+                "quorum restored: writes are accepted, and clients with a rejected write \
                  are disconnected once, so that they register again"
             );
         }
@@ -211,7 +211,7 @@ impl ClusterMember {
             if !self.refuses_writes.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
                     seconds = time.as_secs(),
-                    "no contact to a majority of the members: writes are refused until it returns"
+                    "quorum lost: writes are rejected until it is restored"
                 );
             }
         }
@@ -223,7 +223,7 @@ impl ClusterMember {
             tracing::warn!(
                 clients,
                 seconds = time.as_secs(),
-                "no contact to a majority of the members, which may have another leader: clients are disconnected, so \
+                "isolated from the other members, which may have elected another leader: clients are disconnected, so \
                  that they try other members"
             );
         }
@@ -255,9 +255,9 @@ pub(super) async fn replace_lost_leaders(member: Arc<ClusterMember>) {
         let current = *leadership.borrow_and_update();
         if std::mem::replace(&mut logged, current) != current {
             match current {
-                Leadership::Own { term } => tracing::info!(term, "this member leads"),
-                Leadership::Other { leader, term } => tracing::info!(%leader, term, "another member leads"),
-                Leadership::Unknown => tracing::info!("no member leads"),
+                Leadership::Own { term } => tracing::info!(term, "this member is the leader"),
+                Leadership::Other { leader, term } => tracing::info!(%leader, term, "another member is the leader"),
+                Leadership::Unknown => tracing::info!("no leader is elected"),
             }
         }
         let link = match current {
@@ -274,7 +274,7 @@ pub(super) async fn replace_lost_leaders(member: Arc<ClusterMember>) {
             end = wait_for_process_end(link) => {
                 // A leader that stops in an orderly way has handed over before.
                 if end.is_some_and(|end| end != ConnectionEnd::Goodbye) {
-                    tracing::warn!(%leader, "the process of the leader has ended: starting an election");
+                    tracing::warn!(%leader, "the leader process has exited: starting an election");
                     member.raft.replace_leader(leader).await;
                 }
                 if leadership.has_changed().is_ok_and(|changed| !changed) {

@@ -249,7 +249,7 @@ impl ClusterMember {
             addresses: self.formation.lock().addresses.clone(),
         };
         if request.addresses.peer.is_empty() {
-            return Err("set `--peer-address` to the address under which the others reach this member".to_owned());
+            return Err("set `--peer-address` to the address at which the others reach this member".to_owned());
         }
         let failed = |error: PeerError| format!("cannot join the cluster of {address}: {error}");
         let connection = self.links.open_address(address).await.map_err(failed)?;

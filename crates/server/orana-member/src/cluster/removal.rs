@@ -108,7 +108,7 @@ impl ClusterMember {
 
     /// Stops serving clients.
     pub(super) fn accept_removal(&self, refusal: HandshakeRefusal) {
-        tracing::error!("this member serves no clients any more: {refusal}");
+        tracing::error!("this member no longer serves clients: {refusal}");
         if let HandshakeRefusal::Removed { cluster, since, .. } = refusal
             && let Err(error) = block_in_place(|| self.raft.store()?.save_removal(cluster.0, since))
         {

@@ -163,7 +163,7 @@ impl ClusterMember {
         if self.raft.leader().is_own() {
             Ok(self.summaries(true).await)
         } else {
-            Err("this member does not lead".to_owned())
+            Err("this member is not the leader".to_owned())
         }
     }
 

@@ -53,7 +53,7 @@ pub enum ChangeRefusal {
     #[error("member {0} is the only voter; stop the process instead of removing it")]
     LastVoter(MemberId),
     /// The member has not received the log yet.
-    #[error("member {member} lacks {lag} log entries; wait until it has caught up")]
+    #[error("member {member} is {lag} log entries behind; wait until it has caught up")]
     Behind {
         /// The member.
         member: MemberId,
@@ -61,7 +61,7 @@ pub enum ChangeRefusal {
         lag: u64,
     },
     /// The member cannot lead.
-    #[error("member {0} cannot lead, because it is a learner or not reachable")]
+    #[error("member {0} cannot become leader, because it is a learner or not reachable")]
     CannotLead(MemberId),
     /// Too few voters are reachable to confirm the change.
     #[error(
@@ -90,7 +90,7 @@ pub enum ChangeRefusal {
         majority: usize,
     },
     /// The member that should take the place of another one does not answer.
-    #[error("the replacement {0} is not reachable; name the old member first, and then its running replacement")]
+    #[error("the replacement {0} is not reachable; specify the old member first, and then its running replacement")]
     UnreachableReplacement(MemberId),
 }
 

@@ -156,29 +156,41 @@ impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             WaitReason::Missing(missing) => {
-                f.write_str("a new cluster forms when all members in `--peers` have answered; missing: ")?;
+                f.write_str("a new cluster forms when all members in `--peers` have responded; missing: ")?;
                 for (at, (address, reason)) in missing.iter().enumerate() {
                     write!(f, "{}{address} ({reason})", if at == 0 { "" } else { ", " })?;
                 }
                 Ok(())
             }
             WaitReason::NotListed => f.write_str(
-                "none of the addresses in `--peers` leads to this member; add the address under which the others reach it",
+                "none of the addresses in `--peers` leads to this member; add the address at which the others reach it",
             ),
             WaitReason::SameMember(first, second) => {
-                write!(f, "{first} and {second} in `--peers` lead to the same member; remove one of them")
+                write!(
+                    f,
+                    "{first} and {second} in `--peers` lead to the same member; remove one of them"
+                )
             }
             // It has not asked yet.
-            WaitReason::ListsDiffer { address, expected: 0, .. } => write!(f, "the member at {address} has just started"),
-            WaitReason::ListsDiffer { address, expected, own, .. } if expected != own => write!(
+            WaitReason::ListsDiffer {
+                address, expected: 0, ..
+            } => write!(f, "the member at {address} has just started"),
+            WaitReason::ListsDiffer {
+                address, expected, own, ..
+            } if expected != own => write!(
                 f,
                 "the member at {address} has {expected} addresses in its `--peers`, and this one has {own}; correct one of \
                  the lists"
             ),
-            WaitReason::ListsDiffer { address, seen, expected, .. } if seen < expected => write!(
+            WaitReason::ListsDiffer {
+                address,
+                seen,
+                expected,
+                ..
+            } if seen < expected => write!(
                 f,
-                "the member at {address} has answers from {seen} of the {expected} addresses in its `--peers`; its log says \
-                 what is missing"
+                "the member at {address} has responses from {seen} of the {expected} addresses in its `--peers`; its \
+                 log says what is missing"
             ),
             WaitReason::ListsDiffer { address, .. } => write!(
                 f,

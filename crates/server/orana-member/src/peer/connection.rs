@@ -39,16 +39,16 @@ pub enum PeerError {
         is_refused: bool,
     },
     /// One of the members rejects the other.
-    #[error("refused: {0}")]
+    #[error("rejected: {0}")]
     Refused(#[from] HandshakeRefusal),
     /// The connection ended before the response.
-    #[error("the connection ended before the response")]
+    #[error("the connection closed before the response")]
     Disconnected,
     /// No response in time.
     #[error("no response within {0:?}")]
     TimedOut(Duration),
     /// The other member could not execute the call.
-    #[error("the member answered: {0}")]
+    #[error("the member responded: {0}")]
     Failed(String),
 }
 
@@ -203,7 +203,7 @@ impl PeerConnection {
         let mut ended = self.ended.clone();
         match ended.wait_for(Option::is_some).await.as_deref() {
             Ok(Some(end)) => end.clone(),
-            _ => ConnectionEnd::Broken("the connection task has ended".to_owned()),
+            _ => ConnectionEnd::Broken("the connection task has stopped".to_owned()),
         }
     }
 

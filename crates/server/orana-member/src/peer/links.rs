@@ -293,7 +293,7 @@ async fn keep_connected(
                     }
                 };
                 if purpose == ConnectionPurpose::Control {
-                    tracing::info!(%member, ?end, "the connection to a member has ended");
+                    tracing::info!(%member, ?end, "the connection to a member was closed");
                 }
                 was_interrupted.store(!end.is_orderly(), Ordering::Relaxed);
                 state.send_replace(LinkState::Ended(end));
@@ -370,7 +370,7 @@ impl SharedLinks {
         }
         Err(PeerError::Unreachable {
             address: address.to_owned(),
-            reason: format!("member {found} answers there, not {member}"),
+            reason: format!("member {found} is at that address, not {member}"),
             is_refused: false,
         })
     }

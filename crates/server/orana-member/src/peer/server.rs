@@ -131,7 +131,7 @@ async fn serve_connection(
         Some(Ok(Ok(connected))) => connected,
         Some(Ok(Err(refusal))) => {
             if refusal != HandshakeRefusal::Itself && admit(refusal.member().map_or(0, |member| member.0)) {
-                tracing::warn!(%address, "refused the connection of a member: {refusal}");
+                tracing::warn!(%address, "rejected the connection of a member: {refusal}");
             }
             return;
         }

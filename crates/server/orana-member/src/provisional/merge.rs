@@ -62,7 +62,8 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
     };
     registry.merged_commands.fetch_add(merge.applied, Ordering::Relaxed);
     if let Err(error) = result {
-        tracing::debug!(%error, "the provisional registrations are not in the log yet: the next majority gets them");
+        tracing::debug!(%error, "the provisional registrations are not in the log yet: they will be written when \
+                                 quorum is restored");
         member.change_overlay(|_, _| registry.mode.send_replace(WriteMode::Provisional));
         return false;
     }
@@ -70,7 +71,7 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
         commands = merge.applied,
         refused = merge.refused,
         ms = started.elapsed().as_millis() as u64,
-        "the provisional registrations and deregistrations are ordinary ones now"
+        "the provisional registrations and deregistrations are now committed"
     );
     true
 }
@@ -221,7 +222,8 @@ impl Merge<'_> {
                 Err(error) => error.to_string(),
             };
             if self.refused == 0 {
-                tracing::warn!(subject = ?step.subject, reason, "a provisional registration is refused: its client must register again");
+                tracing::warn!(subject = ?step.subject, reason, "a provisional registration is rejected: its client \
+                                                                 must register again");
             }
             self.refused += 1;
             if let Subject::Registration(key) = &step.subject {

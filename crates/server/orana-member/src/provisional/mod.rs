@@ -194,8 +194,8 @@ impl LocalMember {
             registry.has_overlay.store(true, Ordering::Release);
             registry.mode.send_replace(WriteMode::Provisional);
             tracing::warn!(
-                "no majority of the members: leased instances are registered provisionally, in the memory of this \
-                 member, until it returns"
+                "quorum lost: leased instances are registered provisionally, in the memory of this \
+                 member, until quorum is restored"
             );
         }
         true

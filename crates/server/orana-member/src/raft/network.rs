@@ -226,7 +226,7 @@ impl PeerClient {
         let connection = self.links.open(self.member, ConnectionPurpose::Snapshot).await?;
         let (meta, mut blocks) = (snapshot.meta, snapshot.snapshot);
         let bytes = blocks.header().bytes;
-        tracing::info!(member = %self.member, bytes, "sending a snapshot to a member that lacks too many log entries");
+        tracing::info!(member = %self.member, bytes, "sending a snapshot to a member that is too far behind");
         let transfer = getrandom::u64().map_err(|error| PeerError::Failed(error.to_string()))?;
         let body = with_transfer(transfer, encode(&meta).map_err(failed)?);
         connection.call(method::START_SNAPSHOT, body, BLOCK_TIMEOUT).await?;

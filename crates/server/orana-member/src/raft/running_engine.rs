@@ -124,7 +124,7 @@ impl EngineContext {
         let others = voters.iter().filter(|id| **id != last.id && *id != next);
         join_all(others.map(|id| tell(*id))).await;
         match tell(*next).await {
-            Ok(_) => tracing::warn!(next = %MemberId(*next), "another member was asked to take over the leadership"),
+            Ok(_) => tracing::warn!(next = %MemberId(*next), "another member was asked to take over leadership"),
             Err(error) => tracing::warn!(%error, "the other members elect a leader without this one"),
         }
     }

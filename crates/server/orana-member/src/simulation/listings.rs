@@ -309,7 +309,7 @@ impl Listings {
 
     pub(super) fn check_majority(&self) -> Result<(), String> {
         let cut_off = self.serving().find(|(_, handle)| !handle.has_majority());
-        cut_off.map_or(Ok(()), |(member, _)| Err(format!("member {member} has no majority")))
+        cut_off.map_or(Ok(()), |(member, _)| Err(format!("member {member} has lost quorum")))
     }
 
     pub(super) fn check_merged(&self) -> Result<(), String> {

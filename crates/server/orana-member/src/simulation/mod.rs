@@ -168,7 +168,7 @@ fn log(what: std::fmt::Arguments<'_>) {
 /// Runs the world of a seed in another process. Returns a digest of its history, or the promise that it has
 /// broken.
 fn run_world(seed: u64, bug: Option<Bug>) -> Result<String, String> {
-    let program = std::env::current_exe().expect("the path of this program");
+    let program = std::env::current_exe().expect("the path of this application");
     let mut world = Command::new(program);
     world.args(["--exact", "simulation::one_world", "--nocapture"]);
     world.env(QUIET, "1").env("SEED", seed.to_string());

@@ -37,7 +37,7 @@ pub enum StoreError {
         directory: PathBuf,
     },
     /// A file is missing or its content is not what was written.
-    #[error("`{path}` is damaged: expected {expected}, found {found}; {REMEDY}", path = path.display())]
+    #[error("`{path}` is corrupted: expected {expected}, found {found}; {REMEDY}", path = path.display())]
     Damaged {
         /// The file or directory.
         path: PathBuf,
@@ -57,7 +57,8 @@ pub enum StoreError {
         known: u32,
     },
     /// A background write of the underlying database failed. The cause is in the log output.
-    #[error("the database in `{path}` refuses writes after an earlier write failed ({free}; see the log for the cause)", path = path.display())]
+    #[error("the database in `{path}` rejects writes after an earlier write failed ({free}; see the log for the \
+             cause)", path = path.display())]
     Poisoned {
         /// Directory of the database.
         path: PathBuf,

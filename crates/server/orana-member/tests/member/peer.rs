@@ -101,7 +101,7 @@ async fn calls_return_results_failures_and_time_outs() {
     assert!(matches!(unanswered, Err(PeerError::TimedOut(_))), "{unanswered:?}");
     assert_eq!(echoed.unwrap(), large);
     let failed = connection.call(FAIL, Vec::new(), TIMEOUT).await.unwrap_err();
-    assert_eq!(failed.to_string(), "the member answered: the reason");
+    assert_eq!(failed.to_string(), "the member responded: the reason");
 }
 
 #[tokio::test]

@@ -222,7 +222,7 @@ async fn a_lease_expires_unless_it_is_renewed() {
             .expect("propose");
     }
     eventually("the lease without renewals has expired", || {
-        member.renew_lease(alive, Instant::now()).expect("a majority");
+        member.renew_lease(alive, Instant::now()).expect("a quorum");
         member.read(|state| state.node("/expiring").is_none())
     })
     .await;

@@ -40,7 +40,7 @@ fn find_client<'t>(table: &'t ClientTable, name: &str) -> OperationResult<&'t Kn
         ))),
         ref several => Err(OperationError::conflict(message!(
             "several-clients",
-            "{count} clients have the address `{name}`; name one by its id",
+            "{count} clients have the address `{name}`; specify one by its id",
             count = several.len(),
             name = name
         ))),

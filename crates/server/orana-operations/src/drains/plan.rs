@@ -61,12 +61,12 @@ impl DrainRefusal {
             ),
             DrainRefusal::BeyondPatterns => message!(
                 "drain-beyond-patterns",
-                "an account with patterns can drain only its own instances, as `HOST:PORT`"
+                "an account with scopes can drain only its own instances, as `HOST:PORT`"
             ),
             DrainRefusal::OutlivesProcess => message!(
                 "drain-outlives-process",
-                "the drains of the role `drainer` must end with the process; add `--until-exit`, or `until_exit=true` \
-                 in the API"
+                "the drains of the role `drainer` must end when the process exits; add `--until-exit`, or \
+                 `until_exit=true` in the API"
             ),
             DrainRefusal::LastInstance(services) if address == drain::WHOLE_SITE => message!(
                 "drain-site-last-instance",

@@ -273,7 +273,7 @@ impl Operations {
         now: i64,
     ) -> OperationResult<Option<&'static str>> {
         if drain.until.is_some_and(|until| until <= now) {
-            return Ok(Some("its time is over"));
+            return Ok(Some("its duration has elapsed"));
         }
         if drain.processes.is_empty() {
             return Ok(None);
@@ -290,7 +290,7 @@ impl Operations {
             .entry(drain.created)
             .or_default()
             .has_process_ended(drain, &running, now);
-        Ok(has_ended.then_some("the process has ended"))
+        Ok(has_ended.then_some("the process has exited"))
     }
 }
 

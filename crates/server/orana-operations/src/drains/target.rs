@@ -30,7 +30,7 @@ impl DrainTarget {
         if let Some(id) = namespace
             && (id.is_empty() || id.len() > MAX_NAMESPACE_BYTES || id.contains('@'))
         {
-            return Err(OperationError::field("namespace", "expected the id of a namespace"));
+            return Err(OperationError::field("namespace", "expected a namespace ID"));
         }
         Ok(DrainTarget {
             address: parse_address("address", address)?,

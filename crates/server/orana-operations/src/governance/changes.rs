@@ -39,7 +39,7 @@ fn parse_change_id(text: &str) -> OperationResult<Zxid> {
         Ok(revision @ 0..) => Ok(Zxid(revision)),
         _ => Err(OperationError::invalid(
             "id",
-            message!("invalid-change-id", "expected the number of a change"),
+            message!("invalid-change-id", "expected a change ID"),
         )),
     }
 }
@@ -69,7 +69,7 @@ fn provided_interfaces(
     if services.is_empty() {
         let reason = message!(
             "intent-only-consumer",
-            "`{name}` provides no Dubbo interface; name the `service` that it calls, or use a drain",
+            "`{name}` provides no Dubbo interface; specify the `service` that it calls, or use a drain",
             name = name
         );
         return Err(OperationError::invalid("application", reason));
@@ -103,7 +103,7 @@ impl IntentScope {
             _ => {
                 return Err(OperationError::invalid(
                     "service",
-                    message!("intent-no-scope", "name either `service` or `application`"),
+                    message!("intent-no-scope", "specify either `service` or `application`"),
                 ));
             }
         };
@@ -116,7 +116,7 @@ impl IntentScope {
                     "service",
                     message!(
                         "intent-no-interface",
-                        "intents apply to Dubbo interfaces; a drain works for all services"
+                        "rule templates apply to Dubbo interfaces; a drain works for all services"
                     ),
                 ));
             }
@@ -124,7 +124,7 @@ impl IntentScope {
         if services.iter().any(|service| service.id.namespace != namespace) {
             return Err(OperationError::field(
                 "namespace",
-                "the services are in several namespaces; name one",
+                "the services are in several namespaces; specify one",
             ));
         }
         Ok(IntentScope {

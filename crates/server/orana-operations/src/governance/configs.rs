@@ -135,7 +135,7 @@ impl Operations {
             Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
             None => vec![message!(
                 "config-only-gray",
-                "only the clients of a gray release get this configuration"
+                "only the clients of a canary release get this configuration"
             )],
         };
         findings.extend(validation::check_encoding(&id, None, config.version()));
@@ -185,7 +185,7 @@ impl Operations {
             (None, Some("*")) => Precondition::IsNew.check(&write, caller)?,
             (None, _) if request.dry_run => {}
             (None, _) => {
-                let detail = "send the ETag of the text as `If-Match`, or `If-None-Match: *` to create it";
+                let detail = "send the ETag of the content as `If-Match`, or `If-None-Match: *` to create it";
                 return Err(OperationError::new(ProblemCode::PreconditionRequired, detail));
             }
         }
@@ -197,7 +197,7 @@ impl Operations {
         if !request.dry_run
             && let Err(error) = self.discard_draft(caller, &id).await
         {
-            tracing::debug!(%error, "a configuration is published, but its draft stays");
+            tracing::debug!(%error, "a configuration is published, but its draft could not be deleted");
         }
         let tag = change
             .writes

@@ -129,7 +129,7 @@ impl Operations {
                 "text",
                 message!(
                     "draft-too-large",
-                    "a draft has at most {count} bytes",
+                    "a draft is limited to {count} bytes",
                     count = MAX_DRAFT_BYTES
                 ),
             ));

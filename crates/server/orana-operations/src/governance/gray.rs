@@ -112,7 +112,7 @@ impl PlannedChange {
             if write.audience.as_ref().is_some_and(is_gray) && ended.insert(&write.id) {
                 self.warnings.push(message!(
                     "ends-gray-release",
-                    "this ends the gray release of `{key}`, and an undo does not bring it back",
+                    "this ends the canary release of `{key}`, and an undo does not restore it",
                     key = write.id.shown_key()
                 ));
             }
@@ -121,7 +121,7 @@ impl PlannedChange {
             if !ended.contains(&write.id) && open_release(&Config::read(state, &write.id)?).is_some() {
                 self.warnings.push(message!(
                     "gray-release-stays",
-                    "the gray release of `{key}` stays, so its clients do not get this change",
+                    "the canary release of `{key}` continues, so its clients do not receive this change",
                     key = write.id.shown_key()
                 ));
             }
@@ -147,7 +147,11 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     }
     let socket = named.parse::<SocketAddr>().ok();
     let Some(host) = socket.map(|socket| socket.ip()).or(named.parse::<IpAddr>().ok()) else {
-        let cause = message!("gray-not-an-address", "`{address}` is no IP address", address = named);
+        let cause = message!(
+            "gray-not-an-address",
+            "`{address}` is not an IP address",
+            address = named
+        );
         return Err(OperationError::invalid("addresses", cause));
     };
     let host = host.to_canonical();
@@ -221,7 +225,7 @@ fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Opt
     (!unmatched.is_empty()).then(|| {
         message!(
             "gray-unmatched",
-            "no Nacos client that listens now has `{selector}`",
+            "no listening Nacos client matches `{selector}`",
             selector = unmatched
         )
     })
@@ -328,7 +332,7 @@ impl Operations {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = Config::read(&snapshot.state, &id)?;
         if open_release(&config).is_none() {
-            let cause = message!("gray-not-open", "`{key}` has no gray release", key = id.shown_key());
+            let cause = message!("gray-not-open", "`{key}` has no canary release", key = id.shown_key());
             return Err(OperationError::not_found(cause));
         }
         let plan = plan_writes(snapshot, caller, &endings(&config))?;

@@ -160,7 +160,10 @@ impl PlannedChange {
         if self.writes.len() > 1 && bytes > MAX_CONFIG_BYTES {
             return Err(OperationError::new(
                 ProblemCode::PayloadTooLarge,
-                message!("change-too-large", "the change has too many texts; make it in parts"),
+                message!(
+                    "change-too-large",
+                    "the change includes too many configurations; split it into smaller changes"
+                ),
             ));
         }
         for write in &self.writes {
@@ -178,7 +181,7 @@ impl PlannedChange {
             if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text.display()) {
                 self.warnings.push(message!(
                     "rule-not-for-dubbo-2-6",
-                    "Dubbo 2.6 does not get this rule, because it names too many addresses"
+                    "Dubbo 2.6 does not get this rule, because it lists too many addresses"
                 ));
             }
         }
@@ -294,7 +297,7 @@ impl Operations {
         if !comparison.has_effect && !only_removes {
             change.warnings.push(message!(
                 "change-without-effect",
-                "the providers, weights, time-outs and retries of all registered consumers stay the same"
+                "the providers, weights, timeouts and retries of all registered consumers stay the same"
             ));
         }
         if comparison.ignores_weights && options.sets_weights {

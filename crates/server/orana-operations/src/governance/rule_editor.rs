@@ -26,7 +26,7 @@ impl fmt::Display for EditRefusal {
         match self {
             EditRefusal::Syntax { line, reason } => write!(formatter, "line {line}: {reason}"),
             EditRefusal::IndentedKeys => formatter.write_str("its keys do not begin their lines"),
-            EditRefusal::UnusualLineEnds => formatter.write_str("its line ends are unusual"),
+            EditRefusal::UnusualLineEnds => formatter.write_str("its line endings are unusual"),
             EditRefusal::NoDashes { list } => write!(formatter, "`{list}` is not written with one dash for each item"),
         }
     }
@@ -36,7 +36,7 @@ impl EditRefusal {
     pub(super) fn into_error(self, key: &str) -> OperationError {
         OperationError::conflict(message!(
             "rule-layout",
-            "cannot change `{key}`, because {reason}; edit its text instead",
+            "cannot change `{key}`, because {reason}; edit its content instead",
             key = key,
             reason = self
         ))

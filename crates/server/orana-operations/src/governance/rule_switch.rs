@@ -30,7 +30,11 @@ impl Operations {
         let config = Config::read(&snapshot.state, &id)?;
         let (_, kind) = rule_subject_of(key);
         let Some(present) = config.version().filter(|_| ROUTING_KINDS.contains(&kind)) else {
-            let cause = message!("unknown-rule", "there is no rule `{key}` with a switch", key = key);
+            let cause = message!(
+                "unknown-rule",
+                "there is no rule `{key}` that can be enabled or disabled",
+                key = key
+            );
             return Err(OperationError::not_found(cause));
         };
         let text = set_field(

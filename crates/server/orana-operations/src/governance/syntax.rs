@@ -173,7 +173,7 @@ pub(super) fn check_yaml(text: &str) -> Result<(), TextError> {
                     is_number: *style == ScalarStyle::Plain && name.parse::<f64>().is_ok(),
                 };
                 if !keys.insert(key) {
-                    return Err(error(&span.start, "this key occurs twice".to_owned()));
+                    return Err(error(&span.start, "duplicate key".to_owned()));
                 }
             }
             *expects_key = !*expects_key;

@@ -66,7 +66,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
     if recorded.is_empty() || recorded.len() < entry.texts.len() {
         return Err(OperationError::conflict(message!(
             "undo-without-versions",
-            "this change has written no text, or its versions are no longer kept"
+            "this change did not write any content, or its versions are no longer kept"
         )));
     }
     let mut change = PlannedChange::new("undo", &entry.note.subject, Vec::new());
@@ -81,7 +81,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
             }
             return Err(OperationError::conflict(message!(
                 "undo-changed-again",
-                "`{key}` was changed again; undo the later changes first, or edit the text",
+                "`{key}` was changed again; undo the later changes first, or edit the content",
                 key = made.id.shown_key()
             )));
         };

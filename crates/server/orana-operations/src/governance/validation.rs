@@ -51,7 +51,7 @@ fn override_problems(rule: &OverrideRule) -> Vec<String> {
 
 /// An invalid pattern is no error here, because Java's regular expressions have further forms.
 fn tag_problems(rule: &TagRule) -> Vec<String> {
-    let refusal = TagRouter::problem(rule).map(|problem| format!("{problem}; Rust consumers refuse the whole rule"));
+    let refusal = TagRouter::problem(rule).map(|problem| format!("{problem}; Rust consumers reject the whole rule"));
     let unmatched = TagRouter::unmatched_addresses(rule);
     refusal
         .into_iter()
@@ -106,7 +106,7 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
         (_, "properties") => Ok(warn("Properties", syntax::check_properties(text))),
         (_, "yaml" | "xml" | "toml") if text.len() > syntax::MAX_CHECKED_BYTES => Ok(vec![message!(
             "syntax-not-checked",
-            "the text is too large for a check of its syntax"
+            "the content is too large for syntax validation"
         )]),
         (_, "yaml") => Ok(warn("YAML", syntax::check_yaml(text))),
         (_, "xml") => Ok(warn("XML", syntax::check_xml(text))),

@@ -216,7 +216,7 @@ impl Operations {
         let Some(version) = entry.and_then(|entry| entry.version.clone()) else {
             let cause = message!(
                 "version-without-text",
-                "version {number} has no text",
+                "version {number} has no content",
                 number = request.number
             );
             return Err(OperationError::conflict(cause));

@@ -142,7 +142,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
     };
     for (key, value) in request.metadata.clone().unwrap_or_default() {
         if key.is_empty() {
-            let cause = message!("empty-metadata-key", "a key of the metadata cannot be empty");
+            let cause = message!("empty-metadata-key", "a metadata key cannot be empty");
             return Err(OperationError::invalid("metadata", cause));
         }
         match value {

@@ -145,7 +145,7 @@ pub(crate) fn find_service(
         [one, other, ..] => {
             return Err(OperationError::not_found(message!(
                 "ambiguous-service",
-                "`{id}` names several services, such as `{one}` and `{other}`; use one of these ids",
+                "`{id}` matches several services, such as `{one}` and `{other}`; use one of these ids",
                 id = id,
                 one = one.id,
                 other = other.id
@@ -170,7 +170,8 @@ pub(crate) fn find_service(
     };
     if wanted.is_change && !wanted.names_namespace_of(&service.id) {
         return Err(OperationError::not_found(format!(
-            "there is no service `{id}` in the namespace `{DEFAULT_NAMESPACE}`; name the namespace `{}` to change it there",
+            "there is no service `{id}` in the namespace `{DEFAULT_NAMESPACE}`; specify the namespace `{}` to change \
+             it there",
             service.id.namespace
         )));
     }
@@ -178,7 +179,7 @@ pub(crate) fn find_service(
         return Err(caller.refuse_change(id).into());
     }
     if !may_read_details(&service, caller) {
-        let reason = format!("a ZooKeeper access list protects `{id}`; only administrators see its details");
+        let reason = format!("a ZooKeeper ACL protects `{id}`; only administrators see its details");
         return Err(AccessDenied::Forbidden(reason).into());
     }
     Ok(service)

@@ -37,7 +37,7 @@ pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
     }
     let reason = message!(
         "namespace-id",
-        "the id of a namespace has up to {limit} letters, digits, hyphens and underscores",
+        "a namespace ID can contain up to {limit} letters, digits, hyphens and underscores",
         limit = MAX_ID_BYTES
     );
     Err(OperationError::invalid("id", reason))
@@ -199,7 +199,7 @@ impl Operations {
             Ok(()) => self.find_namespace(caller, &id).await,
             Err(CatalogError::Conflict(_)) => Err(OperationError::conflict(message!(
                 "namespace-exists",
-                "the namespace `{namespace}` exists already",
+                "the namespace `{namespace}` already exists",
                 namespace = id
             ))),
             Err(error) => Err(error.into()),
@@ -238,7 +238,7 @@ impl Operations {
         if namespace.id == DEFAULT_NAMESPACE {
             return Err(OperationError::conflict(message!(
                 "namespace-default",
-                "`{namespace}` is the namespace of all clients that name none, so it cannot be deleted",
+                "`{namespace}` is the namespace of all clients that do not specify one, so it cannot be deleted",
                 namespace = namespace.name
             )));
         }

@@ -35,7 +35,7 @@ fn check_name(field: &str, name: &str, signs: &str, max_bytes: usize) -> Operati
     }
     let cause = message!(
         "invalid-instance-name",
-        "expected 1 to {limit} letters, digits and signs of `{signs}`",
+        "expected 1 to {limit} letters, digits or characters from `{signs}`",
         limit = max_bytes,
         signs = signs
     );
@@ -80,7 +80,7 @@ fn service_for(
     if existing.is_some_and(|service| may_read_details(service, caller) && is_local(service)) {
         return Err(OperationError::conflict(message!(
             "instance-exists",
-            "`{address}` is an instance of `{service}` already",
+            "`{address}` is already an instance of `{service}`",
             address = address,
             service = id
         )));

@@ -168,7 +168,7 @@ fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
         Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats) => {
             message!(
                 "fault-silent",
-                "{address} has stopped to renew its registration",
+                "{address} has stopped sending heartbeats",
                 address = address
             )
         }
@@ -183,7 +183,11 @@ fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
             message!("fault-reported", "{address} reports that it is down", address = address)
         }
         Health::Unhealthy(UnhealthyCause::FailedCheck(_)) => {
-            message!("fault-check", "{address} fails its health check", address = address)
+            message!(
+                "fault-check",
+                "{address} is failing its health check",
+                address = address
+            )
         }
     })
 }

@@ -40,7 +40,7 @@ impl LocalAbsence {
             LocalAbsence::Drained => message!("site-drained", "drained local instances: {count}", count = count),
             LocalAbsence::SwitchedOff => message!(
                 "site-switched-off",
-                "local instances that are switched off: {count}",
+                "local instances that are disabled: {count}",
                 count = count
             ),
             LocalAbsence::Unhealthy => message!("site-unhealthy", "unhealthy local instances: {count}", count = count),
@@ -51,7 +51,7 @@ impl LocalAbsence {
             ),
             LocalAbsence::Silent => message!(
                 "site-silent",
-                "local instances whose client is disconnected or silent: {count}",
+                "local instances whose client is disconnected or missing heartbeats: {count}",
                 count = count
             ),
             LocalAbsence::WithoutWeight => message!(
@@ -106,7 +106,8 @@ pub(super) fn explain_detour(interface: &str, applications: &[SiteSelection]) ->
     }
     Some(message!(
         "site-leaves-by-mapping",
-        "calls of `{service}` can go to {sites}, because consumers with application discovery also call `{applications}`",
+        "calls to `{service}` can go to {sites}, because consumers with application discovery also call \
+         `{applications}`",
         service = interface,
         sites = Vec::from_iter(sites).join(", "),
         applications = names.join(", ")
@@ -125,35 +126,35 @@ fn verdict(selection: &SiteSelection, wants_remote: bool) -> Message {
     match selection.policy {
         SitePolicy::Local => message!(
             "site-stays-by-policy",
-            "calls of `{service}` stay at this site, because its policy is `local`; instances at other sites: {count}",
+            "calls to `{service}` stay at this site, because its policy is `local`; instances at other sites: {count}",
             service = service,
             count = selection.sites.iter().map(|remote| remote.instances).sum::<usize>()
         ),
         _ if !wants_remote => message!(
             "site-stays-served",
-            "calls of `{service}` stay at this site, because a local instance takes calls",
+            "calls to `{service}` stay at this site, because a local instance is serving",
             service = service
         ),
         _ if shown.is_empty() => message!(
             "site-stays-alone",
-            "calls of `{service}` cannot leave this site, because its list has no instance of another site",
+            "calls to `{service}` cannot leave this site, because its list has no instance of another site",
             service = service
         ),
         SitePolicy::Both => message!(
             "site-leaves-by-policy",
-            "calls of `{service}` can go to {sites}, because its policy is `both`",
+            "calls to `{service}` can go to {sites}, because its policy is `both`",
             service = service,
             sites = shown
         ),
         SitePolicy::Fallback if selection.local_instances == 0 => message!(
             "site-leaves-absent",
-            "calls of `{service}` go to {sites}, because it has no instance at this site",
+            "calls to `{service}` go to {sites}, because it has no instance at this site",
             service = service,
             sites = shown
         ),
         SitePolicy::Fallback => message!(
             "site-leaves-unserved",
-            "calls of `{service}` go to {sites}, because no local instance takes calls",
+            "calls to `{service}` go to {sites}, because no local instance is serving",
             service = service,
             sites = shown
         ),
@@ -178,17 +179,17 @@ fn remark(service: &str, remote: &RemoteInstances) -> Option<Message> {
         ),
         LinkState::Following => message!(
             "site-has-no-usable",
-            "the instances of {site} take no calls, or have the address of a local instance",
+            "the instances of {site} are not serving, or have the address of a local instance",
             site = site
         ),
         LinkState::NoAnswer if remote.instances == 0 => message!(
             "site-no-answer",
-            "{site} does not answer, so this site does not know whether it has instances",
+            "{site} is not responding, so this site does not know whether it has instances",
             site = site
         ),
         LinkState::NoAnswer => message!(
             "site-no-answer-with-copies",
-            "{site} does not answer; the list of its instances is {count} s old",
+            "{site} is not responding; the list of its instances is {count} s old",
             site = site,
             count = remote.age_ms.unwrap_or_default() / 1000
         ),

@@ -135,7 +135,7 @@ impl InstanceJournal {
             tracing::warn!(
                 %error,
                 directory = %self.directory.display(),
-                "cannot write the journal of instances; its latest entries are lost"
+                "cannot write the instance event log; its latest entries are lost"
             );
         }
     }

@@ -162,7 +162,7 @@ async fn read_column(
         ]);
         for (seconds, value) in &series.values {
             let mut totals = CallTotals::default();
-            let value: f64 = value.parse().map_err(|_| format!("`{value}` is no number"))?;
+            let value: f64 = value.parse().map_err(|_| format!("`{value}` is not a number"))?;
             set_value(&mut totals, value.round());
             let minute = (seconds / 60.0) as u32;
             points.push((name.clone(), minute.saturating_sub(query.step), totals));

@@ -326,7 +326,7 @@ impl SeriesStore {
             fs::write(self.directory.join(name), [FORMAT, rows.as_slice()].concat())
         });
         if let Err(error) = written {
-            tracing::warn!(%error, directory = %self.directory.display(), "cannot write the statistics of calls");
+            tracing::warn!(%error, directory = %self.directory.display(), "cannot write call statistics");
         }
     }
 }

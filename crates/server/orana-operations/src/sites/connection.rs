@@ -72,19 +72,19 @@ impl LinkFailure {
         let silent = |reason: String| LinkFailure::new(LinkState::NoAnswer, format!("`{url}` {reason}"));
         match &error.failure {
             ClientFailure::Http(HttpError::TooLong(limit)) => {
-                refused(format!("sends an answer of more than {limit} bytes"))
+                refused(format!("sends a response of more than {limit} bytes"))
             }
             ClientFailure::Http(HttpError::NotConnected(cause)) if cause.contains("peer certificate") => refused(
                 format!("has a certificate that this site does not accept ({cause}); check `--ca` and `--url`"),
             ),
             ClientFailure::Http(cause) => LinkFailure {
                 is_silence: true,
-                ..silent(format!("does not answer: {cause}"))
+                ..silent(format!("is not responding: {cause}"))
             },
-            ClientFailure::Undecodable(cause) => refused(format!("sends something that is no offer: {cause}")),
+            ClientFailure::Undecodable(cause) => refused(format!("sends something that is not an offer: {cause}")),
             ClientFailure::Refused(refusal) => match refusal.status {
                 StatusCode::UNAUTHORIZED => refused(
-                    "refuses the token: it is missing, wrong, revoked or expired; create one with the role `viewer` \
+                    "rejects the token: it is missing, wrong, revoked or expired; create one with the role `viewer` \
                      there, and add the site again"
                         .to_owned(),
                 ),
@@ -92,9 +92,9 @@ impl LinkFailure {
                     refused("has no offer; it must be the HTTP port of a server of this version or later".to_owned())
                 }
                 status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
-                    silent(format!("cannot answer now: {}", refusal.detail()))
+                    silent(format!("cannot respond now: {}", refusal.detail()))
                 }
-                _ => refused(format!("refuses the request: {}", refusal.detail())),
+                _ => refused(format!("rejects the request: {}", refusal.detail())),
             },
         }
     }
@@ -113,7 +113,7 @@ impl SiteConnection {
         let settings = HttpSettings {
             tls: tls
                 .transpose()
-                .map_err(|error| format!("cannot use the authority of the link: {error}"))?,
+                .map_err(|error| format!("cannot use the CA of the link: {error}"))?,
             ..HttpSettings::new(ANSWER_TIMEOUT, MAX_OFFER_BYTES)
         };
         let mut clients = Vec::new();
@@ -195,13 +195,13 @@ mod tests {
 
     #[test]
     fn an_answer_tells_more_than_a_silence() {
-        let answer = || LinkFailure::new(LinkState::NoAnswer, "no majority");
+        let answer = || LinkFailure::new(LinkState::NoAnswer, "quorum lost");
         let silence = || LinkFailure {
             is_silence: true,
             ..LinkFailure::new(LinkState::NoAnswer, "connection refused")
         };
-        assert_eq!(silence().or_earlier(Some(answer())).reason, "no majority");
-        assert_eq!(answer().or_earlier(Some(silence())).reason, "no majority");
+        assert_eq!(silence().or_earlier(Some(answer())).reason, "quorum lost");
+        assert_eq!(answer().or_earlier(Some(silence())).reason, "quorum lost");
         assert_eq!(silence().or_earlier(None).reason, "connection refused");
     }
 }

@@ -153,7 +153,7 @@ impl SiteCopier {
                 }
             }
             Ok(Err(RefusalReason::NoAuth)) => {
-                let reason = not_copied("an access list of this site protects the directory");
+                let reason = not_copied("an ACL of this site protects the directory");
                 self.shortfall.add(Shortfall::new(count, reason));
             }
             Ok(Err(refusal)) if refusal != RefusalReason::LeaseGone && count > 0 => {
@@ -196,7 +196,7 @@ impl SiteCopier {
             if let Some(interface) = plan.excluded.first() {
                 let reason = format!(
                     "`{interface}` is not mapped to {}, because the link does not include that interface; \
-                     name it with `--service` if consumers here shall call it",
+                     specify it with `--service` if consumers here shall call it",
                     place(&description.directory)
                 );
                 self.shortfall.add(Shortfall::new(0, reason));

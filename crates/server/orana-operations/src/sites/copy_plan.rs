@@ -238,8 +238,8 @@ impl CopyPlanner {
                 continue;
             }
             let reason = if !has_room {
-                "the state of this site is nearly full, so further instances are not copied; raise `max-state-bytes`, \
-                 or limit the link"
+                "the state of this site is nearly full, so additional instances are not copied; raise \
+                 `max-state-bytes`, or limit the link"
                     .to_owned()
             } else if *count >= self.max_instances {
                 format!(

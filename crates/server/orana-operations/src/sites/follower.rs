@@ -284,12 +284,12 @@ impl SiteFollower {
         {
             tracing::warn!(
                 site = name,
-                "the copies of another site are removed, because it has not answered in time"
+                "the copies of another site are removed, because it has not responded in time"
             );
             written = self.operations.end_link_lease(name).await;
         }
         if let Err(error) = written {
-            tracing::debug!(site = name, %error, "cannot record that another site does not answer; retrying");
+            tracing::debug!(site = name, %error, "cannot record that another site is not responding; retrying");
         }
         self.log_change(failure.state, Some(&failure.reason));
         self.progress.send_modify(|progress| {

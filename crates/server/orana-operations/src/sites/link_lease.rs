@@ -19,7 +19,7 @@ impl Operations {
             return self.grant_link_lease(link, period_ms).await;
         };
         if !self.member.renew_lease(lease, Instant::now())? {
-            return Err(OperationError::conflict("the lease of the link has just ended"));
+            return Err(OperationError::conflict("the lease of the link has just expired"));
         }
         if stored_period_ms != period_ms {
             let change = CommandAction::Attach {

@@ -111,7 +111,7 @@ fn hide_details(link: &mut SiteLink, caller: &Caller) {
         link.namespaces.clear();
         link.services.clear();
         if let Some(error) = &mut link.error {
-            "an account without patterns sees the reason".clone_into(error);
+            "an account without scopes sees the reason".clone_into(error);
         }
     }
 }

@@ -171,7 +171,7 @@ impl Operations {
             tokio::select! {
                 _ = changes.changed() => sleep_until(rested.min(deadline)).await,
                 () = sleep_until(deadline) => {}
-                () = self.stopped() => return Err(OperationError::new(ProblemCode::Unavailable, "the server stops")),
+                () = self.stopped() => return Err(OperationError::new(ProblemCode::Unavailable, "shutting down")),
             }
         }
     }

@@ -103,7 +103,7 @@ fn check_url(text: &str, allows_plain: bool) -> Result<String, &'static str> {
     let host = authority.host().trim_matches(['[', ']']);
     let is_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     if scheme == "http" && !is_loopback && !allows_plain {
-        return Err("a link to another machine needs `https://`; `--allow-plain-link` allows one without TLS");
+        return Err("a link to another host needs `https://`; `--allow-plain-link` allows one without TLS");
     }
     Ok(format!("{scheme}://{authority}{}", uri.path().trim_end_matches('/')))
 }

@@ -64,7 +64,7 @@ fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationRes
     if !rights::is_readable(caller, node) {
         let cause = message!(
             "protected-node",
-            "the access list of `{path}` does not let you read it; an administrator can",
+            "the ACL of `{path}` denies you read access; ask an administrator",
             path = shown_path()
         );
         caller.refuse("access", shown, AccessDenied::Forbidden(cause.text.clone()));

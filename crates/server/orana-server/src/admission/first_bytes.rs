@@ -34,7 +34,7 @@ impl SpokenProtocol {
     /// Checks that a port serves this protocol. The error is for the log.
     pub(super) fn check(self, port: PortKind, has_tls: bool) -> Result<(), String> {
         let (is_served, name, advice) = match self {
-            SpokenProtocol::Tls => (has_tls, "TLS", "switch it off in the client, or on for this port"),
+            SpokenProtocol::Tls => (has_tls, "TLS", "disable it in the client, or enable it for this port"),
             SpokenProtocol::Http1 => (port.speaks_http1(), "HTTP", "use the port `http`, `nacos` or `eureka`"),
             SpokenProtocol::Http2 => (
                 port.speaks_http1() || port == PortKind::NacosGrpc,

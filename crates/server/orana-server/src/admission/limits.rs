@@ -32,7 +32,7 @@ pub(super) struct AdmissionLimits {
 pub(crate) enum LimitReached {
     #[error("the limit `max-connections` ({0}) is reached")]
     Connections(usize),
-    #[error("{0} connections are open, which is all that the limit of open files allows; raise it with `ulimit -n`")]
+    #[error("{0} connections are open, which is all that the open file limit allows; raise it with `ulimit -n`")]
     OpenFiles(usize),
     #[error("the limit `max-connections-per-address` ({0}) is reached; if this is a proxy, set `trusted-proxies`")]
     AddressConnections(usize),

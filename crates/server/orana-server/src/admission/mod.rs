@@ -141,7 +141,7 @@ impl Admission {
         if limits.connections < config.max_connections {
             tracing::info!(
                 open_files,
-                "the limit of open files allows {} connections of clients, fewer than `max-connections`; raise it \
+                "the open file limit allows {} connections from clients, fewer than `max-connections`; raise it \
                  with `ulimit -n` or `LimitNOFILE`",
                 limits.connections
             );

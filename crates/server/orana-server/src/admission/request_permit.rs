@@ -52,7 +52,7 @@ impl AdmittedClient {
             self.count_request(group).inspect_err(|limit| {
                 let admission = &self.admission;
                 admission.counters(self.port).refused_requests.fetch_add(1, Relaxed);
-                admission.warn(self.port, route.client, format_args!("request refused: {limit}"));
+                admission.warn(self.port, route.client, format_args!("request rejected: {limit}"));
             })?;
             permit.charge = RequestCharge::Counted(group);
         } else if earlier >= UNCOUNTED_REQUESTS {

@@ -42,19 +42,17 @@ pub(super) fn render(
     page.add_version();
     page.about("1 if this member is the leader. The sum over all members is 1, except during an election")
         .gauge("leader", u64::from(status.role == "leader"));
-    page.about(
-        "1 while a majority of the members is connected. Without one, clients can read, and register provisionally",
-    )
-    .gauge("majority_connected", u64::from(status.has_majority));
+    page.about("1 while the cluster has quorum. Without quorum, clients can read, and register provisionally")
+        .gauge("majority_connected", u64::from(status.has_majority));
     page.about("Members of the cluster. A single server is a cluster of one")
         .gauge("members", member.members().len() as u64);
     page.about("Committed log entries that this member has not applied yet")
         .gauge("lag_entries", status.lag);
     page.about("Seconds since the server started")
         .gauge("uptime_seconds", status.uptime.as_secs());
-    page.about("Reading requests that failed because of a fault in Orana. Any other panic ends the process")
+    page.about("Read requests that failed because of a bug in Orana. Any other panic terminates the process")
         .counter("request_panics", &PANICKED_REQUESTS);
-    page.about("Term of the leader. Each election raises it")
+    page.about("Term of the leader. Increases with each election")
         .gauge("raft_term", status.term);
     page.about("Index of the last entry in the Raft log")
         .gauge("raft_log_index", status.last_log);
@@ -63,21 +61,22 @@ pub(super) fn render(
     page.about("Index of the last entry in the newest snapshot")
         .gauge("raft_snapshot_index", status.last_snapshot);
     page.about("Nodes in the tree").gauge("tree_nodes", census.nodes as u64);
-    page.about("Nodes in the tree that end with a lease")
+    page.about("Ephemeral nodes in the tree")
         .gauge("tree_ephemerals", census.ephemerals as u64);
     page.about("Bytes of paths and data in the tree")
         .gauge("tree_bytes", census.bytes);
     let usage = member.state_usage();
     page.about("Estimated memory of all nodes, instances, configurations and sessions")
         .gauge("state_bytes", usage.bytes);
-    page.about("Size of the state from which new data are refused: the setting `max-state-bytes`")
+    page.about("Size of the state at which new data is rejected: the setting `max-state-bytes`")
         .gauge("state_limit_bytes", usage.max_bytes);
     page.about("Estimated memory of the watches and subscriptions of all clients")
         .gauge("subscription_bytes", member.subscription_budget().used_bytes() as u64);
     page.about("Leases. Each ZooKeeper session is one")
         .gauge("leases", census.leases as u64);
     page.about(
-        "Leases whose expiry is held back, because many clients fell silent together or this member has no majority",
+        "Leases kept by self-preservation, because many clients missed heartbeats at the same time or this member has \
+         lost quorum",
     )
     .gauge(
         "suspect_leases",
@@ -96,24 +95,24 @@ pub(super) fn render(
         .gauge("disk_snapshot_bytes", status.disk.snapshot_bytes);
     page.about("Free bytes on the file system of the data directory")
         .gauge("disk_free_bytes", status.disk.free_bytes.unwrap_or(0));
-    page.about("1 if writes are refused because the disk is nearly full")
+    page.about("1 if writes are rejected because the disk is nearly full")
         .gauge("disk_writes_refused", u64::from(status.writes_refused));
-    page.about("1 while the disk does not work, so that this member only answers reads")
+    page.about("1 while the disk is failing, so that this member only serves reads")
         .gauge("disk_failed", u64::from(status.disk_failure.is_some()));
-    page.about("Open connections of ZooKeeper clients")
+    page.about("Open connections from ZooKeeper clients")
         .gauge("zookeeper_connections", server.zookeeper.connection_count() as u64);
     page.about("ZooKeeper connections that were accepted")
         .counter("zookeeper_connections_accepted", &admitted.accepted);
-    page.about("ZooKeeper connections that were refused at a limit")
+    page.about("ZooKeeper connections that were rejected at a limit")
         .counter("zookeeper_connections_refused", &admitted.refused);
-    page.about("ZooKeeper connections that were closed for an error or a time-out of the client")
+    page.about("ZooKeeper connections that were closed for an error or a timeout of the client")
         .total(
             "zookeeper_connections_dropped",
             counts.connections_dropped.load(Relaxed) + admitted.dropped.load(Relaxed),
         );
-    page.about("Requests of ZooKeeper clients")
+    page.about("Requests from ZooKeeper clients")
         .counter("zookeeper_requests", &counts.received);
-    page.about("Requests of ZooKeeper clients that could not be decoded")
+    page.about("Requests from ZooKeeper clients that could not be decoded")
         .counter("zookeeper_requests_malformed", &counts.malformed);
     page.about("Replies and watch events that were sent to ZooKeeper clients")
         .counter("zookeeper_responses", &counts.sent);
@@ -121,7 +120,7 @@ pub(super) fn render(
         .counter("zookeeper_events", &counts.events);
     page.about("Watch events that were delayed to join them with later events of the same directory")
         .counter("zookeeper_events_held", &counts.events_held);
-    page.about("Failed authentications of ZooKeeper clients")
+    page.about("Failed authentications from ZooKeeper clients")
         .counter("zookeeper_auth_failed", &counts.auth_failed);
     page.about("Bytes received from ZooKeeper clients")
         .counter("zookeeper_received_bytes", &counts.bytes_received);
@@ -189,11 +188,11 @@ impl MetricsPage<'_> {
         let status = member.provisional_status();
         let registrations = status.map_or(0, |status| status.registrations);
         let deregistrations = status.map_or(0, |status| status.deregistrations);
-        self.about("1 while this member keeps changes of leased instances in its memory, because it has no majority")
+        self.about("1 while this member keeps changes of leased instances in its memory, because it has lost quorum")
             .gauge("provisional", u64::from(status.is_some()));
-        self.about("Registrations that wait for a majority. Members that reach one another have the same ones")
+        self.about("Registrations that wait for a quorum. Members that reach one another have the same ones")
             .gauge("provisional_registrations", registrations as u64);
-        self.about("Deregistrations and ends of leases that wait for a majority")
+        self.about("Deregistrations and lease revocations that wait for a quorum")
             .gauge("provisional_deregistrations", deregistrations as u64);
         self.about("Provisional changes that this member has written to the log after an outage")
             .total("provisional_changes_merged", member.merged_changes());
@@ -207,13 +206,13 @@ impl MetricsPage<'_> {
             "client_connections_without_login",
             usage.connections_without_login as u64,
         );
-        self.about("Limit of the connections on all client ports")
+        self.about("Maximum number of connections on all client ports")
             .gauge("client_connections_limit", usage.max_connections as u64);
-        self.about("Connections that were refused at a limit, on all client ports")
+        self.about("Connections that were rejected at a limit, on all client ports")
             .total("client_connections_refused", admission.total(|port| &port.refused));
         self.about("Connections closed for a limit, a missing login, a failed handshake or a wrong protocol")
             .total("client_connections_dropped", admission.total(|port| &port.dropped));
-        self.about("Requests refused because too many were open").total(
+        self.about("Requests rejected because too many were open").total(
             "client_requests_refused",
             admission.total(|port| &port.refused_requests),
         );

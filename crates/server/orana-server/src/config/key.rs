@@ -274,12 +274,12 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "nacos-console",
-        doc: "Additional address for the console and the HTTP API, in place of the console port of Nacos 3 (8080)",
+        doc: "Additional address for the console and the HTTP API, instead of the console port of Nacos 3 (8080)",
         field: SettingField::Address(|c| &mut c.nacos_console),
     },
     SettingKey {
         name: "host-names",
-        doc: "Host names under which browsers may use the HTTP address, besides localhost and those in the certificate",
+        doc: "Host names at which browsers may use the HTTP address, besides localhost and those in the certificate",
         field: SettingField::HostNames(|c| &mut c.host_names),
     },
     SettingKey {
@@ -341,12 +341,12 @@ pub const KEYS: &[SettingKey] = &[
     SettingKey {
         name: "client-certificates",
         doc: "Whether clients of ports with TLS need a certificate: off or required. If required, these ports \
-         refuse plain text",
+         reject plain text",
         field: SettingField::ClientAuthentication(|c| &mut c.client_certificates),
     },
     SettingKey {
         name: "write-timeout",
-        doc: "How long a write waits for a majority of the members before its connection is closed",
+        doc: "How long a write waits for a quorum before its connection is closed",
         field: SettingField::Duration(|c| &mut c.write_timeout, POSITIVE),
     },
     SettingKey {
@@ -371,7 +371,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "backup-recipient",
-        doc: "Public keys of age (age1…) for which scheduled backups are encrypted; each can decrypt them",
+        doc: "The age public keys (age1…) for which scheduled backups are encrypted; each can decrypt them",
         field: SettingField::Recipients(|c| &mut c.backup_recipients),
     },
     SettingKey {
@@ -386,19 +386,19 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "anonymous",
-        doc: "Front-ends that serve clients without a user: any of zookeeper,nacos,eureka,dubbo,http, or none, \
+        doc: "Protocols that serve clients without a user: any of zookeeper,nacos,eureka,dubbo,http, or none, \
          or loopback for those on a loopback address",
         field: SettingField::Frontends(|c| &mut c.anonymous),
     },
     SettingKey {
         name: "plain-logins",
-        doc: "Front-ends that accept passwords and tokens from other machines without TLS: any of \
+        doc: "Protocols that accept passwords and tokens from other hosts without TLS: any of \
          zookeeper,nacos,eureka,http",
         field: SettingField::LoginFrontends(|c| &mut c.plain_logins),
     },
     SettingKey {
         name: "first-administrator-password-file",
-        doc: "File with a password. While there is no administrator, a start creates the user admin with it; later \
+        doc: "File with a password. While there is no administrator, startup creates the user admin with it; later \
          starts do not read the file",
         field: SettingField::OptionalFile(|c| &mut c.first_administrator_password_file),
     },
@@ -414,8 +414,8 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "load-configs",
-        doc: "A Nacos MySQL dump or ZIP file, a flat directory, or a directory with files NAMESPACE/GROUP/KEY. A \
-         start creates the configurations that the server has never had, and overwrites nothing",
+        doc: "A Nacos MySQL dump or ZIP file, a flat directory, or a directory with files NAMESPACE/GROUP/KEY. \
+         At startup, creates the configurations that the server has never had, and overwrites nothing",
         field: SettingField::OptionalPath(|c| &mut c.load_configs),
     },
     SettingKey {
@@ -435,7 +435,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "journal-bytes",
-        doc: "Disk space for the journal of instances, about 90 bytes for each entry",
+        doc: "Disk space for the instance event log, about 90 bytes for each entry",
         field: SettingField::Size(|c| &mut c.journal_bytes, 0..=1 << 30),
     },
     SettingKey {
@@ -450,37 +450,39 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "tick-time",
-        doc: "Interval at which session expiry is checked; a session ends at most one tick after its time-out",
+        doc: "Interval at which session expiry is checked; a session expires at most one tick after its timeout",
         field: SettingField::Duration(|c| &mut c.tick_time, POSITIVE),
     },
     SettingKey {
         name: "min-session-timeout",
-        doc: "Shortest session time-out; shorter requests are raised to it",
+        doc: "Shortest session timeout; shorter requests are raised to it",
         field: SettingField::SessionBound(|c| &mut c.min_session),
     },
     SettingKey {
         name: "max-session-timeout",
-        doc: "Longest session time-out; longer requests are lowered to it",
+        doc: "Longest session timeout; longer requests are lowered to it",
         field: SettingField::SessionBound(|c| &mut c.max_session),
     },
     SettingKey {
         name: "mass-expiry-clients",
-        doc: "Minimum number of clients that fall silent together for a mass expiry, which is held back",
+        doc: "Minimum number of clients that must miss heartbeats together to activate self-preservation",
         field: SettingField::Count(|c| &mut c.mass_expiry_clients, 1),
     },
     SettingKey {
         name: "min-remaining-percent",
-        doc: "Instances leave a list on suspicion only while this percentage of their service's instances remains",
+        doc: "Self-preservation threshold: suspect instances are removed only while this percentage of the service's \
+              instances remains",
         field: SettingField::Count(|c| &mut c.min_remaining_percent, 0),
     },
     SettingKey {
         name: "mass-expiry-interval",
-        doc: "Time within which the clients of a mass expiry fall silent; 0 means their renewal interval",
+        doc: "Window in which missed heartbeats count toward self-preservation; 0 means the clients' heartbeat \
+              interval",
         field: SettingField::Duration(|c| &mut c.mass_expiry_interval, ANY_DURATION),
     },
     SettingKey {
         name: "mass-expiry-hold",
-        doc: "How long the instances of a mass expiry stay listed as suspects; 0 disables this",
+        doc: "How long self-preservation keeps suspect instances listed; 0 disables this",
         field: SettingField::Duration(|c| &mut c.mass_expiry_hold, ANY_DURATION),
     },
     SettingKey {
@@ -490,7 +492,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "provisional-registrations",
-        doc: "Whether a member without a majority accepts leased instances, and keeps them until the majority returns",
+        doc: "Whether a member without quorum accepts leased instances, and keeps them until quorum is restored",
         field: SettingField::Switch(|c| &mut c.provisional_registrations),
     },
     SettingKey {
@@ -500,12 +502,13 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-state-bytes",
-        doc: "Size of all nodes, instances and configurations from which new data are refused; 0 means a quarter of the memory",
+        doc: "Size of all nodes, instances and configurations at which new data is rejected; 0 means a quarter of the \
+              memory",
         field: SettingField::Size(|c| &mut c.max_state_bytes, 0..=usize::MAX),
     },
     SettingKey {
         name: "namespace-quotas",
-        doc: "Sizes of namespaces from which their new data are refused, such as dev=100MiB; * stands for each other one",
+        doc: "Sizes of namespaces at which their new data is rejected, such as dev=100MiB; * stands for each other one",
         field: SettingField::Quotas(|c| &mut c.namespace_quotas),
     },
     SettingKey {
@@ -521,7 +524,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-connections",
-        doc: "Maximum number of connections over all client ports; the limit of open files can lower it",
+        doc: "Maximum number of connections over all client ports; the open file limit can lower it",
         field: SettingField::Count(|c| &mut c.max_connections, 1),
     },
     SettingKey {
@@ -538,12 +541,12 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-outstanding-bytes",
-        doc: "Maximum bytes of unanswered requests over all connections; reading pauses at this limit",
+        doc: "Maximum bytes of outstanding requests over all connections; reading pauses at this limit",
         field: SettingField::Size(|c| &mut c.max_outstanding_bytes, 1024..=usize::MAX),
     },
     SettingKey {
         name: "max-requests-per-connection",
-        doc: "Maximum number of unanswered requests per connection; reading pauses at this limit",
+        doc: "Maximum number of outstanding requests per connection; reading pauses at this limit",
         field: SettingField::Count(|c| &mut c.max_requests_per_connection, 1),
     },
     SettingKey {
@@ -558,7 +561,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-watches-per-connection",
-        doc: "Maximum number of watches per connection; requests for more are refused",
+        doc: "Maximum number of watches per connection; requests for more are rejected",
         field: SettingField::Count(|c| &mut c.max_watches_per_connection, 1),
     },
     SettingKey {
@@ -569,7 +572,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "dubbo-session-timeout",
-        doc: "Time after which a silent dubbo:// application is disconnected; also how long its registrations \
+        doc: "Time after which an unresponsive dubbo:// application is disconnected; also how long its registrations \
          are kept after a server restart or the loss of its member",
         field: SettingField::Duration(
             |c| &mut c.dubbo_session_timeout,
@@ -583,12 +586,12 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "dubbo-max-registrations",
-        doc: "Maximum number of registered URLs per dubbo:// connection; more are refused",
+        doc: "Maximum number of registered URLs per dubbo:// connection; more are rejected",
         field: SettingField::Count(|c| &mut c.dubbo_max_registrations, 1),
     },
     SettingKey {
         name: "dubbo-max-callbacks",
-        doc: "Maximum number of subscriptions per dubbo:// connection; more are refused",
+        doc: "Maximum number of subscriptions per dubbo:// connection; more are rejected",
         field: SettingField::Count(|c| &mut c.dubbo_max_callbacks, 1),
     },
     SettingKey {
@@ -621,12 +624,13 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "remote-four-letter-words",
-        doc: "Those of the enabled four-letter words that a port answers if other machines reach it, or if it needs a user",
+        doc: "Those of the enabled four-letter words that a port answers if other hosts reach it, or if it needs a \
+              user",
         field: SettingField::FourLetterWords(|c| &mut c.remote_four_letter_words),
     },
     SettingKey {
         name: "disk-reserve",
-        doc: "Free disk space below which writes are refused; reads still work",
+        doc: "Free disk space below which writes are rejected; reads still work",
         field: SettingField::Size(|c| &mut c.disk_reserve, 0..=usize::MAX),
     },
     SettingKey {
@@ -651,7 +655,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "test-remote-clients",
-        doc: "Only for tests: the clients of loopback ports have the rights of remote ones",
+        doc: "Only for tests: the clients of loopback ports have the permissions of remote ones",
         field: SettingField::Flag(|c| &mut c.test_remote_clients),
     },
     SettingKey {

@@ -68,7 +68,7 @@ impl ConsoleAddress {
         let scheme = if *has_tls { "https" } else { "http" };
         let reached_ip = reached.ip().to_canonical();
         if address.ip().is_loopback() && !reached_ip.is_loopback() {
-            return Err("The console of this server is open only on its own machine; see its setting `http`.\n");
+            return Err("The console of this server is open only on its own host; see its setting `http`.\n");
         }
         let shares_host = address.ip().is_unspecified() || address.ip() == reached_ip;
         let authority = match host {

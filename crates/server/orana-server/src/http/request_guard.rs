@@ -81,7 +81,7 @@ impl RequestGuard {
         let refusal = match is_local.then(|| is_trusted_process(client, server)) {
             Some(Ok(true)) => return Ok(()),
             Some(Err(error)) => format!("cannot find out the user of this client: {error}\n"),
-            _ => "backups and changes are accepted on the machine of the server only, from its user or root; run the \
+            _ => "backups and changes are accepted on the server host only, from its user or root; run the \
                   command there, for example with `sudo`, or send the token of an administrator\n"
                 .to_owned(),
         };
@@ -114,7 +114,7 @@ impl RequestGuard {
             }
         };
         if is_from_foreign_page || text(header::ORIGIN).is_some_and(|origin| is_foreign(&origin)) {
-            let refusal = "requests from pages of other sites are refused\n".to_owned();
+            let refusal = "requests from pages of other sites are rejected\n".to_owned();
             return Err((StatusCode::FORBIDDEN, refusal));
         }
         Ok(())

@@ -19,14 +19,14 @@ pub(crate) fn parse_recipients(text: &str) -> Result<Vec<String>, String> {
     let keys = text.split(',').map(str::trim).filter(|key| !key.is_empty());
     let keys: Vec<String> = keys.map(str::to_owned).collect();
     if !keys.is_empty() && encryptor(&keys).is_err() {
-        return Err("public keys of age of one kind, as `age-keygen -y KEY_FILE` prints them (`age1…`)".to_owned());
+        return Err("age public keys of one type, as `age-keygen -y KEY_FILE` prints them (`age1…`)".to_owned());
     }
     Ok(keys)
 }
 
 pub(super) fn encryptor(keys: &[String]) -> io::Result<Encryptor> {
     let recipients: Option<Vec<_>> = keys.iter().map(|key| parse_recipient(key)).collect();
-    let recipients = recipients.ok_or_else(|| io::Error::other("a recipient is no public key of age"))?;
+    let recipients = recipients.ok_or_else(|| io::Error::other("a recipient is not an age public key"))?;
     let encryptor = Encryptor::with_recipients(recipients.iter().map(|one| &**one));
     encryptor.map_err(|error| io::Error::other(error.to_string()))
 }

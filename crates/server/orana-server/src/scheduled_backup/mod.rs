@@ -115,7 +115,7 @@ impl BackupScheduler {
         {
             tracing::error!(
                 reason,
-                "the scheduled backup failed; the earlier backups stay, and the member tries again"
+                "the scheduled backup failed; earlier backups are kept, and the member will retry"
             );
         }
     }

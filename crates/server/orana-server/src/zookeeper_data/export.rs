@@ -182,14 +182,14 @@ fn find_left_behind(state: &State) -> Vec<MoveWarning> {
             configs.count(),
             "configurations that have no node in the tree, such as those of other namespaces",
         ),
-        (ConfigId::with_gray_release(state, None).len(), "gray releases"),
+        (ConfigId::with_gray_release(state, None).len(), "canary releases"),
         (
             state.records(&[drain::AREA]).count(),
             "drains, so these addresses get calls again",
         ),
         (
             settings.sum(),
-            "settings of instances, so an instance that was switched off gets calls again",
+            "settings of instances, so an instance that was disabled gets calls again",
         ),
         (accounts.iter().sum(), "users and tokens"),
     ];

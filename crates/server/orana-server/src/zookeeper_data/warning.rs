@@ -86,25 +86,25 @@ impl fmt::Display for MoveWarning {
             ),
             MoveWarning::IncompleteTransaction(path) => write!(
                 f,
-                "the last transaction in `{}` is incomplete and is left out, as ZooKeeper would leave it out",
+                "the last transaction in `{}` is incomplete and is skipped, as ZooKeeper would skip it",
                 path.display()
             ),
             MoveWarning::DigestDiffers => f.write_str(
                 "the tree differs from the digest in ZooKeeper's last transaction; look for `digest` in the log of \
-                 ZooKeeper, and prefer a member whose data have no such warning",
+                 ZooKeeper, and prefer a member whose data has no such warning",
             ),
             MoveWarning::Orphans(nodes) => write!(
                 f,
-                "ephemeral nodes without a session are left out, as ZooKeeper deletes them at its start: {nodes}"
+                "ephemeral nodes without a session are skipped, as ZooKeeper deletes them at its start: {nodes}"
             ),
             MoveWarning::UnknownScheme(nodes) => write!(
                 f,
-                "access lists have other schemes than `world`, `digest`, `ip` and `sasl`, and these entries grant \
-                 nothing in Orana; change them before the move, or later with `super-digest`: {nodes}"
+                "ACLs have other schemes than `world`, `digest`, `ip` and `sasl`, and these entries grant \
+                 nothing in Orana; change them before the migration, or later with `super-digest`: {nodes}"
             ),
             MoveWarning::SaslUsers(nodes) => write!(
                 f,
-                "access lists have the scheme `sasl`, which needs users of Orana with the same names and DIGEST-MD5; \
+                "ACLs have the scheme `sasl`, which needs users of Orana with the same names and DIGEST-MD5; \
                  Kerberos is not supported: {nodes}"
             ),
             MoveWarning::Quotas(nodes) => write!(f, "Orana keeps ZooKeeper's quotas but does not apply them: {nodes}"),
@@ -115,7 +115,7 @@ impl fmt::Display for MoveWarning {
             ),
             MoveWarning::LongTimeout(ms) => write!(
                 f,
-                "a session has a time-out of {ms} ms, which is shortened when its client returns; set \
+                "a session has a timeout of {ms} ms, which is shortened when its client returns; set \
                  `max-session-timeout` to `{ms}ms` to keep it"
             ),
             MoveWarning::LargeForOrana(nodes) => write!(

@@ -26,10 +26,10 @@ pub enum AclLimit {
     #[error("an identity can have at most {MAX_ID_BYTES} bytes")]
     IdBytes,
     /// [`MAX_ENTRIES`]
-    #[error("an access list can have at most {MAX_ENTRIES} entries; `auth` counts once for each identity")]
+    #[error("an ACL can have at most {MAX_ENTRIES} entries; `auth` counts once for each identity")]
     Entries,
     /// [`MAX_ENTRIES_OF_COMMAND`]
-    #[error("the access lists of one request can have at most {MAX_ENTRIES_OF_COMMAND} entries; split the request")]
+    #[error("the ACLs of one request can have at most {MAX_ENTRIES_OF_COMMAND} entries; split the request")]
     EntriesOfCommand,
 }
 

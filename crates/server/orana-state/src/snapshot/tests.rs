@@ -325,7 +325,7 @@ fn every_single_corruption_is_refused_or_gives_a_usable_state() {
     // Some values are the original ones, and some are harmless, such as another name or another zxid.
     assert!(
         refused > 2 * accepted && accepted > 100,
-        "{refused} refused, {accepted} accepted"
+        "{refused} rejected, {accepted} accepted"
     );
 }
 

@@ -82,7 +82,7 @@ impl From<reqwest::Error> for HttpError {
         if error.is_builder() {
             HttpError::Invalid(cause)
         } else if error.is_connect() && error.is_timeout() {
-            HttpError::NotConnected("the attempt to connect has timed out".to_owned())
+            HttpError::NotConnected("the connection attempt timed out".to_owned())
         } else if error.is_connect() {
             HttpError::NotConnected(cause)
         } else {

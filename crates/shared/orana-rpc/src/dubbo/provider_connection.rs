@@ -232,7 +232,7 @@ impl ProviderConnectionTask {
             return network_error(what);
         }
         network_error(format!(
-            "{what}; no answer has ever come, so the provider may require TLS"
+            "{what}; no response was ever received, so the provider may require TLS"
         ))
     }
 
@@ -292,7 +292,7 @@ impl ProviderConnectionTask {
             connection.unresponsive.store(true, Ordering::Relaxed);
             let calls = check.unanswered.calls;
             return Err(network_error(format!(
-                "the provider answers heartbeats but no calls, {calls} timeouts in a row"
+                "the provider responds to heartbeats but not to calls, {calls} timeouts in a row"
             )));
         }
         // A call has timed out and there was no message since it started. Either the call is slow or the
@@ -307,7 +307,7 @@ impl ProviderConnectionTask {
             self.send_heartbeat(now);
         }
         if self.probe_deadline.is_some_and(|deadline| deadline <= now) {
-            return Err(network_error("the provider answered neither heartbeats nor calls"));
+            return Err(network_error("the provider responded to neither heartbeats nor calls"));
         }
         let quiet_since = self.last_heartbeat.unwrap_or(self.last_read);
         if now.saturating_duration_since(quiet_since) >= options.heartbeat_interval {

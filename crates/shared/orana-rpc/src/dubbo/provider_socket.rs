@@ -58,7 +58,7 @@ async fn encrypt(
 ) -> Result<(StreamReadHalf, StreamWriteHalf), RpcError> {
     let mut stream = tls.handshake(address, socket, limit).await?;
     let accepted = timeout(limit, wait_until_accepted(&mut stream)).await;
-    accepted.map_err(|_| network_error(format!("no answer within {limit:?} after the TLS handshake")))??;
+    accepted.map_err(|_| network_error(format!("no response within {limit:?} after the TLS handshake")))??;
     Ok(split_client_stream(stream))
 }
 

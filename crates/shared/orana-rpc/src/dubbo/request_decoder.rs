@@ -274,7 +274,7 @@ impl RequestHead {
         let (protocol, path, version, method, descriptor) = (text()?, text()?, text()?, text()?, text()?);
         let end = body.len() - input.rest().len();
         let bytes = body.get(..end).filter(|bytes| bytes.len() <= MAX_CACHED_BYTES);
-        let too_long = || RequestRejection::unreadable("the texts before the arguments are too long");
+        let too_long = || RequestRejection::unreadable("the strings before the arguments are too long");
         let parameters = ParameterDescriptor::parse(&descriptor).map_err(RequestRejection::unreadable)?;
         Ok(RequestHead {
             bytes: bytes.ok_or_else(too_long)?.into(),

@@ -82,8 +82,8 @@ impl ErrorResponse {
     fn summary(&self) -> String {
         let first = self.text.as_deref().and_then(|text| text.lines().next());
         match first {
-            Some(first) => format!("refused with {}: {}", self.status, first.trim_end()),
-            None => format!("refused with {}", self.status),
+            Some(first) => format!("rejected with {}: {}", self.status, first.trim_end()),
+            None => format!("rejected with {}", self.status),
         }
     }
 }

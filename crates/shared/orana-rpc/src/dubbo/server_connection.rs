@@ -438,13 +438,13 @@ impl Future for ServerConnection {
             ReadOutcome::Drained => false,
             ReadOutcome::Backpressure => true,
             ReadOutcome::Invalid(reason) => {
-                tracing::debug!(peer = %this.peer, reason, "connection ended");
+                tracing::debug!(peer = %this.peer, reason, "connection closed");
                 this.state = ConnectionPhase::Draining(Arc::clone(&handle));
                 this.timer.as_mut().reset(Instant::now() + LINGER_TIMEOUT);
                 return this.drain(&handle, cx);
             }
             ReadOutcome::Closed(reason) => {
-                tracing::debug!(peer = %this.peer, reason, "connection ended");
+                tracing::debug!(peer = %this.peer, reason, "connection closed");
                 return this.disconnect(&handle, cx);
             }
         };
@@ -513,7 +513,8 @@ impl Future for ServerConnection {
                     let _ = handle.writer.write(FlushMode::Now, |out| put_heartbeat(0, out));
                 }
                 IdleAction::Close => {
-                    tracing::debug!(peer = %this.peer, "connection closed: the consumer does not answer heartbeats");
+                    tracing::debug!(peer = %this.peer, "connection closed: the consumer does not respond to \
+                                                        heartbeats");
                     handle.caller.mark_silent();
                     return this.abort(&handle, cx);
                 }

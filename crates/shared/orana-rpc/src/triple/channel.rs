@@ -275,7 +275,7 @@ async fn drive(open: OpenConnection, heartbeat: Duration) -> RpcError {
             Ok(()) => network_error("the provider closed the connection"),
             Err(error) => network_error(format!("the connection broke: {error}")).with_source(error),
         },
-        () = provider_gone(pings, heartbeat) => network_error("the provider answers no pings"),
+        () = provider_gone(pings, heartbeat) => network_error("the provider does not respond to pings"),
     }
 }
 

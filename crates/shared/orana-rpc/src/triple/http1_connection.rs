@@ -57,7 +57,7 @@ pub(crate) async fn serve_http1(shared: Arc<ServerState>, socket: AcceptedStream
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(%peer, %error, "HTTP/1.1 connection ended");
+        tracing::debug!(%peer, %error, "HTTP/1.1 connection closed");
     }
     shared.remove_connection(id);
 }

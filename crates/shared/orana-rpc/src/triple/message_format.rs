@@ -85,7 +85,7 @@ pub(super) fn unwrap_request(message: Bytes) -> Result<Bytes, RpcError> {
     match <[Bytes; 1]>::try_from(wrapper.args) {
         Ok([value]) => Ok(value),
         Err(values) => {
-            let message = format!("a message of a stream has {} values in place of one", values.len());
+            let message = format!("a message of a stream has {} values instead of one", values.len());
             Err(RpcError::from_status(GrpcStatus::INTERNAL, message))
         }
     }

@@ -93,7 +93,7 @@ async fn perform(
     if parts.headers.contains_key("origin") || parts.headers.get("sec-fetch-site").is_some_and(|site| site != "none") {
         return Err(HttpFailure::Status(
             StatusCode::FORBIDDEN,
-            "requests of web pages are refused".to_owned(),
+            "requests of web pages are rejected".to_owned(),
         ));
     }
     let head = RequestHead::read(parts, shared, Instant::now()).map_err(|error| match error.status() {
@@ -224,7 +224,7 @@ fn read_arguments(parts: &Parts, body: &[u8]) -> Result<JsonArguments, HttpFailu
     }
     let json = serde_json::from_slice(body);
     json.map(JsonArguments::Body).map_err(|error| {
-        let message = format!("the body is no valid JSON: {error}");
+        let message = format!("the body is not valid JSON: {error}");
         HttpFailure::Status(StatusCode::BAD_REQUEST, message)
     })
 }

@@ -238,7 +238,7 @@ fn check_reply(reply: RpcReply, kind: MethodKind) -> Result<(RpcReply, Option<Me
     }
     let message = match kind.has_response_stream() {
         true => "the service returned no stream of messages",
-        false => "the service returned a stream in place of a value",
+        false => "the service returned a stream instead of a value",
     };
     Err(RpcError::new(RpcErrorCode::Unknown, message))
 }

@@ -44,7 +44,7 @@ impl ResponseReader {
             check_status(&head.headers)?;
         }
         if !header("content-type").is_some_and(|kind| kind.starts_with("application/grpc")) {
-            let message = format!("the provider answered with HTTP {} and no gRPC response", head.status);
+            let message = format!("the provider responded with HTTP {} and no gRPC response", head.status);
             return Err(RpcError::from_status(
                 triple::status_of_http(head.status.as_u16()),
                 message,

@@ -54,5 +54,5 @@ impl Stream for ServedMessages {
 
 /// The status of a call that did not end in time.
 pub(super) fn time_is_over() -> RpcError {
-    RpcError::from_status(GrpcStatus::DEADLINE_EXCEEDED, "the time of the call is over")
+    RpcError::from_status(GrpcStatus::DEADLINE_EXCEEDED, "the call deadline was exceeded")
 }

@@ -195,7 +195,7 @@ pub(crate) async fn serve_connection(
                     }
                 }
                 Some(Err(error)) => {
-                    tracing::debug!(%peer, %error, "HTTP/2 connection ended");
+                    tracing::debug!(%peer, %error, "HTTP/2 connection closed");
                     break;
                 }
                 None => break,
@@ -204,7 +204,7 @@ pub(crate) async fn serve_connection(
             () = &mut closing => connection.graceful_shutdown(),
             () = &mut closed_by_supervisor => break,
             () = &mut caller_gone => {
-                tracing::debug!(%peer, "the caller does not answer pings");
+                tracing::debug!(%peer, "the caller does not respond to pings");
                 break;
             }
         }

@@ -132,9 +132,9 @@ async fn invalid_arguments_are_reported_and_the_method_is_not_called() {
     let served = shop::serve().await;
     let invoker = served.invoker("").await;
     let error = invoker.invoke(&call("note", "I", &[&vec![7]])).await.unwrap_err();
-    let words = "refused with BAD_REQUEST: `org.example.Shop.note`";
+    let words = "rejected with BAD_REQUEST: `org.example.Shop.note`";
     assert!(
-        error.message().starts_with("refused with BAD_REQUEST: `note`"),
+        error.message().starts_with("rejected with BAD_REQUEST: `note`"),
         "{words} {error}"
     );
     assert!(
@@ -157,7 +157,7 @@ async fn unknown_services_and_methods_have_the_same_statuses_as_in_java() {
     assert!(
         error
             .message()
-            .starts_with("refused with SERVICE_ERROR: Not found exported service"),
+            .starts_with("rejected with SERVICE_ERROR: Not found exported service"),
         "{error}"
     );
     assert!(error.message().contains("g/org.example.Shop:1.0"), "{error}");
@@ -165,7 +165,7 @@ async fn unknown_services_and_methods_have_the_same_statuses_as_in_java() {
     assert!(
         error
             .message()
-            .starts_with("refused with BAD_REQUEST: Service not found"),
+            .starts_with("rejected with BAD_REQUEST: Service not found"),
         "{error}"
     );
     assert_eq!(error.code(), RpcErrorCode::Network);
@@ -176,7 +176,7 @@ async fn unknown_services_and_methods_have_the_same_statuses_as_in_java() {
     assert!(
         error
             .message()
-            .starts_with("refused with BAD_REQUEST: Service not found"),
+            .starts_with("rejected with BAD_REQUEST: Service not found"),
         "{error}"
     );
     assert_eq!(error.subject(), Some("org.example.Shop.echo"));
@@ -268,7 +268,7 @@ async fn a_wrong_token_is_rejected() {
         assert!(
             error
                 .message()
-                .starts_with("refused with SERVICE_ERROR: Invalid token!"),
+                .starts_with("rejected with SERVICE_ERROR: Invalid token!"),
             "{error}"
         );
     }
@@ -312,7 +312,10 @@ async fn a_rejection_by_a_filter_is_not_an_exception_of_the_service() {
     let error = shop::echo(&*shop::connect(port, "").await.unwrap(), "x")
         .await
         .unwrap_err();
-    assert_eq!(error.message(), "refused with SERVICE_ERROR: too many [limit-exceeded]");
+    assert_eq!(
+        error.message(),
+        "rejected with SERVICE_ERROR: too many [limit-exceeded]"
+    );
     assert!(error.retryable());
 }
 

@@ -72,7 +72,7 @@ async fn errors_of_json_calls_have_the_status_and_the_fields_of_java() {
         assert!(json["message"].as_str().unwrap().contains(text), "{body}");
     };
     refused(post(port, "nothing", "1").await, "404", "no method `nothing`");
-    refused(post(port, "echo", "{").await, "400", "no valid JSON");
+    refused(post(port, "echo", "{").await, "400", "not valid JSON");
     refused(post(port, "large", "[1,2,3]").await, "400", "got 3 arguments");
     refused(
         post(port, "throw", r#"["demo.SoldOut","none left"]"#).await,

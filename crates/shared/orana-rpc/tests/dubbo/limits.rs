@@ -30,7 +30,7 @@ async fn a_request_over_the_provider_limit_fails_only_itself() {
     assert!(
         error
             .message()
-            .starts_with("refused with BAD_REQUEST: Data length too large: 10"),
+            .starts_with("rejected with BAD_REQUEST: Data length too large: 10"),
         "{error}"
     );
     assert_eq!(shop::echo(&*invoker, "x").await.unwrap(), "x");
@@ -48,7 +48,7 @@ async fn a_result_over_the_limit_of_either_side_fails_only_its_call() {
     assert!(
         error
             .message()
-            .starts_with("refused with SERIALIZATION_ERROR: Data length too large"),
+            .starts_with("rejected with SERIALIZATION_ERROR: Data length too large"),
         "{error}"
     );
     let narrow = served.invoker("payload=1000").await;
@@ -77,7 +77,7 @@ async fn calls_over_the_concurrency_limit_are_rejected() {
     assert!(
         error
             .message()
-            .starts_with("refused with SERVER_THREADPOOL_EXHAUSTED: 2 calls"),
+            .starts_with("rejected with SERVER_THREADPOOL_EXHAUSTED: 2 calls"),
         "{error}"
     );
     assert!(error.retryable());

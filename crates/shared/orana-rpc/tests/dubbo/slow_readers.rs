@@ -29,7 +29,7 @@ async fn buffered_requests_wait_until_the_consumer_reads_responses() {
     assert!(performed() < 100, "{} responses were created", performed());
     let mut answered = HashSet::new();
     for _ in 0..CALLS {
-        let (header, _) = wire.frame().await.expect("an answer");
+        let (header, _) = wire.frame().await.expect("a response");
         assert!((0..CALLS).contains(&header.id) && answered.insert(header.id));
     }
     wire.send(&request(CALLS, "echo", "x")).await;

@@ -72,7 +72,7 @@ async fn a_partially_received_request_is_served_during_shutdown() {
         wire.send(part).await;
     }
     loop {
-        let (header, _) = wire.frame().await.expect("an answer");
+        let (header, _) = wire.frame().await.expect("a response");
         if !header.event {
             assert_eq!(header.id, 7);
             break;

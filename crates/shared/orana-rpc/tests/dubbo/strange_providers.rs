@@ -146,7 +146,7 @@ async fn a_response_in_another_serialization_fails_only_its_call() {
     refusal.extend_from_slice(&[0, 0, 0, 6, 0, 0, 0, 2, 0x4a, b'R']);
     wire.send(&refusal).await;
     let error = waiting.await.unwrap().unwrap_err();
-    assert!(error.message().starts_with("refused with SERVICE_ERROR"), "{error}");
+    assert!(error.message().starts_with("rejected with SERVICE_ERROR"), "{error}");
 }
 
 #[tokio::test]
@@ -294,7 +294,10 @@ async fn a_silent_provider_is_detected_long_before_the_next_heartbeat() {
     echo(&invoker).await.unwrap().unwrap_err();
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Network);
-    assert_eq!(error.message(), "the provider answered neither heartbeats nor calls");
+    assert_eq!(
+        error.message(),
+        "the provider responded to neither heartbeats nor calls"
+    );
 }
 
 #[tokio::test]
@@ -345,7 +348,7 @@ async fn a_provider_that_answers_only_heartbeats_gets_single_calls_with_delays()
     let error = echo(&invoker).await.unwrap().unwrap_err();
     assert_eq!(
         error.message(),
-        "the provider answers heartbeats but no calls, 3 timeouts in a row"
+        "the provider responds to heartbeats but not to calls, 3 timeouts in a row"
     );
     // A single call shows that the provider still does not respond.
     let given_up = Instant::now();

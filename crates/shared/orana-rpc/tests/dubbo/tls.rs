@@ -99,6 +99,6 @@ async fn http2_is_served_to_a_client_without_alpn() {
     let (response, _) = sender.send_request(request.body(()).unwrap(), true).unwrap();
     tokio::select! {
         response = response => assert_eq!(response.unwrap().status(), 200),
-        ended = connection => panic!("the connection ended: {ended:?}"),
+        ended = connection => panic!("the connection closed: {ended:?}"),
     }
 }

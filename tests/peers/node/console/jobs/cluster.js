@@ -14,7 +14,7 @@ module.exports = {
   async 'see whether the registry is well'(operator, shop) {
     await shop.eventually(async () => assert.ok((await shop.api('GET', '/v1/centre/history')).samples.length));
     await operator.go('Cluster');
-    await operator.sees('This server is up', 'Leader', 'Requests per second', 'Commit time, p99', 'Push delay, p99');
+    await operator.sees('This server is up', 'Leader', 'Requests per second', 'Commit latency, p99', 'Push delay, p99');
     await operator.sees(/of the limit of/, 'There is no backup yet');
     const shown = operator.main.locator('.member dt:text-is("Clients") + dd');
     await shop.eventually(async () => {
@@ -26,7 +26,7 @@ module.exports = {
       assert.equal(Number(await shown.innerText()), clients);
     });
     await operator.open('All checks');
-    await operator.sees('The loss of one machine stops all writes.', 'Run three members.');
+    await operator.sees('The loss of one host stops all writes.', 'Run three members.');
   },
 
   async 'find a client and what it holds'(operator, shop) {
@@ -37,7 +37,7 @@ module.exports = {
     const rows = operator.main.locator('tbody tr');
     await shop.eventually(async () => assert.equal(await rows.count(), 1));
     await operator.open(new RegExp(host), rows);
-    await operator.sees('It has the newest version of all that it follows.', 'Listens to', 'Up to date');
+    await operator.sees('All of its subscriptions are up to date.', 'Listens to', 'Up to date');
     await operator.open('payment-service.yaml');
     assert.match(operator.page.url(), /\/configs\/public\/SHOP\/payment-service.yaml/);
   },
@@ -50,7 +50,7 @@ module.exports = {
     for (const name of PROVIDERS.split('/').slice(1)) await operator.open(new RegExp(`^\\s*${name}\\s`), outline);
     assert.equal(await outline.locator('[aria-current] + ul > li > a').count(), hosts.length);
     await operator.open(new RegExp(`://${address}`), outline);
-    await operator.sees('Ephemeral', 'Name, decoded', 'stock-service', 'All rights');
+    await operator.sees('Ephemeral', 'Decoded name', 'stock-service', 'All permissions');
     await operator.open(/\d/, operator.main.locator('dt:text-is("Owner") + dd'));
     await operator.sees('Registers', 'com.shop.StockService', address);
   },

@@ -17,7 +17,7 @@ async function openConfig(operator, namespace, key) {
 }
 
 async function write(operator, key, text) {
-  await operator.type(`Text of ${key}`, text);
+  await operator.type(`Content of ${key}`, text);
   await operator.sees('Draft, saved at');
 }
 
@@ -38,11 +38,11 @@ module.exports = {
       await operator.open('New configuration');
       await operator.type('Data ID', 'refund.yaml');
       await operator.type('Group', 'SHOP');
-      await operator.confirm('Write the text');
+      await operator.confirm('Edit content');
       await write(operator, 'refund.yaml', `stage: ${tenant || 'public'}\n`);
       await operator.type('Tags', 'refunds');
       await operator.open('Review and publish');
-      await operator.sees(namespace, 'The text is valid YAML');
+      await operator.sees(namespace, 'The content is valid YAML');
       await operator.confirm('Publish');
       await operator.sees('is live');
     }
@@ -127,23 +127,23 @@ module.exports = {
     await operator.open('Edit');
     await write(operator, PAYMENT, gray);
     await operator.open('Review and publish');
-    await operator.open('Start a gray release instead');
+    await operator.open('Start a canary release instead');
     await operator.select(other);
-    await operator.open('Start the gray release');
+    await operator.open('Start canary release');
     await operator.sees('1 client will receive this');
-    await operator.confirm('Start the gray release');
-    await operator.sees('1 of 3 clients has the gray text');
+    await operator.confirm('Start canary release');
+    await operator.sees('1 of 3 clients has the canary content');
     await haveGrayText(shop, '', [other]);
     assert.equal(await served(shop, '', PAYMENT), before);
-    await operator.open('Stop the gray release');
-    await operator.confirm('Stop the gray release');
+    await operator.open('Stop canary release');
+    await operator.confirm('Stop canary release');
     await haveGrayText(shop, '', []);
 
-    await operator.open(/^\s*Gray release/);
+    await operator.open(/^\s*Canary release/);
     await operator.check('By label');
     await operator.type('Label', 'zone=canary');
-    await operator.open('Start the gray release');
-    await operator.confirm('Start the gray release');
+    await operator.open('Start canary release');
+    await operator.confirm('Start canary release');
     await haveGrayText(shop, '', [canary]);
     await operator.open('Review and publish to all');
     await operator.confirm('Publish to 2 clients');
@@ -155,7 +155,7 @@ module.exports = {
   async 'indent with the keyboard, and find the draft again'(operator) {
     await openConfig(operator, 'staging', 'order-service.yaml');
     await operator.open('Edit');
-    await operator.type('Text of order-service.yaml', 'order:');
+    await operator.type('Content of order-service.yaml', 'order:');
     for (const key of ['Enter', 'a', ':', 'Enter', 'Shift+Tab', 'Tab', 'b']) await operator.page.keyboard.press(key);
     await operator.sees('Draft, saved at');
     await operator.go('Configurations');
@@ -164,6 +164,6 @@ module.exports = {
     await operator.open('Open your draft');
     assert.equal(await operator.main.locator('textarea').inputValue(), 'order:\n  a:\n    b');
     assert.equal(await operator.main.locator('.sheet .name').first().textContent(), 'order');
-    await operator.open('Discard the draft');
+    await operator.open('Discard draft');
   },
 };

@@ -53,9 +53,9 @@ module.exports = {
     await operator.sees(`${consumers.total} of ${consumers.total}`);
     assert.deepEqual(await stockProviders(shop), others);
     await operator.inspect(operator.page);
-    await operator.open('Bring back');
-    await operator.confirm('Bring back');
-    await operator.sees('Takes calls', 'Brought back');
+    await operator.open('Undrain');
+    await operator.confirm('Undrain');
+    await operator.sees('Serving', 'Undrained');
     assert.deepEqual(await stockProviders(shop), [address, ...others]);
   },
   async 'drain a host in one namespace'(operator, shop) {
@@ -67,8 +67,8 @@ module.exports = {
     await operator.confirm('Drain');
     await operator.sees('Consumers have the new list');
     assert.deepEqual(await searchCounts(shop), [3, 2, 3]);
-    await operator.open('Bring back');
-    await operator.confirm('Bring back');
+    await operator.open('Undrain');
+    await operator.confirm('Undrain');
     assert.deepEqual(await searchCounts(shop), [3, 3, 3]);
   },
   async 'learn why and when an instance vanished'(operator, shop) {
@@ -108,7 +108,7 @@ module.exports = {
     await operator.type('Attachments', 'user=ada');
     await operator.choose('Instance', address);
     await operator.open('Call');
-    await operator.sees(`${address} answered in`, /^false$/);
+    await operator.sees(`${address} responded in`, /^false$/);
     await operator.inspect(operator.page);
   },
   async 'list applications and their Dubbo versions'(operator, shop) {
@@ -159,7 +159,7 @@ module.exports = {
       ? operator.open('Add an instance') : operator.menu('Add an instance'));
     await operator.type('Address', address);
     await operator.type('Weight', '2.5');
-    await operator.confirm('Add the instance');
+    await operator.confirm('Add instance');
     await operator.sees('Persistent, via Nacos', 'TCP');
     const added = (await listed(shop, 'staging', 'mall-search')).find(host => addressOf(host) === address);
     assert.deepEqual([added.ephemeral, added.healthy, added.weight], [false, true, 2.5]);

@@ -16,7 +16,7 @@ module.exports = {
   async 'read the verdict, and see what its action would do'(operator, shop) {
     const { services, healthy_services } = await shop.api('GET', '/v1/now?namespace=public');
     await operator.sees('cart-service cannot call StockService.', `${healthy_services} of ${services} services`, 'east-2');
-    await operator.open('Undo the rule');
+    await operator.open('Undo rule');
     await operator.sees('production', 'cart-service');
     await operator.inspect(operator.page);
   },
@@ -25,7 +25,7 @@ module.exports = {
     const operator = new Operator(await context.newPage(), false);
     const stock = async () => (await shop.api('GET', '/v1/services/com.shop.StockService::')).state;
     await operator.page.goto('/');
-    await operator.open('Undo the rule');
+    await operator.open('Undo rule');
     await operator.confirm();
     assert.equal(await stock(), 'ok');
     await operator.open('Undo');
@@ -55,7 +55,7 @@ module.exports = {
   async 'see a new problem without loading the page'(operator, shop) {
     const instance = { serviceName: 'ledger', ip: '127.0.0.1', port: 9, enabled: false, ephemeral: false };
     await shop.nacos('POST', 'ns/instance', instance);
-    await operator.sees('No instance takes calls');
+    await operator.sees('No instance is serving');
     await shop.nacos('DELETE', 'ns/instance', instance);
   },
 };

@@ -31,7 +31,7 @@ module.exports = {
       const serviceName = 'providers:com.shop.StockService::';
       const { hosts } = await shop.nacos('GET', 'ns/instance/list', { serviceName, namespaceId: namespace });
       assert.equal(hosts.length, 3);
-      await operator.sees('3 of 3 take calls', 'stock-service', 'order-service', ...hosts.map(({ ip, port }) => `${ip}:${port}`));
+      await operator.sees('3 of 3 are serving', 'stock-service', 'order-service', ...hosts.map(({ ip, port }) => `${ip}:${port}`));
     }
     await openService(operator, 'OrderService', 'dev');
     await operator.open(/StockService/, operator.main.locator('.graph'));
@@ -46,25 +46,25 @@ module.exports = {
     await operator.sees(/from cart-service finds no provider/, 'region = east-2');
     await operator.open('Routes of StockService');
     await operator.sees('No provider', '3 providers');
-    await operator.confirm('Switch off');
-    await operator.sees('Healthy', 'Switched off');
+    await operator.confirm('Disable');
+    await operator.sees('Healthy', 'Disabled');
     assert.match(await ruleOfClients(shop, 'condition-router', ''), /enabled: false/);
 
     await operator.open('Routes of StockService');
     await operator.check('I accept that');
-    await operator.confirm('Switch on');
+    await operator.confirm('Enable');
     await operator.sees('Blocked by a rule');
   },
-  async 'change a time-out and undo it'(operator, shop) {
+  async 'change a timeout and undo it'(operator, shop) {
     await openService(operator, 'StockService', 'staging');
     await operator.open('Add a rule');
-    await operator.sees(/Now: /);
+    await operator.sees(/Currently: /);
     await operator.choose('Method', 'reserve');
-    await operator.type('Time-out in milliseconds', '2500');
-    await operator.sees('time-out 2.5 s', 'order-service');
+    await operator.type('Timeout in milliseconds', '2500');
+    await operator.sees('timeout 2.5 s', 'order-service');
     await operator.type('Reason', 'slow database');
     await operator.confirm('Publish');
-    await operator.sees('Calls of reserve time out after 2.5 s');
+    await operator.sees('Calls to reserve time out after 2.5 s');
     assert.match(await ruleOfClients(shop, 'configurators', 'staging'), /reserve.timeout: 2500/);
     assert.equal(await ruleOfClients(shop, 'configurators', ''), '');
     await undo(operator);
@@ -75,7 +75,7 @@ module.exports = {
     await operator.open('Add a rule');
     await operator.open('Share');
     await operator.choose('Instances with a parameter', 'revision = 2.4.0 (1 instance)');
-    await operator.type('Percent of the calls', '10');
+    await operator.type('Percentage of calls', '10');
     await operator.sees('Share after the change', '45 %');
     await operator.confirm('Publish');
     await operator.sees('10 % of the calls go to revision = 2.4.0', 'by a rule');
@@ -88,7 +88,7 @@ module.exports = {
     await operator.open('Edit');
     await operator.check('Remove the share');
     await operator.confirm('Publish');
-    await operator.sees('No rule changes the calls');
+    await operator.sees('No rules apply to this service');
   },
   async 'compare two instances'(operator, shop) {
     const { instances } = await shop.api('GET', `${STOCK}/instances`);

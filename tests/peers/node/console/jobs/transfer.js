@@ -26,10 +26,10 @@ module.exports = {
     await operator.go('Namespaces');
     await operator.open('New namespace');
     await operator.type('Name', 'Load tests');
-    await operator.type('Id', 'load tests');
+    await operator.type('ID', 'load tests');
     await operator.confirm('Create');
     await operator.sees('letters, digits, hyphens and underscores');
-    await operator.type('Id', 'load');
+    await operator.type('ID', 'load');
     await operator.confirm('Create');
     await operator.open('Edit', rowOf(operator, 'Load tests'));
     await operator.type('Name', '压测');
@@ -57,7 +57,7 @@ module.exports = {
       await operator.go('Configurations');
       await operator.select(KEY);
       await operator.open(/Clone to/);
-      await operator.choose('To the namespace', 'cloned');
+      await operator.choose('Target namespace', 'cloned');
       await operator.confirm('Preview');
       await operator.sees('1 new, 0 changed', 'No running client is affected.');
       await operator.confirm('Create 1');

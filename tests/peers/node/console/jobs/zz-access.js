@@ -9,19 +9,19 @@ const statusWith = async (shop, path, authorization) => (await fetch(shop.consol
 module.exports = {
   async 'create the administrator, a user and a token'(operator, shop) {
     await operator.go('Access');
-    await operator.open('Create the administrator');
+    await operator.open('Create administrator');
     await operator.type('Setup secret', shop.setupSecret);
     await operator.type('Name', 'ada');
     await operator.type('Password', PASSWORD);
-    await operator.open('Create the administrator');
+    await operator.open('Create administrator');
     await operator.sees('You are logged in as');
 
     await operator.open('New user');
     await operator.type('Name', 'bob');
     await operator.type('Password', PASSWORD);
     await operator.check(/^Operator/);
-    await operator.type('Limit to', 'namespace:dev');
-    await operator.confirm('Create the user');
+    await operator.type('Scopes', 'namespace:dev');
+    await operator.confirm('Create user');
     await operator.sees('namespace:dev');
     const bob = `Basic ${btoa(`bob:${PASSWORD}`)}`;
     assert.equal(await statusWith(shop, '/v1/configs/dev/SHOP/order-service.yaml', bob), 200);
@@ -30,13 +30,13 @@ module.exports = {
     await operator.open('Tokens');
     await operator.open('New token');
     await operator.type('Name', 'ci');
-    await operator.confirm('Create the token');
+    await operator.confirm('Create token');
     const token = `Bearer ${await operator.main.locator('.notice + .code pre').innerText()}`;
     assert.equal(await statusWith(shop, '/v1/services', token), 200);
     await operator.open('All tokens');
-    await operator.menu('Revoke the token');
-    await operator.confirm('Revoke the token');
-    await operator.sees('There is no token');
+    await operator.menu('Revoke token');
+    await operator.confirm('Revoke token');
+    await operator.sees('No tokens yet');
     assert.equal(await statusWith(shop, '/v1/services', token), 401);
   },
 };

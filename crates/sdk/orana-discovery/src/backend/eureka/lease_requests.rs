@@ -66,7 +66,7 @@ async fn send(api: &EurekaApi, request: LeaseRequest) -> Result<LeaseResult, Eur
 pub(super) fn log_lost(instance: &InstanceInfo) {
     tracing::warn!(
         instance = instance.instance_id,
-        "the registry has lost a registration of this program; registering it again"
+        "the registry has lost a registration of this application; registering it again"
     );
 }
 

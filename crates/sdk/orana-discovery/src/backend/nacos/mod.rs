@@ -70,7 +70,7 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
             "unknown",
             "name of the application in the server's lists of clients",
         ),
-        parameter("backup", "", "further servers: HOST:PORT,HOST:PORT"),
+        parameter("backup", "", "additional servers: HOST:PORT,HOST:PORT"),
         parameter("contextPath", "nacos", "context path of the HTTP API"),
         parameter("group", "DEFAULT_GROUP", "Nacos group of the services"),
         parameter(
@@ -81,12 +81,12 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
         parameter(
             "labels",
             "",
-            "labels that a gray release can select: KEY=VALUE,KEY=VALUE",
+            "labels that a canary release can select: KEY=VALUE,KEY=VALUE",
         ),
         parameter(
             "local-address",
             "",
-            "IP address of this machine from which the client connects",
+            "IP address of this host from which the client connects",
         ),
         parameter(
             "lookup-interval",

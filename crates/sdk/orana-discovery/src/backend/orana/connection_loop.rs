@@ -129,7 +129,7 @@ impl OranaClient {
                 match within(limit, self.send(&change)).await {
                     Ok(()) => unconfirmed.mark_repeated(&change, self.number),
                     Err(failure) if matches!(failure.kind, RegistryErrorKind::Invalid | RegistryErrorKind::Refused) => {
-                        tracing::warn!(?change, reason = failure.reason, "the server refuses a repeated change");
+                        tracing::warn!(?change, reason = failure.reason, "the server rejects a repeated change");
                         unconfirmed.remove(&change);
                     }
                     // The renewals find out whether the connection or the lease is lost.
@@ -173,7 +173,7 @@ impl OranaClient {
             tracing::warn!(
                 registry = %self.connection.server,
                 count,
-                "another client has removed a registration of this program; registering it again"
+                "another client has removed a registration of this application; registering it again"
             );
         }
     }

@@ -48,7 +48,7 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
     product: "`orana server` over its HTTP API",
     port: Some(7710),
     parameters: &[
-        parameter("backup", "", "further members of the cluster: HOST:PORT,HOST:PORT"),
+        parameter("backup", "", "additional members of the cluster: HOST:PORT,HOST:PORT"),
         parameter(
             "group",
             "dubbo",

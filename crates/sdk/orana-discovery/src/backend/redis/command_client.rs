@@ -72,7 +72,7 @@ impl RedisCommandClient {
         let clock = replies
             .next()
             .and_then(|reply| ServerClock::from_reply(&reply, sent_at));
-        self.clock = clock.ok_or_else(|| RedisConnectionError::new("the server does not reply to `TIME` any more"))?;
+        self.clock = clock.ok_or_else(|| RedisConnectionError::new("the server does not reply to `TIME` anymore"))?;
         Ok((self.clock.time_at(sent_at), replies))
     }
 

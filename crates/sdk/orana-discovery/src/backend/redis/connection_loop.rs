@@ -104,7 +104,7 @@ impl SessionProtocol for RedisProtocol {
                 self.start_epoch();
                 tracing::warn!(
                     registry,
-                    "the server has none of our registrations any more; registering again"
+                    "the server has none of our registrations anymore; registering again"
                 );
                 "the server has lost our registrations".to_owned()
             }

@@ -47,7 +47,7 @@ pub(super) async fn follow_members(client: &ZooKeeperClient, members: &mut Vec<S
             Ok(read) => read,
             // The server can be too old, or the client may not read the node.
             Err(error) => {
-                tracing::debug!(%error, "cannot follow the members of the ensemble");
+                tracing::debug!(%error, "cannot track the members of the ensemble");
                 return;
             }
         };

@@ -75,7 +75,7 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
     product: "Apache ZooKeeper from 3.4 on, and `orana server`",
     port: Some(2181),
     parameters: &[
-        parameter("backup", "", "further servers of the ensemble: HOST:PORT,HOST:PORT"),
+        parameter("backup", "", "additional servers of the ensemble: HOST:PORT,HOST:PORT"),
         parameter("group", "dubbo", "root node of all services"),
         parameter(
             "password",
@@ -95,7 +95,7 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
         parameter(
             "zookeeper.ensemble.tracker",
             "true",
-            "follow the members of the ensemble, if they have declared addresses for clients",
+            "track the members of the ensemble, if they have declared addresses for clients",
         ),
     ],
 };

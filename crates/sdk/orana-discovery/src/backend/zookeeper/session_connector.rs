@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_REPLY_BYTES: usize = 256 << 20;
 
 /// The protocol has no reply for a client that is locked out, so the server only closes the connection.
-const AFTER_FAILED_LOGINS: &str = "after failed logins, a server may also refuse this address for a while: see its log";
+const AFTER_FAILED_LOGINS: &str = "after failed logins, a server may also reject this address for a while: see its log";
 
 /// The servers that a backend knows.
 pub(super) struct SessionConnector {

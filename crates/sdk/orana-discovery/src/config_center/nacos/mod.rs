@@ -39,7 +39,7 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
                 "unknown",
                 "name of the application in the server's lists of clients",
             ),
-            parameter("backup", "", "further servers: HOST:PORT,HOST:PORT"),
+            parameter("backup", "", "additional servers: HOST:PORT,HOST:PORT"),
             parameter("contextPath", "nacos", "context path of the HTTP API"),
             parameter(
                 "grpc-port-offset",
@@ -49,12 +49,12 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
             parameter(
                 "labels",
                 "",
-                "labels that a gray release can select: KEY=VALUE,KEY=VALUE",
+                "labels that a canary release can select: KEY=VALUE,KEY=VALUE",
             ),
             parameter(
                 "local-address",
                 "",
-                "IP address of this machine from which the client connects",
+                "IP address of this host from which the client connects",
             ),
             parameter(
                 "namespace",

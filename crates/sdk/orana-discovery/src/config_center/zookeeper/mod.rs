@@ -45,7 +45,7 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     check: crate::backend::zookeeper::ENTRY.check,
     description: BackendDescription {
         parameters: &[
-            parameter("backup", "", "further servers of the ensemble: HOST:PORT,HOST:PORT"),
+            parameter("backup", "", "additional servers of the ensemble: HOST:PORT,HOST:PORT"),
             parameter("namespace", "dubbo", "root node of all groups: /NAMESPACE/config"),
             parameter("password", "", "password for digest authentication"),
             parameter(
@@ -61,7 +61,7 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
             parameter(
                 "zookeeper.ensemble.tracker",
                 "true",
-                "follow the members of the ensemble, if they have declared addresses for clients",
+                "track the members of the ensemble, if they have declared addresses for clients",
             ),
         ],
         ..zookeeper::DESCRIPTION

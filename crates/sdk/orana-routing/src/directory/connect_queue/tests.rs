@@ -45,7 +45,7 @@ impl Connector for TestConnector {
             let host = url.host().unwrap();
             if self.0.unreachable.load(Ordering::Relaxed) || !(host.starts_with("up") || host.starts_with("slow")) {
                 sleep(CONNECT_TIMEOUT).await;
-                return Err(RpcError::new(RpcErrorCode::Network, "no answer"));
+                return Err(RpcError::new(RpcErrorCode::Network, "no response"));
             }
             if host.starts_with("slow") {
                 sleep(Duration::from_secs(5)).await;

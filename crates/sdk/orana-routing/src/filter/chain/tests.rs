@@ -144,7 +144,7 @@ fn a_filter_without_its_dependency_is_left_out() {
         .len()
     };
     let mut parts = FilterContext::default();
-    let always = "the filters for load reports and time-outs";
+    let always = "the filters for load reports and timeouts";
     assert_eq!(made(&parts), 2, "{always}");
     parts.metrics = Some(Metrics::new("shop"));
     parts.monitor = Some(Arc::default());

@@ -52,7 +52,7 @@ impl AccessLogFilter {
                 tracing::warn!(
                     path = value,
                     service = url.interface().unwrap_or_default(),
-                    "access log path ignored, lines go to the program log; \
+                    "access log path ignored, lines go to the application log; \
                      to use the path, call `Application::access_log_files`"
                 );
                 None

@@ -49,11 +49,11 @@ fn properties_beat_variables_which_beat_the_configuration_centre_code_and_files(
     assert_eq!(found(1), "2 (variable DUBBO_REFERENCE_ORG_EXAMPLE_GREETER_TIMEOUT)");
     assert_eq!(
         found(2),
-        "3 (configuration centre, dubbo.properties of the application, line 1: dubbo.reference.org.example.Greeter.timeout)"
+        "3 (config center, dubbo.properties of the application, line 1: dubbo.reference.org.example.Greeter.timeout)"
     );
     assert_eq!(
         found(3),
-        "4 (configuration centre, dubbo.properties of all applications, line 2: dubbo.reference.org.example.Greeter.timeout)"
+        "4 (config center, dubbo.properties of all applications, line 2: dubbo.reference.org.example.Greeter.timeout)"
     );
     assert_eq!(found(4), "5 (code)");
     assert_eq!(

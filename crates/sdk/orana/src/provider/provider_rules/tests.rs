@@ -86,7 +86,7 @@ fn an_invalid_rule_is_reported_once_and_the_previous_rule_stays() {
     let notes = rules.update(&change(RuleDocumentKind::ServiceOverrides, Some("configs: [ nonsense")));
     assert_eq!(notes.len(), 1, "{notes:?}");
     assert!(
-        notes[0].contains("demo.Hi::.configurators") && notes[0].contains("stays in force"),
+        notes[0].contains("demo.Hi::.configurators") && notes[0].contains("stays in effect"),
         "{notes:?}"
     );
     assert_eq!(weight(&rules), "3");
@@ -126,7 +126,7 @@ fn an_unreadable_document_leaves_the_previous_rule_in_force() {
     long.value.problem = Some("it is too long".into());
     assert!(
         rules.update(&long).is_empty(),
-        "the configuration centre has already logged a warning"
+        "the config center has already logged a warning"
     );
     assert_eq!(weight(&rules), "3");
 }

@@ -27,7 +27,7 @@ async fn conditions_of_a_program_narrow_the_result_of_the_operators_conditions()
     becomes(stock.reference(), Ok(&["east", "west"])).await;
     let explanation = stock.reference().explain("find", &["x".into()]).unwrap().to_string();
     assert!(
-        explanation.contains("(rule conditions of the program line 1)"),
+        explanation.contains("(rule conditions defined in code line 1)"),
         "{explanation}"
     );
     fleet.write(

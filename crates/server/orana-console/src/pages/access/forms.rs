@@ -44,7 +44,10 @@ fn check_role(request: &PageRequest) -> ApiResult<()> {
     if may_manage_accounts(request) {
         return Ok(());
     }
-    let cause = message!("administrator-needed", "only an administrator changes users and tokens");
+    let cause = message!(
+        "administrator-needed",
+        "only an administrator can manage users and tokens"
+    );
     Err(Problem::new(ProblemCode::Forbidden, cause).into())
 }
 

@@ -79,7 +79,7 @@ async fn start(request: &PageRequest, addresses: &[String], preview: &DrainPrevi
     if addresses.len() > 1 && !force && takes_last_provider(preview) {
         let cause = message!(
             "last-instance-unconfirmed",
-            "consumers would have no provider; tick the warning to go on"
+            "consumers would have no provider; confirm the warning to continue"
         );
         return Err(Problem::new(ProblemCode::LastInstance, cause).into());
     }

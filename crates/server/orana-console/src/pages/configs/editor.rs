@@ -305,7 +305,7 @@ async fn open_new(request: &PageRequest) -> PageResult {
     };
     for (field, value) in [("key", &name.key), ("group", &name.group)] {
         if matches!(value.as_str(), "" | "." | "..") || value.contains('/') {
-            let cause = message!("config-name-invalid", "a name must not be empty or have a slash");
+            let cause = message!("config-name-invalid", "a name must not be empty or contain a slash");
             return Err(Problem::invalid(field, cause).into());
         }
     }
@@ -313,7 +313,7 @@ async fn open_new(request: &PageRequest) -> PageResult {
     if config.stored.is_some() {
         let cause = message!(
             "config-exists",
-            "`{key}` exists already in this group",
+            "`{key}` already exists in this group",
             key = config.name.key
         );
         return Err(Problem::new(ProblemCode::Conflict, cause).into());

@@ -67,7 +67,7 @@ fn check_consent(request: &PageRequest, details: &InstanceDetails) -> ApiResult<
     if is_last(details) && !request.flag("force") {
         let cause = message!(
             "last-instance-unconfirmed",
-            "consumers would have no provider; tick the warning to go on"
+            "consumers would have no provider; confirm the warning to continue"
         );
         return Err(Problem::new(ProblemCode::LastInstance, cause).into());
     }

@@ -199,10 +199,10 @@ impl RaftEngine {
 fn describe_change_error(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> String {
     match error.api_error() {
         Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {
-            "another change of the members is not complete yet; try again in a moment".to_owned()
+            "another membership change is not complete yet; try again in a moment".to_owned()
         }
         Some(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
-            "the leader has changed or has lost its majority meanwhile; repeat the command".to_owned()
+            "the leader has changed or has lost quorum meanwhile; retry the command".to_owned()
         }
         _ => error.to_string(),
     }

@@ -238,7 +238,7 @@ impl WriterThread {
     fn try_write(&mut self, write: impl FnOnce(&SharedLog) -> io::Result<()>) -> io::Result<()> {
         if let Some(failure) = &self.failure {
             return Err(io::Error::other(format!(
-                "the log refuses writes after a failure: {failure}"
+                "the log rejects writes after a failure: {failure}"
             )));
         }
         let done = write(&self.shared);

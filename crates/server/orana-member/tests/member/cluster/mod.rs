@@ -325,7 +325,7 @@ fn a_lease_lives_while_any_member_renews_it() {
         follower
             .handle()
             .renew_lease(renewed, Instant::now())
-            .expect("a majority")
+            .expect("a quorum")
     );
     let silent = follower.lease(Duration::from_secs(4));
     let created = follower.propose(Some(silent), create("/silent", NodeLifetime::Ephemeral));
@@ -335,7 +335,7 @@ fn a_lease_lives_while_any_member_renews_it() {
             follower
                 .handle()
                 .renew_lease(renewed, Instant::now())
-                .expect("a majority")
+                .expect("a quorum")
         );
         !follower.has("/silent")
     });
@@ -451,7 +451,7 @@ fn without_a_majority_reads_continue_and_writes_return_with_it() {
     // Longer than the lease.
     std::thread::sleep(Duration::from_secs(4));
     assert!(members[leader].has("/lease"), "no lease ends without a majority");
-    eventually("writes are refused", || {
+    eventually("writes are rejected", || {
         members[leader].handle().check_writable().is_err()
     });
     let returned = &mut members[(leader + 1) % 3];

@@ -120,7 +120,8 @@ impl<'a> DocumentEditor<'a> {
         if !edit.added.is_empty() && (document.is_disabled() || has_other_key) {
             return Err(OperationError::conflict(message!(
                 "rule-ignored",
-                "cannot change `{key}`, because it is disabled, or its `key` is not `{inner_key}`; edit its text instead",
+                "cannot change `{key}`, because it is disabled, or its `key` is not `{inner_key}`; edit its content \
+                 instead",
                 key = key,
                 inner_key = inner_key
             )));

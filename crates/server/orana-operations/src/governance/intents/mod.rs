@@ -220,7 +220,7 @@ impl IntentPlanner<'_> {
         }
         self.warnings.push(message!(
             "intent-share-is-fixed",
-            "the share holds for the present instances; set it again after instances have come or gone"
+            "the traffic split applies to the current instances; set it again after instances are added or removed"
         ));
         let [chosen_weight, other_weight] = share_weights(percent, chosen.len(), others.len());
         let of_chosen = chosen.iter().map(|address| (address.clone(), chosen_weight));
@@ -335,7 +335,7 @@ impl IntentPlanner<'_> {
             if added.is_empty() {
                 return Err(OperationError::invalid(
                     "allow",
-                    message!("intent-no-hosts", "name hosts in `allow` or `deny`"),
+                    message!("intent-no-hosts", "specify hosts in `allow` or `deny`"),
                 ));
             }
         }

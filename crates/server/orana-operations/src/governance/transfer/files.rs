@@ -29,7 +29,7 @@ impl From<ArchiveError> for OperationError {
             ),
             ArchiveError::Metadata(reason) => message!(
                 "archive-metadata",
-                "the file `.metadata.yml` is wrong: {reason}",
+                "the file `.metadata.yml` is invalid: {reason}",
                 reason = reason
             ),
         };
@@ -115,7 +115,7 @@ pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
     if input.configs.is_empty() {
         let reason = message!(
             "archive-empty",
-            "no configuration was found; each must be a text file `GROUP/KEY`, without a folder around the groups"
+            "no configuration was found; each must be a text file `GROUP/KEY`, with no parent folder above the groups"
         );
         return Err(OperationError::invalid("archive", reason));
     }

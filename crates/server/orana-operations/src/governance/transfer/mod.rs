@@ -50,7 +50,7 @@ struct TransferRequest {
 fn too_large() -> OperationError {
     let cause = message!(
         "transfer-too-large",
-        "one transfer has at most {count} configurations and 10 MiB of text; take one group at a time",
+        "a transfer is limited to {count} configurations and 10 MiB of content; transfer one group at a time",
         count = MAX_CONFIGS
     );
     OperationError::new(ProblemCode::PayloadTooLarge, cause)
@@ -189,8 +189,8 @@ impl Operations {
         if terms.policy == ConflictPolicy::Abort && conflicts > 0 && !order.options.dry_run {
             return Err(OperationError::conflict(message!(
                 "transfer-aborted",
-                "nothing was written, because some configurations exist with other content ({count}); choose to skip \
-                 or to overwrite them",
+                "nothing was written, because some configurations exist with different content ({count}); choose to \
+                 skip or to overwrite them",
                 count = conflicts
             )));
         }

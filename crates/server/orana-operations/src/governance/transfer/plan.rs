@@ -155,7 +155,7 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
     }
     let cause = message!(
         "transfer-outdated",
-        "`{key}` was changed after the plan was made; look at the plan again",
+        "`{key}` was changed after the plan was made; load the plan again",
         key = incoming.id.shown_key()
     );
     Err(OperationError::new(ProblemCode::PreconditionFailed, cause))

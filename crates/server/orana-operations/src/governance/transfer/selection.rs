@@ -57,7 +57,7 @@ impl Selection {
     ) -> OperationResult<Selection> {
         let mut ids = match names {
             [] => visible_ids(snapshot, caller, namespace, group),
-            _ if group.is_some() => return Err(OperationError::field("group", "name either `group` or `configs`")),
+            _ if group.is_some() => return Err(OperationError::field("group", "specify either `group` or `configs`")),
             _ => {
                 let named = names.iter().map(|name| parse_name(namespace, name));
                 named.collect::<OperationResult<_>>()?

@@ -50,7 +50,7 @@ pub(super) fn add_process(registry: &mut Registry) {
     if let Some(limit) = getrlimit(Resource::Nofile).current {
         registry.register(
             "process_max_fds",
-            "Limit of the file descriptors",
+            "Maximum number of open file descriptors",
             ConstGauge::new(limit),
         );
     }
@@ -82,22 +82,24 @@ impl MetricsPage<'_> {
 
     pub(super) fn add_frontends(&mut self, server: &ConnectedFrontends, access: &AccessControl) {
         let connections = by_frontend(|frontend| count(server.connections(frontend)));
-        self.about("Open connections on the ports of a front-end. All on the HTTP port count for `http`")
+        self.about("Open connections on the ports of a protocol. All on the HTTP port count for `http`")
             .metric("frontend_connections", connections);
         let requests = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).requests));
-        self.about("Requests of clients, on whichever port. Probes and `/metrics` are left out")
+        self.about("Requests from clients, on any port. Probes and `/metrics` are excluded")
             .metric("frontend_requests", requests);
         let errors = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).errors));
-        self.about("Requests that were refused or have failed. A missing subject or a failed condition is no error")
-            .metric("frontend_errors", errors);
+        self.about(
+            "Requests that were rejected or have failed. A missing subject or a failed condition is not an error",
+        )
+        .metric("frontend_errors", errors);
         let pushes = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).pushes));
-        self.about("Watch events, lists and notices of changes, also as answers to long polls. Eureka has none")
+        self.about("Watch events, lists and change notifications, also as responses to long polls. Eureka has none")
             .metric("frontend_pushes", pushes);
         let delays = by_frontend(|frontend| ConstHistogram(server.traffic(frontend).push_delays));
         self.about("Time from a change at this member to its push, with the wait for further changes")
             .in_seconds("frontend_push_delay", delays);
         let logins = by_frontend(|frontend| ConstCounter::new(access.failed_logins(frontend)));
-        self.about("Passwords, tokens and tickets that were refused")
+        self.about("Passwords, API tokens and session tokens that were rejected")
             .metric("logins_failed", logins);
     }
 
@@ -111,10 +113,10 @@ impl MetricsPage<'_> {
         self.about("Sessions, connections, event streams, and hosts that have polled in the last 40 s")
             .metric("frontend_clients", clients);
         let subscribers = by_frontend(|frontend| count(follow_counts(frontend).filter(|count| *count > 0).count()));
-        self.about("Clients that follow a list, a configuration or a node")
+        self.about("Clients that watch a list, a configuration or a node")
             .metric("subscribers", subscribers);
         let subscriptions = by_frontend(|frontend| count(follow_counts(frontend).sum()));
-        self.about("Lists, configurations and nodes that clients follow")
+        self.about("Lists, configurations and nodes that clients watch")
             .metric("subscriptions", subscriptions);
     }
 
@@ -139,7 +141,7 @@ impl MetricsPage<'_> {
 
     pub(super) fn add_writes(&mut self, member: &MemberHandle) {
         let timings = member.timings();
-        self.about("Time of a flush of the log")
+        self.about("Log flush latency")
             .histogram("disk_flush_duration", timings.flushes.counts());
         self.about("For each batch of writes: time from the arrival of the oldest until this member applies it")
             .histogram("commit_duration", timings.commits.counts());
@@ -163,7 +165,7 @@ impl MetricsPage<'_> {
                 label: "certificate",
                 series: known.collect(),
             };
-            self.about("Time at which a certificate expires, since 1970. Absent without certificates")
+            self.about("Certificate expiration time, as a Unix timestamp. Absent without certificates")
                 .in_seconds("certificate_expiry_timestamp", times);
         }
         if let Some(backups) = &server.backups {
@@ -171,7 +173,7 @@ impl MetricsPage<'_> {
                 .gauge("scheduled_backup_failed", u64::from(backups.failure().is_some()));
         }
         if let Some(at) = server.member.clone_state().last_backup_at() {
-            self.about("Time of the latest backup of any member, since 1970. Absent before the first one")
+            self.about("Time of the latest backup of any member, as a Unix timestamp. Absent before the first one")
                 .seconds("last_backup_timestamp", at as f64 / 1_000.0);
             self.about("Time since the latest backup of any member. Absent before the first one")
                 .seconds("last_backup_age", (unix_ms() - at).max(0) as f64 / 1_000.0);

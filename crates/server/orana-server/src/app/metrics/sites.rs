@@ -39,9 +39,9 @@ impl MetricsPage<'_> {
         let is_up = gauge(|link| Some(f64::from(link.state == LinkState::Following)));
         self.about("1 while this site follows the one in the label `site`. Only the leader has the metrics of sites")
             .metric("site_link_up", is_up);
-        self.about("Time since the last answer of the other site")
+        self.about("Time since the last response of the other site")
             .in_seconds("site_link_age", gauge(|link| seconds(link.age_ms)));
-        self.about("Time that the latest answer took from the other site into the lists of this one")
+        self.about("Time that the latest response took from the other site into the lists of this one")
             .in_seconds("site_link_lag", gauge(|link| seconds(link.lag_ms)));
         self.about("Instances of the other site of which this one has a copy")
             .metric("site_copies", gauge(|link| Some(link.instance_count as f64)));

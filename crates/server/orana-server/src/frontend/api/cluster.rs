@@ -117,7 +117,8 @@ async fn wait_for_vote(member: &MemberHandle, learner: MemberId) -> Result<(), A
     };
     tokio::time::timeout(VOTE_TIMEOUT, waiting).await.map_err(|_| {
         conflict(format!(
-            "member {learner} has no vote after {VOTE_TIMEOUT:?}; `orana cluster` shows whether it receives the log"
+            "member {learner} is still not a voter after {VOTE_TIMEOUT:?}; `orana cluster` shows whether it receives \
+             the log"
         ))
     })
 }
@@ -184,7 +185,7 @@ fn parse_id(text: &str) -> Result<MemberId, ApiError> {
         Ok(id) if text.bytes().all(|byte| byte.is_ascii_hexdigit()) => Ok(MemberId(id)),
         _ => Err(ApiError::new(
             StatusCode::BAD_REQUEST,
-            format!("`{}` is no id of a member", text.escape_debug()),
+            format!("`{}` is not a member ID", text.escape_debug()),
         )),
     }
 }

@@ -51,7 +51,7 @@ enum CopyOutcome {
 )]
 pub(super) async fn copy(server: InstanceServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
     let request: CopyRequest = serde_json::from_slice(&read_body(body).await?).map_err(|error| {
-        let detail = format!("the body is no list of copies: {error}");
+        let detail = format!("the body is not a list of copies: {error}");
         ApiError::new(StatusCode::BAD_REQUEST, detail)
     })?;
     let lease = LeaseToken::from_field(&request.lease)?.find(&server).await?;
@@ -100,7 +100,7 @@ impl CopyTranslators {
     fn translate(&self, copy: &RegistrationCopy, lease: LeaseId) -> Result<NewRegistration, String> {
         match copy {
             RegistrationCopy::ZooKeeper { path, data } => node_registration(path, data, lease)
-                .ok_or_else(|| "the node is no registration of an instance".to_owned()),
+                .ok_or_else(|| "the node is not a registration of an instance".to_owned()),
             RegistrationCopy::Nacos {
                 namespace,
                 service,
@@ -150,7 +150,7 @@ fn journal_source(source: PathName) -> Result<String, ApiError> {
     operation_id = "read_import_journal",
     params(("source" = String, Path)),
     responses(
-        (status = 200, description = "The journal.", body = BinaryBody, content_type = "application/octet-stream"),
+        (status = 200, description = "The checkpoint.", body = BinaryBody, content_type = "application/octet-stream"),
     ),
 )]
 pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
@@ -173,7 +173,7 @@ pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Re
     operation_id = "write_import_journal",
     params(("source" = String, Path)),
     request_body(content = BinaryBody, content_type = "application/octet-stream"),
-    responses((status = 204, description = "The journal was written.")),
+    responses((status = 204, description = "The checkpoint was written.")),
 )]
 pub(super) async fn write_journal(
     server: InstanceServer,

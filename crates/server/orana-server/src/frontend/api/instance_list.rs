@@ -65,7 +65,7 @@ pub(super) async fn list(
         Some(revision) => Some(
             revision
                 .parse::<i64>()
-                .map_err(|_| ApiError::field("revision", "expected the number from an earlier answer"))?,
+                .map_err(|_| ApiError::field("revision", "expected the number from an earlier response"))?,
         ),
         None => known_revision(&headers),
     };

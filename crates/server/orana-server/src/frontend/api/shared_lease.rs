@@ -102,7 +102,7 @@ impl LeaseToken {
 }
 
 fn unknown_lease() -> ApiError {
-    ApiError::not_found("the lease does not exist any more; request a new one and register again")
+    ApiError::not_found("the lease does not exist anymore; request a new one and register again")
 }
 
 /// Whether a minority has granted a lease that exists.
@@ -212,12 +212,15 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
         b"" => parse_ttl(None)?,
         body => {
             let fields: Map<String, Value> = serde_json::from_slice(body).map_err(|error| {
-                ApiError::new(StatusCode::BAD_REQUEST, format!("the body is no JSON object: {error}"))
+                ApiError::new(
+                    StatusCode::BAD_REQUEST,
+                    format!("the body is not a JSON object: {error}"),
+                )
             })?;
             match fields.get("ttl") {
                 None | Some(Value::Null) => parse_ttl(None)?,
                 Some(Value::String(ttl)) => parse_ttl(Some(ttl))?,
-                Some(_) => return Err(ApiError::field("ttl", "expected a text")),
+                Some(_) => return Err(ApiError::field("ttl", "expected a string")),
             }
         }
     };
@@ -263,7 +266,7 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
         description = "The lease was renewed.",
         headers(
             ("orana-instances" = u32, description = "The number of instances that the lease owns."),
-            ("orana-provisional" = bool, description = "Present while the member has no majority."),
+            ("orana-provisional" = bool, description = "Present while the member has lost quorum."),
         ),
     )),
 )]
@@ -296,7 +299,7 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
     path = "/v1/leases/{lease}",
     operation_id = "revoke_lease",
     params(("lease" = String, Path)),
-    responses((status = 204, description = "The lease has ended.")),
+    responses((status = 204, description = "The lease was revoked.")),
 )]
 pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
     let lease = token_in(path)?.find_to_end(&server).await?;
@@ -310,7 +313,7 @@ pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<St
 type LeasePath = Result<Path<String>, PathRejection>;
 
 fn token_in(path: LeasePath) -> Result<LeaseToken, ApiError> {
-    LeaseToken::parse(&decode_path(path)?).ok_or_else(|| ApiError::field("lease", "this is no lease"))
+    LeaseToken::parse(&decode_path(path)?).ok_or_else(|| ApiError::field("lease", "this is not a lease"))
 }
 
 #[cfg(test)]

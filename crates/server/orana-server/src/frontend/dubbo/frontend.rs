@@ -108,7 +108,7 @@ impl DubboFrontend {
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         let all = async { while tasks.join_next().await.is_some() {} };
         if tokio::time::timeout(timeout, all).await.is_err() {
-            tracing::warn!("some `dubbo://` sessions did not end in time; they are aborted");
+            tracing::warn!("some `dubbo://` sessions did not close in time; they are aborted");
         }
     }
 

@@ -156,7 +156,7 @@ impl Service for RegistryService {
                 stats.refused.fetch_add(1, Relaxed);
                 if let Some(peer) = Context::current().and_then(|context| context.caller()) {
                     self.frontend
-                        .log_client_error(peer, format_args!("request refused: {error}"));
+                        .log_client_error(peer, format_args!("request rejected: {error}"));
                 }
             }
             result

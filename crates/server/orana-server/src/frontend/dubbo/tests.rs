@@ -63,7 +63,7 @@ fn url(text: &str) -> ServiceUrl {
 async fn eventually(what: &str, mut check: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !check() {
-        assert!(Instant::now() < deadline, "time-out while waiting until {what}");
+        assert!(Instant::now() < deadline, "timeout while waiting until {what}");
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
@@ -98,7 +98,7 @@ async fn a_rejected_list_is_delivered_again() {
     let session = converse(&frontend);
     let subscriber = Subscriber::default();
     // The error of a Java client without a free thread.
-    let busy = RpcError::new(RpcErrorCode::Network, "refused with 100");
+    let busy = RpcError::new(RpcErrorCode::Network, "rejected with 100");
     subscriber.errors.lock().push(busy);
     let received = || subscriber.received.lock().clone();
     let query = url("consumer://h/a.B?category=providers");

@@ -110,7 +110,7 @@ impl ClientConnection {
         };
         // The protocol has only a code for the client.
         checked
-            .inspect_err(|denial| self.log_client_error(format_args!("request refused: {denial}")))
+            .inspect_err(|denial| self.log_client_error(format_args!("request rejected: {denial}")))
             .is_ok()
     }
 
@@ -273,7 +273,8 @@ impl ZooKeeperFrontend {
             if self.member.find_lease(lease).is_none() {
                 self.session_accounts.lock().remove(&lease);
             } else if caller.has_lost_account() && self.member.has_majority() {
-                tracing::info!(session = %lease, account = caller.name(), "session ends with its account or password");
+                tracing::info!(session = %lease, account = caller.name(), "session closed because its account or \
+                                                                           password changed");
                 self.member
                     .submit_and_forget(Command::of_server(CommandAction::Revoke(lease)));
             }

@@ -378,7 +378,7 @@ mod tests {
             Some(Vec::new())
         );
         assert_eq!(siblings("/services/shop/h:1", 1, true), Some(Vec::new()));
-        assert_eq!(siblings(provider, 1, false), None, "switched off");
+        assert_eq!(siblings(provider, 1, false), None, "disabled");
         assert_eq!(siblings(provider, 0, true), None, "persistent");
         assert_eq!(siblings(provider, 3, true), None, "sequential");
         assert_eq!(siblings("/locks/a.B/u", 1, true), None, "not a registry");

@@ -505,9 +505,7 @@ impl ConnectionTask {
                 error.to_string()
             }
             CloseReason::LimitExceeded(what) => what.to_owned(),
-            CloseReason::Unconfirmed => {
-                "its session may hold a lock, and no majority of the members confirms it".to_owned()
-            }
+            CloseReason::Unconfirmed => "its session may hold a lock, and no quorum confirms it".to_owned(),
             CloseReason::Aborted if overflowed => {
                 format!(
                     "more than {} bytes (`max-out-queue-bytes`) were queued for it, or its reply did not fit into \

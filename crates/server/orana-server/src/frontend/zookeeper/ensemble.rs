@@ -167,11 +167,7 @@ mod tests {
         assert_eq!(words("follower", true), ("follower", "following - broadcast"));
         assert_eq!(words("learner", true), ("observer", "observing - broadcast"));
         for role in ["leader", "follower", "candidate", "learner"] {
-            assert_eq!(
-                words(role, false),
-                ("read-only", "looking"),
-                "{role} without a majority"
-            );
+            assert_eq!(words(role, false), ("read-only", "looking"), "{role} without quorum");
         }
     }
 

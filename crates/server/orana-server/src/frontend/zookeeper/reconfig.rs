@@ -65,7 +65,7 @@ impl ClientConnection {
                 // The answer contains the new list, so this member must have applied the change.
                 Ok(()) => member.synchronize(connection.clone(), tag),
                 Err((code, reason)) => {
-                    connection.log_client_error(format_args!("reconfig is refused: {reason}"));
+                    connection.log_client_error(format_args!("reconfig rejected: {reason}"));
                     connection.refuse(tag, code);
                 }
             }
@@ -124,7 +124,7 @@ impl ReconfigTask {
                 let ids = entries(self.leaving.as_ref()).map(|id| id.parse::<i64>().map_err(|_| id));
                 let ids: Vec<i64> = ids
                     .collect::<Result<_, _>>()
-                    .map_err(|id| invalid(format!("`{id}` is no id")))?;
+                    .map_err(|id| invalid(format!("`{id}` is not an id")))?;
                 let leaving = members.iter().filter(|one| ids.contains(&server_id(one.member.0)));
                 leaving.map(|one| one.member).collect()
             }
@@ -138,7 +138,7 @@ impl ReconfigTask {
             match found {
                 _ if server.is_observer => {
                     let reason = format!(
-                        "{} cannot stay an observer, each member gets a vote",
+                        "{} cannot stay an observer, every member becomes a voter",
                         server.peer_address
                     );
                     plan.obstacle = Some((ErrorCode::Unimplemented, reason));
@@ -215,7 +215,7 @@ async fn wait_for_change(is_complete: impl Fn() -> bool) -> Result<(), ReconfigR
     let start = Instant::now();
     while !is_complete() {
         if start.elapsed() > PROMOTION_TIMEOUT {
-            let reason = "another change of the members is not complete yet".to_owned();
+            let reason = "another membership change is not complete yet".to_owned();
             return Err((ErrorCode::ReconfigInProgress, reason));
         }
         tokio::time::sleep(PROMOTION_RETRY_DELAY).await;

@@ -90,7 +90,7 @@ impl ClientConnection {
         };
         let request = ConnectRequest::decode(body).map_err(|error| ProtocolError::NoConnect(error.to_string()))?;
         if let Some(removal) = self.frontend.member.removal() {
-            self.log_client_error(format_args!("client refused: {removal}"));
+            self.log_client_error(format_args!("client rejected: {removal}"));
             self.queue.lock().close(CloseState::Now);
             return Ok(used);
         }
@@ -434,7 +434,7 @@ impl ClientConnection {
             self.frontend.member.submit_and_forget(before);
         }
         if let Some(limit) = limits::refuse_oversized_lists(&mut command.action, &command.identities) {
-            self.log_client_error(format_args!("write refused: {limit}"));
+            self.log_client_error(format_args!("write rejected: {limit}"));
         }
         command.action = access_lists::audited(command.action);
         self.frontend.member.submit(command, bytes, self.clone(), tag);

@@ -40,7 +40,7 @@ pub enum ArchiveError {
     #[error("cannot read the ZIP file: {0}")]
     Unreadable(String),
     /// It exceeds one of the limits.
-    #[error("one transfer has at most {MAX_CONFIGS} configurations and 10 MiB of text")]
+    #[error("a transfer is limited to {MAX_CONFIGS} configurations and 10 MiB of content")]
     TooLarge,
     /// The file with the metadata is wrong.
     #[error("cannot read `.metadata.yml`: {0}")]

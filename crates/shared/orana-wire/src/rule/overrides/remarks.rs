@@ -86,7 +86,7 @@ pub(super) fn remark_item(
     for (field, addresses, comparison) in lists {
         if let Some(pattern) = addresses.iter().find(|address| is_pattern(address)) {
             let text = format!(
-                "`{}` in `{field}` matches nothing, as in Dubbo, which compares these addresses as texts; list each \
+                "`{}` in `{field}` matches nothing, as in Dubbo, which compares these addresses as strings; list each \
                  address, or use `match: {{{comparison}: {{wildcard: '10.0.0.*'}}}}` with `configVersion: v3.0`",
                 truncate(pattern)
             );

@@ -45,7 +45,7 @@ pub enum DataError {
     #[error("the node `{0}` has no place in the tree")]
     MisplacedNode(String),
     /// A record of a log is corrupted, and is not the incomplete last one.
-    #[error("the transaction at byte {0} is damaged")]
+    #[error("the transaction at byte {0} is corrupted")]
     DamagedRecord(usize),
     /// A transaction is of a kind that ZooKeeper 3.9 does not have.
     #[error("a transaction has the unknown type {0}")]

@@ -178,7 +178,7 @@ pub(super) fn describe(route: &RouteSpec, path: &str) -> (Schemas, Paths) {
     }
 
     let mut answer = ResponseBuilder::new()
-        .description("The answer.")
+        .description("The response.")
         .content(JSON_TYPE, Content::new(Some(route.response.reference(&mut schemas))));
     if route.can_export {
         for content_type in [JSON_LINES_TYPE, CSV_TYPE] {

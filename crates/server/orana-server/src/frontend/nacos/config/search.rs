@@ -176,7 +176,8 @@ impl ConfigSearch {
         }
         if bytes > MAX_PAGE_BYTES {
             return Err(CatalogError::Invalid(format!(
-                "the texts of this page have {bytes} bytes, and the limit is {MAX_PAGE_BYTES}; choose a smaller `pageSize`"
+                "the content of this page is {bytes} bytes, and the limit is {MAX_PAGE_BYTES}; choose a smaller \
+                 `pageSize`"
             )));
         }
         // Only the texts of the page are kept in memory.
