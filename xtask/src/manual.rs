@@ -2,6 +2,8 @@
 
 mod checks;
 mod page;
+#[cfg(test)]
+mod wording;
 
 use std::collections::BTreeSet;
 use std::fs;
