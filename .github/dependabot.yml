@@ -1,6 +1,6 @@
 version: 2
 updates:
-  # The peers in tests/peers stay at the releases that the tests are about.
+  # The peers in tests/interop stay at the releases that the tests are about.
   - package-ecosystem: cargo
     directory: /
     schedule:

@@ -22,7 +22,7 @@ jobs:
           - { name: format, command: cargo fmt --all --check }
           - { name: clippy, command: cargo clippy --locked --workspace --all-targets -- -D warnings }
           - { name: docs, command: RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps }
-          - { name: arrows, command: cargo xtask arrows }
+          - { name: arrows, command: cargo xtask layers }
           - { name: test, command: cargo test --locked }
           - { name: features, command: cargo xtask features }
           - { name: macos, command: cargo xtask macos }
@@ -43,14 +43,14 @@ jobs:
       - run: rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
       - run: cargo check --locked --workspace --all-targets
 
-  quick-peers:
+  quick-interop:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
-      - uses: ./.github/actions/peers
-      - run: cargo xtask peers --quick
+      - uses: ./.github/actions/interop
+      - run: cargo xtask interop --quick
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -15,10 +15,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [disks, namespaces, releases, originals, kills, endurance, packages, simulation, fuzz]
+        part: [disks, namespaces, releases, upstream, kills, endurance, packages, simulation, fuzz]
     steps:
       - uses: actions/checkout@v4
-      - uses: ./.github/actions/peers
+      - uses: ./.github/actions/interop
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask nightly ${{ matrix.part }}
       - uses: actions/upload-artifact@v4
         if: failure()

@@ -16,7 +16,7 @@ jobs:
       - name: The tag is the version
         if: github.ref_type == 'tag'
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid --package orana-cli | sed 's/.*[#@]//')"
-      - uses: ./.github/actions/peers
+      - uses: ./.github/actions/interop
       - name: Build, install and run the files
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask nightly packages
       - uses: actions/upload-artifact@v4

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use futures_util::future::LocalBoxFuture;
 use tokio::time::{sleep, timeout};
 
-use crate::product::{Peer, Product};
+use crate::product::{Product, Upstream};
 use crate::result::{BenchmarkResult, Sample};
 use crate::workload::Workload;
 use crate::workload::nacos_http::{NacosBeats, NacosLists, NacosRegistrations};
@@ -32,7 +32,7 @@ pub(crate) struct Benchmark {
     pub(crate) name: &'static str,
     /// What happens in a round; `{}` stands for `count`.
     title: &'static str,
-    pub(crate) peer: Peer,
+    pub(crate) peer: Upstream,
     /// The size of a round: requests, nodes or subscribers.
     count: usize,
     /// Rounds that are not measured. The compiler of a Java peer needs them.
@@ -45,7 +45,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "zookeeper-reads",
         title: "{} reads of 200 bytes",
-        peer: Peer::Zookeeper,
+        peer: Upstream::Zookeeper,
         count: 120_000,
         warm_up_rounds: 3,
         compare: compare::<DataReads>,
@@ -53,7 +53,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "zookeeper-lists",
         title: "{} lists of 50 providers",
-        peer: Peer::Zookeeper,
+        peer: Upstream::Zookeeper,
         count: 40_000,
         warm_up_rounds: 3,
         compare: compare::<ListReads>,
@@ -61,7 +61,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "zookeeper-creates",
         title: "{} ephemeral providers",
-        peer: Peer::Zookeeper,
+        peer: Upstream::Zookeeper,
         count: 40_000,
         warm_up_rounds: 3,
         compare: compare::<SingleServerCreates>,
@@ -69,7 +69,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "zookeeper-storm",
         title: "{} providers appear while 50 consumers watch",
-        peer: Peer::Zookeeper,
+        peer: Upstream::Zookeeper,
         count: 2_000,
         warm_up_rounds: 3,
         compare: compare::<RegistrationStorm>,
@@ -77,7 +77,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "zookeeper-start",
         title: "a restart with {} providers",
-        peer: Peer::Zookeeper,
+        peer: Upstream::Zookeeper,
         count: 100_000,
         warm_up_rounds: 1,
         compare: compare::<ServerStart>,
@@ -85,7 +85,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "cluster-creates",
         title: "{} ephemeral providers at three members",
-        peer: Peer::Zookeeper,
+        peer: Upstream::Zookeeper,
         count: 20_000,
         warm_up_rounds: 5,
         compare: compare::<ClusterCreates>,
@@ -93,7 +93,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "nacos-registrations",
         title: "{} registrations over HTTP",
-        peer: Peer::Rnacos,
+        peer: Upstream::Rnacos,
         count: 30_000,
         warm_up_rounds: 0,
         compare: compare::<NacosRegistrations>,
@@ -101,7 +101,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "nacos-beats",
         title: "{} heartbeats over HTTP",
-        peer: Peer::Rnacos,
+        peer: Upstream::Rnacos,
         count: 40_000,
         warm_up_rounds: 0,
         compare: compare::<NacosBeats>,
@@ -109,7 +109,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "nacos-lists",
         title: "{} lists of 50 instances over HTTP",
-        peer: Peer::Rnacos,
+        peer: Upstream::Rnacos,
         count: 25_000,
         warm_up_rounds: 0,
         compare: compare::<NacosLists>,
@@ -117,7 +117,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "nacos-pushes",
         title: "{} gRPC subscribers learn of 8 instances",
-        peer: Peer::Rnacos,
+        peer: Upstream::Rnacos,
         count: 200,
         warm_up_rounds: 0,
         compare: compare::<NacosPushes>,
@@ -125,7 +125,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "rpc-dubbo",
         title: "{} calls over dubbo://",
-        peer: Peer::DubboJava,
+        peer: Upstream::DubboJava,
         count: 60_000,
         warm_up_rounds: 6,
         compare: compare::<DubboCalls>,
@@ -133,7 +133,7 @@ pub(crate) const BENCHMARKS: &[Benchmark] = &[
     Benchmark {
         name: "rpc-triple",
         title: "{} calls over Triple",
-        peer: Peer::DubboJava,
+        peer: Upstream::DubboJava,
         count: 25_000,
         warm_up_rounds: 12,
         compare: compare::<TripleCalls>,
@@ -210,23 +210,23 @@ pub(crate) fn names() -> String {
 fn compare<W: Workload>(benchmark: &Benchmark, size: RunSize) -> LocalBoxFuture<'_, Result<BenchmarkResult>> {
     Box::pin(async move {
         let count = size.count(benchmark);
-        let peer_name = benchmark.peer.name();
+        let upstream_name = benchmark.peer.name();
         let mut orana = W::start(Product::Orana, count).await.context("with Orana")?;
-        let peer = W::start(Product::Peer, count).await;
-        let mut peer = peer.with_context(|| format!("with {peer_name}"))?;
+        let peer = W::start(Product::Upstream, count).await;
+        let mut peer = peer.with_context(|| format!("with {upstream_name}"))?;
 
         let mut result = BenchmarkResult {
             name: benchmark.name.to_owned(),
             title: benchmark.title.replace("{}", &crate::report::grouped_digits(count)),
-            peer: peer_name.to_owned(),
+            peer: upstream_name.to_owned(),
             figures: Vec::new(),
         };
         let warm_up_rounds = size.warm_up_rounds(benchmark);
         for round in 0..warm_up_rounds + size.rounds() {
             let of_orana = run_round(&mut orana, "Orana").await?;
-            let of_peer = run_round(&mut peer, peer_name).await?;
+            let of_upstream = run_round(&mut peer, upstream_name).await?;
             if round >= warm_up_rounds {
-                result.add_round(&of_orana, &of_peer);
+                result.add_round(&of_orana, &of_upstream);
             }
             eprint!(".");
         }

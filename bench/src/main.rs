@@ -99,7 +99,7 @@ async fn run(arguments: RunArguments) -> Result<()> {
     let mut result = RunResult {
         date: chrono::Utc::now().date_naive().to_string(),
         machine: machine::describe()?,
-        peers: prepare_peers(&benchmarks)?,
+        peers: prepare_upstreams(&benchmarks)?,
         rounds: size.rounds(),
         is_full_size: size == RunSize::Full && !cfg!(debug_assertions),
         benchmarks: Vec::new(),
@@ -133,9 +133,9 @@ async fn run_fleet(size: RunSize) -> Result<()> {
 }
 
 /// The names and versions of the peers. A missing peer ends the run before the first benchmark.
-fn prepare_peers(benchmarks: &[&Benchmark]) -> Result<Vec<String>> {
+fn prepare_upstreams(benchmarks: &[&Benchmark]) -> Result<Vec<String>> {
     let peers: BTreeSet<_> = benchmarks.iter().map(|benchmark| benchmark.peer).collect();
-    peers.into_iter().map(product::Peer::prepare).collect()
+    peers.into_iter().map(product::Upstream::prepare).collect()
 }
 
 fn is_complete(result: &RunResult) -> bool {

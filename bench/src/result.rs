@@ -98,11 +98,11 @@ impl RunResult {
 
 impl BenchmarkResult {
     /// Adds one round of each product.
-    pub(crate) fn add_round(&mut self, of_orana: &[Sample], of_peer: &[Sample]) {
+    pub(crate) fn add_round(&mut self, of_orana: &[Sample], of_upstream: &[Sample]) {
         for sample in of_orana {
             self.figure(sample.metric).orana.push(sample.value);
         }
-        for sample in of_peer {
+        for sample in of_upstream {
             self.figure(sample.metric).peer.push(sample.value);
         }
     }

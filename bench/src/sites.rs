@@ -265,11 +265,11 @@ fn instance(service: &str, number: usize, lease: &str) -> InstanceRequest {
 }
 
 #[cfg(test)]
-mod peers {
+mod interop {
     use super::*;
 
     #[tokio::test]
-    #[ignore = "tier 2: cargo xtask peers"]
+    #[ignore = "tier 2: cargo xtask interop"]
     async fn a_tiny_run_reports_both_sizes() {
         let arguments = SiteArguments {
             instances: 2_000,

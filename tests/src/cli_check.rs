@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::interop_process::InteropProcess;
 use crate::paths;
-use crate::peer::PeerProcess;
 use crate::process::LogFile;
 use crate::scenario::eventually;
 
@@ -67,7 +67,7 @@ pub fn check_cli(expected_service: ExpectedService<'_>, home: &Path) -> Result<(
 fn check_watch(registry: &str, service: &str, mut missing: BTreeSet<u16>, home: &Path) -> Result<()> {
     let mut watch = Command::new(paths::orana_binary()?);
     watch.args(["instance", "watch", service, "-o", "json", "--registry", registry]);
-    let mut watch = PeerProcess::start(
+    let mut watch = InteropProcess::start(
         watch,
         "orana instance watch",
         LogFile::new(home.join("orana-watch.log")),

@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::{
-    peer::PeerProcess,
-    program::{GoProgram, JavaProgram, PeerProgram},
+    interop_process::InteropProcess,
+    program::{GoProgram, InteropProgram, JavaProgram},
     scenario::{TestScenario, eventually},
     tree::TreeClient,
 };
@@ -53,7 +53,7 @@ pub enum DubboRelease {
 #[derive(Debug, Clone)]
 pub struct DubboApplication<'a> {
     scenario: &'a TestScenario,
-    program: &'a dyn PeerProgram,
+    program: &'a dyn InteropProgram,
     registry: String,
     options: Vec<String>,
 }
@@ -62,7 +62,7 @@ pub struct DubboApplication<'a> {
 #[derive(Debug)]
 pub struct ProviderProcess {
     /// The process.
-    pub peer: PeerProcess,
+    pub peer: InteropProcess,
     /// The port of the service, which identifies the provider in replies.
     pub port: u16,
 }
@@ -71,7 +71,7 @@ pub struct ProviderProcess {
 #[derive(Debug)]
 pub struct ConsumerProcess {
     /// The process.
-    pub peer: PeerProcess,
+    pub peer: InteropProcess,
     totals: ConsumerCalls,
 }
 
@@ -88,7 +88,7 @@ pub struct ConsumerCalls {
 
 impl DubboRelease {
     /// The program of an application.
-    pub fn program(self) -> &'static dyn PeerProgram {
+    pub fn program(self) -> &'static dyn InteropProgram {
         match self {
             DubboRelease::Java33 => &JAVA_33,
             DubboRelease::Java27 => &JAVA_27,
@@ -122,7 +122,7 @@ impl<'a> DubboApplication<'a> {
     /// An application of any program that accepts the same arguments.
     pub fn from_program(
         scenario: &'a TestScenario,
-        program: &'a dyn PeerProgram,
+        program: &'a dyn InteropProgram,
         registry: impl Into<String>,
     ) -> DubboApplication<'a> {
         DubboApplication {
@@ -147,25 +147,25 @@ impl<'a> DubboApplication<'a> {
     }
 
     /// Starts a provider. Does not wait until it is ready, so that several can start concurrently.
-    pub fn start_provider(&self, name: &str) -> Result<StartingPeer<ProviderProcess>> {
+    pub fn start_provider(&self, name: &str) -> Result<StartingProgram<ProviderProcess>> {
         self.start_provider_at(name, self.scenario.reserve_port()?)
     }
 
     /// Starts a provider on a given port, for instance that of a stopped one.
-    pub fn start_provider_at(&self, name: &str, port: u16) -> Result<StartingPeer<ProviderProcess>> {
-        let peer = self.start_peer("provider", name, &[format!("port={port}")])?;
-        Ok(StartingPeer(ProviderProcess { peer, port }))
+    pub fn start_provider_at(&self, name: &str, port: u16) -> Result<StartingProgram<ProviderProcess>> {
+        let peer = self.start_program("provider", name, &[format!("port={port}")])?;
+        Ok(StartingProgram(ProviderProcess { peer, port }))
     }
 
     /// Starts a consumer. It is ready once a call has succeeded.
-    pub fn start_consumer(&self, name: &str) -> Result<StartingPeer<ConsumerProcess>> {
-        Ok(StartingPeer(ConsumerProcess {
-            peer: self.start_peer("consumer", name, &[])?,
+    pub fn start_consumer(&self, name: &str) -> Result<StartingProgram<ConsumerProcess>> {
+        Ok(StartingProgram(ConsumerProcess {
+            peer: self.start_program("consumer", name, &[])?,
             totals: ConsumerCalls::default(),
         }))
     }
 
-    fn start_peer(&self, role: &str, name: &str, more: &[String]) -> Result<PeerProcess> {
+    fn start_program(&self, role: &str, name: &str, more: &[String]) -> Result<InteropProcess> {
         let mut arguments = vec![
             role.to_owned(),
             format!("registry={}", self.registry),
@@ -173,16 +173,16 @@ impl<'a> DubboApplication<'a> {
         ];
         arguments.extend(self.options.iter().cloned());
         arguments.extend(more.iter().cloned());
-        self.scenario.start_peer(self.program, name, &arguments)
+        self.scenario.start_program(self.program, name, &arguments)
     }
 }
 
 /// An application that has been started and may not be ready.
 #[derive(Debug)]
 #[must_use]
-pub struct StartingPeer<T>(T);
+pub struct StartingProgram<T>(T);
 
-impl StartingPeer<ProviderProcess> {
+impl StartingProgram<ProviderProcess> {
     /// Waits until the framework reports the registration.
     pub fn ready(mut self) -> Result<ProviderProcess> {
         self.0.peer.wait_for("READY", START_TIMEOUT)?;
@@ -206,7 +206,7 @@ impl StartingPeer<ProviderProcess> {
     }
 }
 
-impl StartingPeer<ConsumerProcess> {
+impl StartingProgram<ConsumerProcess> {
     /// Waits for its first reply.
     pub fn ready(mut self) -> Result<ConsumerProcess> {
         self.0.peer.wait_for("READY", START_TIMEOUT)?;

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::{
-    JavaProgram, PeerProcess, PeerProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
+    InteropProcess, InteropProgram, JavaProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
     admin_client::{AdminClient, PASSWORD, USER},
     process::LogFile,
     scenario::eventually,
@@ -49,7 +49,7 @@ struct SpringServer {
     dir: PathBuf,
     port: u16,
     extra_arguments: Vec<String>,
-    peer: Option<PeerProcess>,
+    peer: Option<InteropProcess>,
 }
 
 impl EurekaServer {
@@ -244,7 +244,7 @@ impl SpringServer {
         ]);
         command.args(&self.extra_arguments);
         let log = LogFile::new(self.dir.join(format!("eureka-{}.log", self.port)));
-        let mut peer = PeerProcess::start(command, "eureka", log)?;
+        let mut peer = InteropProcess::start(command, "eureka", log)?;
         peer.wait_for("READY", START_TIMEOUT)?;
         self.peer = Some(peer);
         // The requests of this file have no TLS, so such a scenario waits with its own client.

@@ -1,11 +1,11 @@
-//! Apache Kafka in ZooKeeper mode, from `tests/peers/java/kafka`: brokers, and one client that manages topics,
+//! Apache Kafka in ZooKeeper mode, from `tests/interop/java/kafka`: brokers, and one client that manages topics,
 //! produces and consumes. Each broker and the client is a JVM.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use crate::{JavaProgram, PeerProcess, TestScenario, scenario::eventually};
+use crate::{InteropProcess, JavaProgram, TestScenario, scenario::eventually};
 
 /// Limit for one step on a busy host. It is above the two minutes for which a producer retries.
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
@@ -38,13 +38,13 @@ pub struct KafkaBroker {
     id: u32,
     port: u16,
     arguments: Vec<String>,
-    peer: PeerProcess,
+    peer: InteropProcess,
 }
 
 /// The administrator, the producer and the consumer of a cluster.
 #[derive(Debug)]
 pub struct KafkaClient {
-    peer: PeerProcess,
+    peer: InteropProcess,
 }
 
 /// The cluster as a broker describes it.
@@ -113,7 +113,7 @@ impl KafkaBroker {
     }
 
     /// The program, to read its log, or to stop, pause or kill it.
-    pub fn peer(&mut self) -> &mut PeerProcess {
+    pub fn peer(&mut self) -> &mut InteropProcess {
         &mut self.peer
     }
 
@@ -125,8 +125,8 @@ impl KafkaBroker {
     }
 }
 
-fn start_broker(scenario: &TestScenario, id: u32, arguments: &[String]) -> Result<PeerProcess> {
-    let mut peer = scenario.start_peer(&BROKER, &format!("kafka-{id}"), arguments)?;
+fn start_broker(scenario: &TestScenario, id: u32, arguments: &[String]) -> Result<InteropProcess> {
+    let mut peer = scenario.start_program(&BROKER, &format!("kafka-{id}"), arguments)?;
     peer.wait_for("READY", STEP_TIMEOUT)?;
     Ok(peer)
 }
@@ -134,7 +134,7 @@ fn start_broker(scenario: &TestScenario, id: u32, arguments: &[String]) -> Resul
 impl KafkaClient {
     /// Starts the client. `brokers` are addresses, separated by commas.
     pub fn start(scenario: &TestScenario, brokers: &str) -> Result<KafkaClient> {
-        let mut peer = scenario.start_peer(&CLIENT, "kafka-client", &[brokers])?;
+        let mut peer = scenario.start_program(&CLIENT, "kafka-client", &[brokers])?;
         peer.wait_for("READY", STEP_TIMEOUT)?;
         Ok(KafkaClient { peer })
     }

@@ -1,11 +1,11 @@
 //! The clients of Nacos as peers. A test controls them with the commands in
-//! `tests/peers/go/nacos/main.go`.
+//! `tests/interop/go/nacos/main.go`.
 
 use std::{fmt::Write, time::Duration};
 
 use anyhow::{Context, Result, bail};
 
-use crate::{GoProgram, JavaProgram, PeerProcess, PythonProgram, TestScenario, program::PeerProgram};
+use crate::{GoProgram, InteropProcess, JavaProgram, PythonProgram, TestScenario, program::InteropProgram};
 
 /// Limit for the start of a client on a busy host.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -53,7 +53,7 @@ const fn java(project: &'static str) -> JavaProgram {
 
 /// A running client.
 #[derive(Debug)]
-pub struct NacosSdk(PeerProcess);
+pub struct NacosSdk(InteropProcess);
 
 impl NacosSdk {
     /// Starts a client that is connected to the server at `address`. `login` is a user and a password.
@@ -62,7 +62,7 @@ impl NacosSdk {
     /// Also if the server rejects the login.
     pub fn start(
         scenario: &TestScenario,
-        program: &dyn PeerProgram,
+        program: &dyn InteropProgram,
         name: &str,
         address: &str,
         login: Option<(&str, &str)>,
@@ -77,17 +77,17 @@ impl NacosSdk {
     /// Starts a client with an address followed by `KEY=VALUE` arguments, which Java clients use as properties.
     pub fn start_with(
         scenario: &TestScenario,
-        program: &dyn PeerProgram,
+        program: &dyn InteropProgram,
         name: &str,
         arguments: &[String],
     ) -> Result<NacosSdk> {
-        let mut sdk = NacosSdk(scenario.start_peer(program, name, arguments)?);
+        let mut sdk = NacosSdk(scenario.start_program(program, name, arguments)?);
         sdk.answer("READY", START_TIMEOUT)?;
         Ok(sdk)
     }
 
     /// The process.
-    pub fn peer(&mut self) -> &mut PeerProcess {
+    pub fn peer(&mut self) -> &mut InteropProcess {
         &mut self.0
     }
 

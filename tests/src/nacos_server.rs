@@ -51,7 +51,7 @@ pub enum NacosProduct {
 impl NacosProduct {
     /// The implementation that the running tier tests.
     pub fn under_test() -> NacosProduct {
-        if Tier::current() == Tier::Originals {
+        if Tier::current() == Tier::Upstream {
             NacosProduct::Rnacos
         } else {
             NacosProduct::Orana
@@ -437,7 +437,7 @@ fn program() -> Result<PathBuf> {
         .find(|path| path.exists());
     found.with_context(|| {
         format!(
-            "no r-nacos at {}; `cargo xtask peers` builds it, or RNACOS_BIN names one",
+            "no r-nacos at {}; `cargo xtask interop` builds it, or RNACOS_BIN names one",
             built.display()
         )
     })

@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{process::ChildProcess, program::PeerProgram, scenario::eventually, test_tier};
+use crate::{process::ChildProcess, program::InteropProgram, scenario::eventually, test_tier};
 
 /// Set for a test that runs inside the namespace.
 const INSIDE: &str = "INTEROP_INSIDE";
@@ -35,7 +35,7 @@ pub struct ProgramOnHost<'h> {
     /// The host.
     pub host: &'h NetworkHost,
     /// The program.
-    pub program: &'h dyn PeerProgram,
+    pub program: &'h dyn InteropProgram,
 }
 
 /// Whether this process runs in a private network.
@@ -131,7 +131,7 @@ impl NetworkHost {
     }
 }
 
-impl PeerProgram for ProgramOnHost<'_> {
+impl InteropProgram for ProgramOnHost<'_> {
     fn command(&self, home: &Path) -> Result<Command> {
         let actual = self.program.command(home)?;
         let mut command = self.host.command(actual.get_program());

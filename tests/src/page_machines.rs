@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use crate::manual_page::{ManualPage, PageCommand};
 use crate::process::LogFile;
 use crate::scenario::eventually;
-use crate::{PeerProcess, PeerProgram, TestScenario, network, paths};
+use crate::{InteropProcess, InteropProgram, TestScenario, network, paths};
 
 /// The password that the reader types whenever a command asks for one.
 pub const TYPED_PASSWORD: &str = "typed-by-the-reader";
@@ -101,14 +101,14 @@ pub struct PageMachines {
     directory: PathBuf,
     variables: Vec<(&'static str, String)>,
     /// Each keeps the namespaces of a host.
-    running: Vec<PeerProcess>,
+    running: Vec<InteropProcess>,
 }
 
 /// A program that runs on the workstation.
 #[derive(Debug)]
 pub struct OnWorkstation<'m> {
     machines: &'m PageMachines,
-    program: &'m dyn PeerProgram,
+    program: &'m dyn InteropProgram,
 }
 
 impl PageMachines {
@@ -162,7 +162,7 @@ impl PageMachines {
         boot.args(["--net", "--mount", "sh", "-c", BOOT, "sh", name]);
         boot.arg(paths::orana_binary()?);
         let log = LogFile::new(self.directory.join(format!("{name}.log")));
-        let mut process = PeerProcess::start(boot, name, log)?;
+        let mut process = InteropProcess::start(boot, name, log)?;
         process.wait_for("booted", TIMEOUT)?;
         let pid = process.process().id();
         self.running.push(process);
@@ -214,8 +214,8 @@ impl PageMachines {
         Ok(text)
     }
 
-    /// For [`TestScenario::start_peer`].
-    pub fn on_workstation<'m>(&'m self, program: &'m dyn PeerProgram) -> OnWorkstation<'m> {
+    /// For [`TestScenario::start_program`].
+    pub fn on_workstation<'m>(&'m self, program: &'m dyn InteropProgram) -> OnWorkstation<'m> {
         OnWorkstation {
             machines: self,
             program,
@@ -249,7 +249,7 @@ impl Drop for PageMachines {
     }
 }
 
-impl PeerProgram for OnWorkstation<'_> {
+impl InteropProgram for OnWorkstation<'_> {
     fn command(&self, home: &Path) -> Result<Command> {
         let actual = self.program.command(home)?;
         let pid = fs::read_to_string(self.machines.directory.join("w.pid"))?;

@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use crate::manual_page::{ManualPage, PageCommand};
 use crate::process::LogFile;
 use crate::scenario::eventually;
-use crate::{PeerProcess, paths};
+use crate::{InteropProcess, paths};
 
 /// Limit until a question has the answer of the page.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
@@ -146,9 +146,9 @@ impl PageShell {
     }
 
     /// Starts a command that keeps running, such as a server. The caller reads its output.
-    pub fn start(&self, command: &PageCommand, log: LogFile) -> Result<PeerProcess> {
+    pub fn start(&self, command: &PageCommand, log: LogFile) -> Result<InteropProcess> {
         // The shell must not stay between the test and the program.
-        PeerProcess::start(self.shell(&format!("exec {}", command.text)), &command.text, log)
+        InteropProcess::start(self.shell(&format!("exec {}", command.text)), &command.text, log)
     }
 
     fn shell(&self, script: &str) -> Command {

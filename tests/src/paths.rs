@@ -14,7 +14,7 @@ pub fn repository() -> PathBuf {
 
 /// The sources of the peer programs.
 pub fn sources() -> PathBuf {
-    repository().join("tests/peers")
+    repository().join("tests/interop")
 }
 
 /// The target directory of cargo.

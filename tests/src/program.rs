@@ -1,4 +1,4 @@
-//! Builds the peer programs below `tests/peers/` on demand, under a file lock, and again when a source has
+//! Builds the peer programs below `tests/interop/` on demand, under a file lock, and again when a source has
 //! changed.
 
 use std::{
@@ -14,13 +14,13 @@ use anyhow::{Context, Result, bail};
 use crate::{class_archive, paths, process::LogFile};
 
 /// A peer program that can be built and started.
-pub trait PeerProgram: fmt::Debug + Send + Sync {
+pub trait InteropProgram: fmt::Debug + Send + Sync {
     /// Builds the program if necessary and returns the command that runs it. `home` is a directory for
     /// the files of the program. Two programs must not share it.
     fn command(&self, home: &Path) -> Result<Command>;
 }
 
-/// A Maven project in `tests/peers/java/<project>`.
+/// A Maven project in `tests/interop/java/<project>`.
 #[derive(Debug, Clone, Copy)]
 pub struct JavaProgram {
     /// The name of the folder. Its `pom.xml` builds into `${built}` and copies its dependencies to
@@ -28,18 +28,18 @@ pub struct JavaProgram {
     pub project: &'static str,
     /// The main class.
     pub main: &'static str,
-    /// Other projects in `tests/peers/java` whose sources are compiled into this one.
+    /// Other projects in `tests/interop/java` whose sources are compiled into this one.
     pub with_sources_of: &'static [&'static str],
 }
 
-/// A Go module in `tests/peers/go/<project>`.
+/// A Go module in `tests/interop/go/<project>`.
 #[derive(Debug, Clone, Copy)]
 pub struct GoProgram {
     /// The name of the folder.
     pub project: &'static str,
 }
 
-/// A Python script in `tests/peers/python/<project>`, run with the packages of the `requirements.txt`
+/// A Python script in `tests/interop/python/<project>`, run with the packages of the `requirements.txt`
 /// beside it.
 #[derive(Debug, Clone, Copy)]
 pub struct PythonProgram {
@@ -49,7 +49,7 @@ pub struct PythonProgram {
     pub script: &'static str,
 }
 
-/// A JavaScript program in `tests/peers/node/<project>`, run with the packages of the `package.json` beside it.
+/// A JavaScript program in `tests/interop/node/<project>`, run with the packages of the `package.json` beside it.
 #[derive(Debug, Clone, Copy)]
 pub struct NodeProgram {
     /// The name of the folder.
@@ -129,7 +129,7 @@ fn class_path(built: &Path) -> String {
     )
 }
 
-impl PeerProgram for JavaProgram {
+impl InteropProgram for JavaProgram {
     fn command(&self, home: &Path) -> Result<Command> {
         let built = self.built()?;
         let mut command = java(home);
@@ -139,7 +139,7 @@ impl PeerProgram for JavaProgram {
     }
 }
 
-impl PeerProgram for GoProgram {
+impl InteropProgram for GoProgram {
     fn command(&self, home: &Path) -> Result<Command> {
         let source = paths::sources().join("go").join(self.project);
         let built = build(
@@ -161,7 +161,7 @@ impl PeerProgram for GoProgram {
     }
 }
 
-impl PeerProgram for PythonProgram {
+impl InteropProgram for PythonProgram {
     fn command(&self, home: &Path) -> Result<Command> {
         let source = paths::sources().join("python").join(self.project);
         let requirements = source.join("requirements.txt");
@@ -185,7 +185,7 @@ impl PeerProgram for PythonProgram {
     }
 }
 
-impl PeerProgram for NodeProgram {
+impl InteropProgram for NodeProgram {
     fn command(&self, home: &Path) -> Result<Command> {
         let source = paths::sources().join("node").join(self.project);
         let packages = source.join("package.json");

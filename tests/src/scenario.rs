@@ -13,12 +13,12 @@ use std::{
 use anyhow::{Context, Result, bail};
 
 use crate::{
+    interop_process::InteropProcess,
     jvm_permits::{self, JvmPermits},
     paths,
-    peer::PeerProcess,
     ports::{self, PortClaim},
     process::LogFile,
-    program::PeerProgram,
+    program::InteropProgram,
     test_server::{ServerProduct, ServerSetup, TestServer},
 };
 
@@ -83,17 +83,17 @@ impl TestScenario {
     }
 
     /// Starts a peer program with `arguments`. Each peer of a scenario needs a `name` of its own.
-    pub fn start_peer<A: AsRef<str>>(
+    pub fn start_program<A: AsRef<str>>(
         &self,
-        program: &dyn PeerProgram,
+        program: &dyn InteropProgram,
         name: &str,
         arguments: &[A],
-    ) -> Result<PeerProcess> {
+    ) -> Result<InteropProcess> {
         let home = self.dir.join(format!("{name}-home"));
         fs::create_dir_all(&home)?;
         let mut command = program.command(&home)?;
         command.args(arguments.iter().map(AsRef::as_ref)).current_dir(&home);
-        PeerProcess::start(command, name, LogFile::new(self.dir.join(format!("{name}.log"))))
+        InteropProcess::start(command, name, LogFile::new(self.dir.join(format!("{name}.log"))))
     }
 }
 

@@ -12,8 +12,8 @@ use std::{
 use anyhow::{Context, Result};
 
 use crate::{
-    JavaProgram, PeerProcess, ServerSetup, TestScenario, TestServer, process::LogFile, program, scenario::eventually,
-    tcp_proxy::TcpProxy, test_server::ServerProduct,
+    InteropProcess, JavaProgram, ServerSetup, TestScenario, TestServer, process::LogFile, program,
+    scenario::eventually, tcp_proxy::TcpProxy, test_server::ServerProduct,
 };
 
 /// The tick of the servers. Sessions last from 2 to 20 ticks.
@@ -39,7 +39,7 @@ pub trait RestartableServer: Send {
 pub struct OldZooKeeper<'d> {
     scenario: &'d TestScenario,
     port: u16,
-    peer: Option<PeerProcess>,
+    peer: Option<InteropProcess>,
 }
 
 /// A server that several clients of a suite share.
@@ -179,7 +179,7 @@ impl RestartableServer for OldZooKeeper<'_> {
             "org.apache.zookeeper.server.quorum.QuorumPeerMain",
         ]);
         command.arg(config).current_dir(&home);
-        self.peer = Some(PeerProcess::start(
+        self.peer = Some(InteropProcess::start(
             command,
             "old",
             LogFile::new(self.scenario.dir().join("old.log")),

@@ -65,7 +65,7 @@ pub struct TestServer {
 impl ServerProduct {
     /// The implementation that the running tier tests.
     pub fn under_test() -> ServerProduct {
-        if Tier::current() == Tier::Originals {
+        if Tier::current() == Tier::Upstream {
             ServerProduct::Zookeeper
         } else {
             ServerProduct::Orana

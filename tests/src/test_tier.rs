@@ -11,10 +11,10 @@ use anyhow::{Context, Result};
 pub enum Tier {
     /// Tier 1, `cargo test`: needs no other product and no root.
     Basic,
-    /// The part of tier 2 that `cargo xtask peers --quick` runs.
+    /// The part of tier 2 that `cargo xtask interop --quick` runs.
     Quick,
-    /// The rest of tier 2, `cargo xtask peers`: real clients against the release binary.
-    Peers,
+    /// The rest of tier 2, `cargo xtask interop`: real clients against the release binary.
+    Interop,
     /// Tier 3: disks that fill up or fail.
     Disks,
     /// Tier 3: several hosts, each in a network namespace.
@@ -22,7 +22,7 @@ pub enum Tier {
     /// Tier 3: further releases of the clients.
     Releases,
     /// Tier 3: the original product in place of Orana, which proves the scenario itself.
-    Originals,
+    Upstream,
     /// Tier 3: servers are killed many times.
     Kills,
     /// Tier 3: scenarios with their full sizes and durations.
@@ -41,7 +41,7 @@ thread_local! {
 impl Tier {
     /// The tier of the running test. A program that is no test behaves like tier 2.
     pub fn current() -> Tier {
-        CURRENT.get().copied().unwrap_or(Tier::Peers)
+        CURRENT.get().copied().unwrap_or(Tier::Interop)
     }
 
     /// Called by [`tier`](crate::tier) before each scenario, with the path of its test.

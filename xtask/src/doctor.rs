@@ -15,7 +15,7 @@ use crate::install;
 pub(crate) enum RequiredBy {
     /// The scenarios of tier 2 that each change must pass.
     Quick,
-    Peers,
+    Interop,
     Nightly,
 }
 
@@ -70,21 +70,21 @@ const REQUIREMENTS: &[Requirement] = &[
     quick("curl", Evidence::Command(&["curl", "--version"])),
     quick("strace", Evidence::Command(&["strace", "-V"])),
     quick("iproute2", Evidence::Command(&["ip", "-V"])),
-    peers("postgresql", Evidence::File("/usr/lib/postgresql")),
-    peers("mdbook", Evidence::Tool),
-    peers("lsof", Evidence::File("/usr/bin/lsof")),
-    peers("wget", Evidence::File("/usr/bin/wget")),
-    peers("clickhouse-server", Evidence::File("/usr/sbin/clickhouse-server")),
-    peers("etcd-server", Evidence::Command(&["etcd", "--version"])),
-    peers(
+    interop("postgresql", Evidence::File("/usr/lib/postgresql")),
+    interop("mdbook", Evidence::Tool),
+    interop("lsof", Evidence::File("/usr/bin/lsof")),
+    interop("wget", Evidence::File("/usr/bin/wget")),
+    interop("clickhouse-server", Evidence::File("/usr/sbin/clickhouse-server")),
+    interop("etcd-server", Evidence::Command(&["etcd", "--version"])),
+    interop(
         "kubernetes-server",
         Evidence::Conda {
             program: "kube-apiserver",
         },
     ),
-    peers("kubernetes-client", Evidence::Conda { program: "kubectl" }),
-    peers("kubernetes-helm", Evidence::Conda { program: "helm" }),
-    peers(
+    interop("kubernetes-client", Evidence::Conda { program: "kubectl" }),
+    interop("kubernetes-helm", Evidence::Conda { program: "helm" }),
+    interop(
         "docker-compose",
         Evidence::Conda {
             program: "docker-compose",
@@ -117,11 +117,11 @@ const fn quick(package: &'static str, evidence: Evidence) -> Requirement {
     }
 }
 
-const fn peers(package: &'static str, evidence: Evidence) -> Requirement {
+const fn interop(package: &'static str, evidence: Evidence) -> Requirement {
     Requirement {
         package,
         evidence,
-        required_by: RequiredBy::Peers,
+        required_by: RequiredBy::Interop,
     }
 }
 
@@ -138,7 +138,7 @@ pub(crate) fn report(tier: RequiredBy) -> Result<()> {
     for requirement in requirements(tier) {
         let state = if requirement.is_met() { "ok" } else { "MISSING" };
         let number = match requirement.required_by {
-            RequiredBy::Quick | RequiredBy::Peers => 2,
+            RequiredBy::Quick | RequiredBy::Interop => 2,
             RequiredBy::Nightly => 3,
         };
         println!("{state:8} tier {number}  {}", requirement.package);

@@ -2,7 +2,6 @@
 // The output of this program is read by people and by CI.
 #![allow(clippy::print_stdout)]
 
-mod arrows;
 mod bench;
 mod cargo_command;
 mod dependencies;
@@ -10,6 +9,7 @@ mod dist;
 mod doctor;
 mod fuzz;
 mod install;
+mod layers;
 mod manual;
 mod package;
 mod paths;
@@ -30,7 +30,7 @@ use crate::tiers::NightlyPart;
 #[command(bin_name = "cargo xtask")]
 enum Task {
     /// Tier 2: real clients against the release binary
-    Peers {
+    Interop {
         /// Only the tests with this text in their path, such as `cluster` or `clients::kazoo`
         topic: Option<String>,
         /// Only what each change must pass: one real client for each protocol, against the unoptimized binary
@@ -49,12 +49,12 @@ enum Task {
         /// Install them; needs root and apt
         #[arg(long)]
         install: bool,
-        /// Only what `peers --quick` needs
+        /// Only what `interop --quick` needs
         #[arg(long)]
         quick: bool,
     },
     /// Check the dependencies between crates and between protocol adapters
-    Arrows,
+    Layers,
     /// Write the snapshot of the SDK's public API, which tier 1 compares with the sources
     Api,
     /// Check the manual, and build it with mdBook into target/manual
@@ -90,7 +90,7 @@ fn main() -> ExitCode {
 
 fn run(task: Task) -> Result<ExitCode> {
     match task {
-        Task::Peers { topic, quick } => tiers::run_peers(topic.as_deref(), quick)?,
+        Task::Interop { topic, quick } => tiers::run_interop(topic.as_deref(), quick)?,
         Task::Nightly { part, topic } => tiers::run_nightly(part, topic.as_deref())?,
         Task::Doctor { install, quick } => {
             let tier = if quick { RequiredBy::Quick } else { RequiredBy::Nightly };
@@ -100,7 +100,7 @@ fn run(task: Task) -> Result<ExitCode> {
                 doctor::report(tier)?;
             }
         }
-        Task::Arrows => arrows::check()?,
+        Task::Layers => layers::check()?,
         Task::Api => sdk_api::write_snapshot()?,
         Task::Manual => manual::build()?,
         Task::Features => dependencies::check_features()?,

@@ -84,9 +84,9 @@ mod tests {
         super::check()
     }
 
-    mod peers {
+    mod interop {
         #[test]
-        #[ignore = "needs mdBook; run `cargo xtask peers`"]
+        #[ignore = "needs mdBook; run `cargo xtask interop`"]
         fn mdbook_builds_the_manual() -> anyhow::Result<()> {
             crate::manual::build()
         }

@@ -23,7 +23,7 @@ pub(crate) enum NightlyPart {
     /// Further releases of the clients
     Releases,
     /// ZooKeeper, r-nacos or Eureka in place of Orana, which proves the scenarios themselves
-    Originals,
+    Upstream,
     /// Servers are killed up to 1,000 times; KILLS sets the number
     Kills,
     /// Scenarios with their full sizes and durations
@@ -41,15 +41,15 @@ pub(crate) enum NightlyPart {
 /// Simulated clusters in one night.
 const SEEDS: &str = "10000";
 
-pub(crate) fn run_peers(topic: Option<&str>, quick: bool) -> Result<()> {
+pub(crate) fn run_interop(topic: Option<&str>, quick: bool) -> Result<()> {
     if quick {
         doctor::require(RequiredBy::Quick)?;
         // Without `ORANA_BIN`, the scenarios start the server binary that was built with them.
         return run(&mut nextest_command(&["quick"], topic));
     }
-    doctor::require(RequiredBy::Peers)?;
+    doctor::require(RequiredBy::Interop)?;
     install::rnacos()?;
-    run_scenarios(&["quick", "peers"], topic)
+    run_scenarios(&["quick", "interop"], topic)
 }
 
 /// Runs one part, or all. A part that fails does not stop the others.
@@ -81,7 +81,7 @@ fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
         NightlyPart::Packages => return run_packages(topic),
         NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
-        NightlyPart::Releases | NightlyPart::Originals | NightlyPart::Endurance => install::rnacos()?,
+        NightlyPart::Releases | NightlyPart::Upstream | NightlyPart::Endurance => install::rnacos()?,
         NightlyPart::Disks | NightlyPart::Namespaces | NightlyPart::Kills => {}
     }
     doctor::require(RequiredBy::Nightly)?;

@@ -1,4 +1,4 @@
-//! A provider of the service `Echo` in a process of its own: the SDK, or Dubbo Java from `tests/peers`.
+//! A provider of the service `Echo` in a process of its own: the SDK, or Dubbo Java from `tests/interop`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -44,7 +44,7 @@ impl EchoProvider {
         let url = format!("{scheme}://{address}");
         let command = match product {
             Product::Orana => sdk_command(&url)?,
-            Product::Peer => java_command(scheme, address.port()),
+            Product::Upstream => java_command(scheme, address.port()),
         };
         let mut process = ProductProcess::new(command)?;
         process.spawn()?;
@@ -72,7 +72,7 @@ pub(super) fn build_java_provider() -> Result<String> {
         fs::remove_dir_all(&libraries)?;
     }
     let mut maven = Command::new("mvn");
-    maven.current_dir(paths::repository().join("tests/peers/java/dubbo33"));
+    maven.current_dir(paths::repository().join("tests/interop/java/dubbo33"));
     maven.arg(format!("-Dbuilt={}", java_build_directory().display()));
     maven.args(["--quiet", "--batch-mode", "compile", "dependency:copy-dependencies"]);
     output_of(&mut maven).context("no Dubbo Java; it needs a JDK and Maven")?;

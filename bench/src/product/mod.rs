@@ -21,33 +21,33 @@ use crate::paths;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Product {
     Orana,
-    /// The [`Peer`] for the protocol of the benchmark.
-    Peer,
+    /// The [`Upstream`] for the protocol of the benchmark.
+    Upstream,
 }
 
 /// A product that Orana is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Peer {
+pub(crate) enum Upstream {
     Zookeeper,
     Rnacos,
     DubboJava,
 }
 
-impl Peer {
+impl Upstream {
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Peer::Zookeeper => "ZooKeeper",
-            Peer::Rnacos => "r-nacos",
-            Peer::DubboJava => "Dubbo Java",
+            Upstream::Zookeeper => "ZooKeeper",
+            Upstream::Rnacos => "r-nacos",
+            Upstream::DubboJava => "Dubbo Java",
         }
     }
 
     /// Makes sure that the peer can be started. Returns its name with its version.
     pub(crate) fn prepare(self) -> Result<String> {
         let version = match self {
-            Peer::Zookeeper => zookeeper_servers::zookeeper_version()?,
-            Peer::Rnacos => nacos_server::rnacos_version()?,
-            Peer::DubboJava => echo_provider::build_java_provider()?,
+            Upstream::Zookeeper => zookeeper_servers::zookeeper_version()?,
+            Upstream::Rnacos => nacos_server::rnacos_version()?,
+            Upstream::DubboJava => echo_provider::build_java_provider()?,
         };
         Ok(format!("{} {version}", self.name()))
     }

@@ -36,13 +36,13 @@ impl NacosServer {
             let address = free_address()?;
             let command = match product {
                 Product::Orana => orana_for_nacos_command(address)?,
-                Product::Peer => rnacos_command(address)?,
+                Product::Upstream => rnacos_command(address)?,
             };
             let mut process = ProductProcess::new(command)?;
             process.spawn()?;
             loop {
                 let is_ready = matches!(timeout(PROBE_TIMEOUT, probe(address)).await, Ok(Ok(())));
-                if product == Product::Peer && process.log()?.contains("panicked at") {
+                if product == Product::Upstream && process.log()?.contains("panicked at") {
                     break;
                 }
                 if is_ready {

@@ -58,7 +58,7 @@ impl ZookeeperServers {
         for (index, addresses) in cluster.iter().enumerate() {
             let process = match product {
                 Product::Orana => orana_process(index, &cluster)?,
-                Product::Peer => zookeeper_process(index, &cluster)?,
+                Product::Upstream => zookeeper_process(index, &cluster)?,
             };
             members.push(RunningMember {
                 client_address: addresses.client,

@@ -8,8 +8,8 @@ use syn::{Ident, ItemFn, Token, parse_macro_input};
 /// Makes a function a test of one or several tiers, in place of `#[test]`. The words are the variants of
 /// `orana_tests::Tier` in lower case.
 ///
-/// `#[tier(peers, originals)] fn locks_work()` gives the tests `locks_work::peers` and
-/// `locks_work::originals`. `cargo test` runs the tests of the tier `basic`. For each other test, it prints the
+/// `#[tier(interop, upstream)] fn locks_work()` gives the tests `locks_work::interop` and
+/// `locks_work::upstream`. `cargo test` runs the tests of the tier `basic`. For each other test, it prints the
 /// command that runs it.
 #[proc_macro_attribute]
 pub fn tier(arguments: TokenStream, item: TokenStream) -> TokenStream {
@@ -47,7 +47,7 @@ fn test_of(scenario: &ItemFn, tier: &Ident) -> proc_macro2::TokenStream {
 fn other_command(tier: &str) -> Option<String> {
     match tier {
         "basic" => None,
-        "quick" | "peers" => Some("tier 2: cargo xtask peers".to_owned()),
+        "quick" | "interop" => Some("tier 2: cargo xtask interop".to_owned()),
         part => Some(format!("tier 3: cargo xtask nightly {part}")),
     }
 }

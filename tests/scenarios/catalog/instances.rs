@@ -154,7 +154,7 @@ fn a_status_set_through_eureka_ends_with_the_lease() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_switch_set_through_nacos_ends_a_minute_after_its_instance() {
     with_server("nacos-switch", |_, clients| {
         let first = register_over_grpc(clients, "shop", 1, json!({}))?;

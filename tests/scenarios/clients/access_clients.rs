@@ -9,7 +9,7 @@ use orana_tests::dubbo::{DubboApplication, DubboRelease};
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
 use orana_tests::scenario::eventually;
-use orana_tests::{GoProgram, JavaProgram, PeerProgram, PythonProgram, TestScenario, program, run_scenario, tier};
+use orana_tests::{GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, program, run_scenario, tier};
 use serde_json::json;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -21,7 +21,7 @@ fn start(scenario: &TestScenario) -> Result<(FrontendCluster, AdminClient)> {
     Ok((cluster, root))
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_logs_in_over_zookeeper_and_nacos() {
     run_scenario("access-dubbo", 4, |scenario| {
         let (cluster, root) = start(scenario)?;
@@ -44,7 +44,7 @@ fn dubbo_logs_in_over_zookeeper_and_nacos() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_3_0_and_3_2_log_in_over_zookeeper() {
     run_scenario("access-dubbo-3", 2, |scenario| {
         let (cluster, _) = start(scenario)?;
@@ -63,7 +63,7 @@ fn dubbo_3_0_and_3_2_log_in_over_zookeeper() {
 }
 
 /// Its ZooKeeper registry does not send credentials.
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_go_logs_in_over_nacos() {
     run_scenario("access-dubbo-go", 0, |scenario| {
         let (cluster, _) = start(scenario)?;
@@ -87,17 +87,17 @@ fn kazoo_and_go_zookeeper_log_in() {
             project: "kazoo",
             script: "login.py",
         };
-        let clients: [(&str, &dyn PeerProgram); 2] = [("kazoo", &kazoo), ("go", &GoProgram { project: "zk" })];
+        let clients: [(&str, &dyn InteropProgram); 2] = [("kazoo", &kazoo), ("go", &GoProgram { project: "zk" })];
         for (name, program) in clients {
             scenario
-                .start_peer(program, name, &arguments)?
+                .start_program(program, name, &arguments)?
                 .wait_for("CREATED", TIMEOUT)?;
         }
         Ok(())
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn remote_dubbo_applications_work_with_grants_and_as_guests() {
     run_scenario("access-dubbo-grants", 3, |scenario| {
         let settings = [
@@ -133,7 +133,7 @@ fn remote_dubbo_applications_work_with_grants_and_as_guests() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn sasl_works_only_for_users_with_its_hash() {
     run_scenario("access-sasl", 1, |scenario| {
         let (cluster, _) = start(scenario)?;
@@ -177,10 +177,10 @@ fn sasl_works_only_for_users_with_its_hash() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn nacos_clients_log_in_for_a_token() {
     run_scenario("access-sdks", 1, |scenario| {
-        let clients: [(&str, &dyn PeerProgram); 5] = [
+        let clients: [(&str, &dyn InteropProgram); 5] = [
             ("java1", &JAVA_1),
             ("java2", &JAVA_2),
             ("java3", &JAVA_3),
@@ -198,7 +198,7 @@ fn nacos_clients_send_their_password_with_each_request() {
     });
 }
 
-fn register_only_with_a_login(scenario: &TestScenario, clients: &[(&str, &dyn PeerProgram)]) -> Result<()> {
+fn register_only_with_a_login(scenario: &TestScenario, clients: &[(&str, &dyn InteropProgram)]) -> Result<()> {
     let (cluster, _) = start(scenario)?;
     let address = cluster.addresses(|ports| ports.nacos);
     for &(name, program) in clients {

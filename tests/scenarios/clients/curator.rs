@@ -1,21 +1,21 @@
 //! Curator 5, the version that Dubbo 3.3 depends on. Each recipe must work, also when a connection or
-//! session is lost and when the server is killed. The scenarios are in `tests/peers/java/curator5`.
+//! session is lost and when the server is killed. The scenarios are in `tests/interop/java/curator5`.
 
 use std::time::Duration;
 
 use anyhow::ensure;
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
-use orana_tests::{JavaProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, run_scenario, tier};
+use orana_tests::{JavaProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
 
-#[tier(quick, originals)]
+#[tier(quick, upstream)]
 fn every_curator_recipe_works_during_failures() {
     let program = JavaProgram {
         project: "curator5",
         main: "orana.curator5.Main",
         with_sources_of: &["stage"],
     };
-    let stage = PeerSuite {
+    let stage = InteropSuite {
         program: &program,
         scenarios: 35,
         timeout: Duration::from_secs(240),
@@ -40,7 +40,7 @@ fn curator_without_spring_finds_the_instances_of_other_protocols() {
         clients.register_in_eureka(&eureka_instance("search", 2))?;
 
         let address = format!("{HOST}:{}", clients.ports.zookeeper);
-        let mut reader = scenario.start_peer(&program, "reader", &[address.as_str(), "search"])?;
+        let mut reader = scenario.start_program(&program, "reader", &[address.as_str(), "search"])?;
         for payload in ["Void", "String", "Map", "Details"] {
             let found = reader.wait_for(payload, Duration::from_secs(90))?;
             ensure!(

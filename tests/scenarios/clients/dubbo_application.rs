@@ -14,7 +14,7 @@ use orana_tests::{
     nacos_server::NacosServer,
     run_scenario,
     scenario::eventually,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     tier,
 };
 use serde_json::Value;
@@ -32,19 +32,19 @@ const VISIBLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The application of both providers.
 const SHOP: &str = "shop";
 
-#[tier(quick, originals)]
+#[tier(quick, upstream)]
 fn a_consumer_follows_the_instances_of_an_application() {
     run_scenario("dubbo33-instance", 3, |scenario| check_instances(scenario, "instance"));
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn a_consumer_follows_providers_that_register_both_ways() {
     run_scenario("dubbo33-all", 3, |scenario| check_instances(scenario, "all"));
 }
 
 /// With `metadata-type=remote` a provider exports no metadata service, so the consumer can only find the
 /// services of an instance in the document that the provider has written to the registry.
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn a_consumer_reads_remote_metadata_from_the_registry() {
     run_scenario("dubbo33-remote-metadata", 2, |scenario| {
         let server = scenario.start_default_server()?;
@@ -70,7 +70,7 @@ fn a_consumer_reads_remote_metadata_from_the_registry() {
 
 /// Both directions, with the services in the instances or in the registry. Each provider is called once,
 /// whatever its registrations are.
-#[tier(peers, originals, releases)]
+#[tier(interop, upstream, releases)]
 fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
     run_scenario("dubbo33-instances-of-rust", 2, |scenario| {
         let is_long = Tier::current() == Tier::Releases;
@@ -115,7 +115,7 @@ fn our_sdk_and_dubbo_find_each_other_through_their_instances() {
 }
 
 /// Dubbo 2.7 uses only the interface and dubbo-go only instances. The default mode of the SDK serves both.
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn our_sdk_works_with_dubbo_2_by_interface_and_with_dubbo_go_by_instance() {
     run_scenario("instances-of-others", 2, |scenario| {
         let server = scenario.start_default_server()?;
@@ -147,7 +147,7 @@ fn our_sdk_works_with_dubbo_2_by_interface_and_with_dubbo_go_by_instance() {
 
 /// A rolling restart of Rust providers that are registered as a whole, under 500 calls a second without
 /// retries.
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn no_call_fails_while_instances_restart_one_after_the_other() {
     run_scenario("rust-instances-restart", 0, |scenario| {
         let server = scenario.start_default_server()?;

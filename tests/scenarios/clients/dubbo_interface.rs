@@ -16,21 +16,21 @@ const SESSION: Duration = Duration::from_secs(6);
 /// busy.
 const EXPIRY_TOLERANCE: Duration = Duration::from_secs(5);
 
-#[tier(quick, originals)]
+#[tier(quick, upstream)]
 fn a_dubbo_33_consumer_follows_its_providers() {
     run_scenario("dubbo33-follows", 3, |scenario| {
         check_providers(scenario, DubboRelease::Java33)
     });
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn a_dubbo_27_consumer_follows_its_providers() {
     run_scenario("dubbo27-follows", 3, |scenario| {
         check_providers(scenario, DubboRelease::Java27)
     });
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn dubbo_33_and_27_and_go_call_each_other() {
     run_scenario("dubbo-each-other", 4, check_all_pairs);
 }

@@ -14,7 +14,7 @@ use orana_tests::{
 
 const SESSION: Duration = Duration::from_secs(6);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_server_restart_loses_no_call_and_no_registration() {
     run_scenario("dubbo-restart", 5, restart_under_load);
 }

@@ -13,14 +13,14 @@ use orana_tests::{
 /// The path of rules for both versions.
 const RULES: &str = "/dubbo/config/dubbo";
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn dubbo_33_follows_rules() {
     run_scenario("dubbo33-rules", 4, |scenario| {
         check_rules(scenario, DubboRelease::Java33)
     });
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn dubbo_27_follows_rules() {
     run_scenario("dubbo27-rules", 4, |scenario| {
         check_rules(scenario, DubboRelease::Java27)

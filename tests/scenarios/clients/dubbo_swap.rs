@@ -41,7 +41,7 @@ struct JavaApplications<'s> {
     consumer27: ConsumerProcess,
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_zookeeper_is_replaced_under_java_applications_with_default_settings() {
     run_scenario("dubbo-swap-java", 5, |scenario| {
         let mut original = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;
@@ -73,7 +73,7 @@ fn a_zookeeper_is_replaced_under_java_applications_with_default_settings() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_zookeeper_is_replaced_by_an_empty_tree_under_java_applications() {
     run_scenario("dubbo-swap-java-empty", 5, |scenario| {
         let mut original = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;
@@ -90,7 +90,7 @@ fn a_zookeeper_is_replaced_by_an_empty_tree_under_java_applications() {
 }
 
 /// The limit that the migration guide states for a server without imported data.
-#[tier(peers)]
+#[tier(interop)]
 fn a_consumer_keeps_a_late_provider_only_until_the_empty_tree_has_a_provider_list() {
     run_scenario("dubbo-swap-late-provider", 4, |scenario| {
         let mut original = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;
@@ -120,7 +120,7 @@ fn a_consumer_keeps_a_late_provider_only_until_the_empty_tree_has_a_provider_lis
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn java_applications_move_in_with_their_sessions_and_back_with_a_changed_rule() {
     run_scenario("dubbo-swap-data", 6, |scenario| {
         let mut original = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;

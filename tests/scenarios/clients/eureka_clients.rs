@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
-    JavaProgram, NodeProgram, PeerProcess, PeerProgram, PythonProgram, TestScenario, Tier, eureka::EurekaServer,
+    InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, Tier, eureka::EurekaServer,
     run_scenario, scenario::eventually, shared_server::RestartableServer, tier,
 };
 
@@ -15,7 +15,7 @@ const REACTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The applications renew their leases every second, and a lease lasts twice this time.
 const LEASE_SECONDS: u64 = 5;
 
-#[tier(quick, originals, releases)]
+#[tier(quick, upstream, releases)]
 fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
     // The original server needs a permit, too.
     run_scenario("eureka-clients", 3, |scenario| {
@@ -59,7 +59,7 @@ fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
     });
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn a_real_server_passes_on_what_its_clients_do() {
     run_scenario("eureka-peer", 1, |scenario| {
         let orana = EurekaServer::launch_orana(scenario)?;
@@ -95,18 +95,18 @@ fn a_real_server_passes_on_what_its_clients_do() {
 struct EurekaApplication {
     name: &'static str,
     port: u16,
-    peer: PeerProcess,
+    peer: InteropProcess,
 }
 
 impl EurekaApplication {
     fn start(
         scenario: &TestScenario,
         name: &'static str,
-        program: &dyn PeerProgram,
+        program: &dyn InteropProgram,
         arguments: impl FnOnce(u16) -> Vec<String>,
     ) -> Result<EurekaApplication> {
         let port = scenario.reserve_port()?;
-        let peer = scenario.start_peer(program, name, &arguments(port))?;
+        let peer = scenario.start_program(program, name, &arguments(port))?;
         Ok(EurekaApplication { name, port, peer })
     }
 

@@ -1,14 +1,14 @@
 //! The unmodified Go client `github.com/go-zookeeper/zk`: requests, watches, lock and four-letter
 //! words, with lost connections, an expired session and a killed server. The scenarios are in
-//! `tests/peers/go/zk`.
+//! `tests/interop/go/zk`.
 
 use std::time::Duration;
 
-use orana_tests::{GoProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, run_scenario, tier};
+use orana_tests::{GoProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
 
-#[tier(quick, originals)]
+#[tier(quick, upstream)]
 fn the_go_client_works() {
-    let stage = PeerSuite {
+    let stage = InteropSuite {
         program: &GoProgram { project: "zk" },
         scenarios: 13,
         timeout: Duration::from_secs(120),

@@ -1,16 +1,16 @@
 //! The unmodified Python client kazoo: its own test suite, and our scenarios for features that the
-//! suite does not cover (`tests/peers/python/kazoo`).
+//! suite does not cover (`tests/interop/python/kazoo`).
 
 use std::time::Duration;
 
-use orana_tests::{PythonProgram, ServerProduct, ServerSetup, peer_suite::PeerSuite, run_scenario, tier};
+use orana_tests::{PythonProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
 
-#[tier(endurance, originals)]
+#[tier(endurance, upstream)]
 fn the_test_suite_of_kazoo_passes() {
     run_script("suite.py", "kazoo-suite", 238);
 }
 
-#[tier(quick, originals)]
+#[tier(quick, upstream)]
 fn kazoo_recipes_work_with_lost_connections_and_sessions() {
     run_script("recipes.py", "kazoo-recipes", 20);
 }
@@ -20,7 +20,7 @@ fn run_script(script: &'static str, name: &str, scenarios: usize) {
         project: "kazoo",
         script,
     };
-    let stage = PeerSuite {
+    let stage = InteropSuite {
         program: &program,
         scenarios,
         timeout: Duration::from_secs(240),

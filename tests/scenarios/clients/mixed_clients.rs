@@ -9,13 +9,13 @@ use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
 use orana_tests::scenario::eventually;
 use orana_tests::{
-    JavaProgram, NodeProgram, PeerProcess, PeerProgram, PythonProgram, TestScenario, TreeClient, http, run_scenario,
-    tier,
+    InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, TreeClient, http,
+    run_scenario, tier,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_and_spring_instances_with_one_name_do_not_mix() {
     with_cluster("kinds", 4, |scenario, cluster| {
         let registry = cluster.registry("zookeeper", |ports| ports.zookeeper);
@@ -41,7 +41,7 @@ fn dubbo_and_spring_instances_with_one_name_do_not_mix() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_instances_of_nacos_and_of_zookeeper_serve_the_consumers_of_both() {
     with_cluster("application-instances", 4, |scenario, cluster| {
         let applications = [
@@ -74,7 +74,7 @@ fn dubbo_instances_of_nacos_and_of_zookeeper_serve_the_consumers_of_both() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_provider_with_two_registries_stays_when_either_one_is_switched_off() {
     with_cluster("registered-twice", 3, |scenario, cluster| {
         let registries = [
@@ -164,11 +164,11 @@ fn all_lines_of_dubbo_use_nacos_as_registry_configuration_centre_and_metadata_re
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn no_instance_of_any_client_disappears_while_members_are_killed() {
     with_cluster("all-clients", 4, |scenario, cluster| {
         let nacos = cluster.addresses(|ports| ports.nacos);
-        let programs: [&dyn PeerProgram; 7] = [&JAVA_1, &JAVA_2, &JAVA_3, &GO, &PYTHON, &PYTHON_HTTP, &NODE];
+        let programs: [&dyn InteropProgram; 7] = [&JAVA_1, &JAVA_2, &JAVA_3, &GO, &PYTHON, &PYTHON_HTTP, &NODE];
         let mut sdks = Vec::new();
         for (program, port) in programs.into_iter().zip(1..) {
             let mut sdk = NacosSdk::start(
@@ -184,7 +184,7 @@ fn no_instance_of_any_client_disappears_while_members_are_killed() {
         }
         let urls = eureka_urls(cluster);
         let mut others = [
-            scenario.start_peer(
+            scenario.start_program(
                 &PythonProgram {
                     project: "eureka",
                     script: "application.py",
@@ -192,7 +192,7 @@ fn no_instance_of_any_client_disappears_while_members_are_killed() {
                 "python",
                 &[&*urls, "1"],
             )?,
-            scenario.start_peer(
+            scenario.start_program(
                 &NodeProgram {
                     project: "eureka",
                     script: "application.js",
@@ -307,7 +307,7 @@ fn start_spring(
     cluster: &FrontendCluster,
     project: &'static str,
     name: &str,
-) -> Result<PeerProcess> {
+) -> Result<InteropProcess> {
     let program = JavaProgram {
         project,
         main: "org.orana.interop.EurekaApplication",
@@ -324,7 +324,7 @@ fn start_spring(
     start_boot(scenario, &program, name, &settings)
 }
 
-fn start_alibaba(scenario: &TestScenario, nacos: &str) -> Result<PeerProcess> {
+fn start_alibaba(scenario: &TestScenario, nacos: &str) -> Result<InteropProcess> {
     let program = JavaProgram {
         project: "alibaba",
         main: "org.orana.interop.AlibabaApplication",
@@ -339,14 +339,14 @@ fn start_alibaba(scenario: &TestScenario, nacos: &str) -> Result<PeerProcess> {
     start_boot(scenario, &program, "alibaba", &settings)
 }
 
-fn start_boot(scenario: &TestScenario, program: &JavaProgram, name: &str, settings: &[&str]) -> Result<PeerProcess> {
+fn start_boot(scenario: &TestScenario, program: &JavaProgram, name: &str, settings: &[&str]) -> Result<InteropProcess> {
     let port = scenario.reserve_port()?;
     let mut arguments = vec![
         format!("--server.port={port}"),
         format!("--spring.application.name={name}"),
     ];
     arguments.extend(settings.iter().map(|setting| format!("--{setting}")));
-    let mut peer = scenario.start_peer(program, &format!("{name}-{port}"), &arguments)?;
+    let mut peer = scenario.start_program(program, &format!("{name}-{port}"), &arguments)?;
     peer.wait_for("READY", TIMEOUT)?;
     Ok(peer)
 }

@@ -13,7 +13,7 @@ use orana_tests::{run_scenario, tier};
 /// Clients refresh their server list every 30 seconds.
 const TIMEOUT: Duration = Duration::from_secs(150);
 
-#[tier(peers)]
+#[tier(interop)]
 fn java_clients_log_in_and_register_below_a_custom_context_path() {
     run_scenario("nacos-context-path-clients", 1, |scenario| {
         for (program, context_path) in [(JAVA_1, "/"), (JAVA_2, "/registry")] {
@@ -34,7 +34,7 @@ fn java_clients_log_in_and_register_below_a_custom_context_path() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_with_an_endpoint_move_to_a_member_that_joined_later() {
     run_scenario("nacos-endpoint", 2, |scenario| {
         let FrontendCluster { mut members, ports } = FrontendCluster::start(scenario, 2, &[])?;

@@ -7,8 +7,8 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::{
     ServerProduct, ServerSetup, TreeClient,
     admin_client::{AdminClient, PASSWORD, USER},
-    nacos_config_peer::{GO, JAVA_2, JAVA_3, NODE, NacosConfigPeer, PYTHON},
-    program::PeerProgram,
+    nacos_config_client::{GO, JAVA_2, JAVA_3, NODE, NacosConfigClient, PYTHON},
+    program::InteropProgram,
     run_scenario, tier,
 };
 use orana_wire::nacos::content_md5;
@@ -32,7 +32,7 @@ fn clients_of_nacos_and_zookeeper_share_configurations() {
         let tree = TreeClient::new(server.address())?.with_login(USER, PASSWORD);
         let port = scenario.reserve_port()?.to_string();
         // Clients of 3.x can name the namespace that older ones leave empty.
-        let programs: [(&str, &dyn PeerProgram, &[&str]); 5] = [
+        let programs: [(&str, &dyn InteropProgram, &[&str]); 5] = [
             ("java2", &JAVA_2, &[]),
             ("java3", &JAVA_3, &["namespace=public"]),
             ("go", &GO, &[]),
@@ -43,15 +43,15 @@ fn clients_of_nacos_and_zookeeper_share_configurations() {
         let password = format!("password={PASSWORD}");
         let clients = programs.iter().map(|(name, program, options)| {
             let options = [*options, &[username.as_str(), password.as_str()]].concat();
-            NacosConfigPeer::start(scenario, *program, name, &address, &options)
+            NacosConfigClient::start(scenario, *program, name, &address, &options)
         });
-        let mut clients: Vec<NacosConfigPeer> = clients.collect::<Result<_>>()?;
+        let mut clients: Vec<NacosConfigClient> = clients.collect::<Result<_>>()?;
         for client in &mut clients {
             client.wait_until_ready()?;
             ensure!(client.get(RULE, GROUP)?.is_empty(), "there is no text yet");
             client.listen(RULE, GROUP)?;
         }
-        let wait = |clients: &mut Vec<NacosConfigPeer>, text: &str| -> Result<()> {
+        let wait = |clients: &mut Vec<NacosConfigClient>, text: &str| -> Result<()> {
             let start = Instant::now();
             for (client, (name, ..)) in clients.iter_mut().zip(&programs) {
                 client.wait_for_change(RULE, GROUP, text)?;

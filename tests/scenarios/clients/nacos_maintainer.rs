@@ -1,4 +1,4 @@
-//! The admin API of Nacos 3, as the real `nacos-maintainer-client` uses it (`tests/peers/java/nacosmaintainer`).
+//! The admin API of Nacos 3, as the real `nacos-maintainer-client` uses it (`tests/interop/java/nacosmaintainer`).
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ const MAINTAINER: JavaProgram = JavaProgram {
 };
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_maintainer_client_manages_namespaces_configurations_services_and_instances() {
     run_scenario("nacos-maintainer", 1, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
         let ports = cluster.ports[0];
         let root = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
         let address = format!("127.0.0.1:{}", ports.nacos);
-        let mut maintainer = scenario.start_peer(&MAINTAINER, "maintainer", &[&*address, "root", PASSWORD])?;
+        let mut maintainer = scenario.start_program(&MAINTAINER, "maintainer", &[&*address, "root", PASSWORD])?;
         let outcome = maintainer.wait_for("OUTCOME", TIMEOUT)?;
         ensure!(outcome == "passed", "{outcome}");
 

@@ -23,7 +23,7 @@ const SERVICE: &str = "providers:org.orana.interop.Greeter:1.0:g";
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn our_client_and_the_go_and_python_clients_see_each_other() {
     run_scenario("nacos-sdks", 0, |scenario| {
         let server = NacosServer::start(scenario)?;
@@ -114,7 +114,7 @@ fn our_client_and_the_go_and_python_clients_see_each_other() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_wrong_password_is_refused() {
     run_scenario("nacos-guarded", 2, |scenario| {
         let server = NacosServer::start_with_login(scenario, "ann", "secret")?;

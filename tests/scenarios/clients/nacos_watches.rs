@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::frontends::FrontendCluster;
-use orana_tests::{JavaProgram, PeerProcess, http, run_scenario, scenario::eventually, tier};
+use orana_tests::{InteropProcess, JavaProgram, http, run_scenario, scenario::eventually, tier};
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 
@@ -39,7 +39,7 @@ fn change(port: u16, method: &str, name: &str) -> Result<()> {
 }
 
 /// Waits for these events in any order. Events of the first lists can arrive late.
-fn expect_events(watcher: &mut PeerProcess, expected: &[&str]) -> Result<()> {
+fn expect_events(watcher: &mut InteropProcess, expected: &[&str]) -> Result<()> {
     let mut missing: BTreeSet<_> = expected.iter().copied().collect();
     while !missing.is_empty() {
         let event = watcher
@@ -51,7 +51,7 @@ fn expect_events(watcher: &mut PeerProcess, expected: &[&str]) -> Result<()> {
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_pattern_reports_new_and_removed_names_also_after_a_restart() {
     run_scenario("nacos-watches", 1, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
@@ -59,7 +59,7 @@ fn a_pattern_reports_new_and_removed_names_also_after_a_restart() {
         for name in ["shop-1", "watcher", "stock"] {
             change(own, "POST", name)?;
         }
-        let mut watcher = scenario.start_peer(&WATCHER, "watcher", &[&format!("127.0.0.1:{own}"), "shop*"])?;
+        let mut watcher = scenario.start_program(&WATCHER, "watcher", &[&format!("127.0.0.1:{own}"), "shop*"])?;
         let first = watcher.wait_for("READY", TIMEOUT)?;
         ensure!(first == "[public@@DEFAULT_GROUP@@shop-1] [shop-1+G+public]", "{first}");
         for name in ["stock-2", "shop-2"] {

@@ -10,7 +10,7 @@ const DUBBO_337: JavaProgram = JavaProgram {
     with_sources_of: &["dubbo33"],
 };
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_consumer_calls_providers_that_register_through_zookeeper_and_nacos() {
     for mode in ["interface", "instance"] {
         run_scenario(&format!("dubbo337-{mode}"), 3, |scenario| {

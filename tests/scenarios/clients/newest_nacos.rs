@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use orana_tests::admin_client::{AdminClient, PASSWORD};
 use orana_tests::frontends::FrontendCluster;
-use orana_tests::nacos_config_peer::{self, NacosConfigPeer};
+use orana_tests::nacos_config_client::{self, NacosConfigClient};
 use orana_tests::nacos_sdk::{self, NacosSdk};
 use orana_tests::scenario::eventually;
 use orana_tests::{JavaProgram, run_scenario, tier};
@@ -16,10 +16,10 @@ const NAMING: JavaProgram = JavaProgram {
 };
 const CONFIG: JavaProgram = JavaProgram {
     project: "nacos32",
-    ..nacos_config_peer::JAVA_3
+    ..nacos_config_client::JAVA_3
 };
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_client_logs_in_and_follows_instances_and_configs() {
     run_scenario("nacos32", 2, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
@@ -37,7 +37,8 @@ fn the_client_logs_in_and_follows_instances_and_configs() {
         naming.wait_for_ports("shop", &[])?;
 
         let password = format!("password={PASSWORD}");
-        let mut config = NacosConfigPeer::start(scenario, &CONFIG, "config", &address, &["username=root", &password])?;
+        let mut config =
+            NacosConfigClient::start(scenario, &CONFIG, "config", &address, &["username=root", &password])?;
         config.wait_until_ready()?;
         config.listen("shop.yaml", "G")?;
         for content in ["first", "second"] {

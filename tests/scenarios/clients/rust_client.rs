@@ -16,7 +16,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 const OPEN: CreateOptions<'static> = CreateMode::Persistent.with_acls(Acls::anyone_all());
 const EPHEMERAL: CreateOptions<'static> = CreateMode::Ephemeral.with_acls(Acls::anyone_all());
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn every_request_of_the_rust_client_works() {
     run_scenario("rust-calls", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -24,7 +24,7 @@ fn every_request_of_the_rust_client_works() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn transactions_of_the_rust_client_are_atomic() {
     run_scenario("rust-multi", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -32,7 +32,7 @@ fn transactions_of_the_rust_client_are_atomic() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn the_rust_client_receives_events_before_the_reply() {
     run_scenario("rust-watchers", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -40,7 +40,7 @@ fn the_rust_client_receives_events_before_the_reply() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn the_rust_client_keeps_session_identities_and_watchers_after_a_disconnect() {
     run_scenario("rust-reconnect", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -49,7 +49,7 @@ fn the_rust_client_keeps_session_identities_and_watchers_after_a_disconnect() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn locks_of_the_rust_client_are_handed_over() {
     run_scenario("rust-locks", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -57,7 +57,7 @@ fn locks_of_the_rust_client_are_handed_over() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn a_thousand_concurrent_requests_of_the_rust_client_keep_their_order() {
     run_scenario("rust-flight", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -65,7 +65,7 @@ fn a_thousand_concurrent_requests_of_the_rust_client_keep_their_order() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_session_of_the_rust_client_outlives_its_client_and_its_server() {
     run_scenario("rust-sessions", 0, sessions);
 }

@@ -14,13 +14,13 @@ use anyhow::{Context, Result, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::{Registry, ServiceQuery};
 use orana_tests::{
-    JavaProgram, PeerProcess, PeerProgram, PythonProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
+    InteropProcess, InteropProgram, JavaProgram, PythonProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
     TreeClient,
     bystander::Bystanders,
     dubbo::{DubboApplication, DubboRelease, wait_registered},
-    health, paths,
-    peer_suite::PeerSuite,
-    program,
+    health,
+    interop_suite::InteropSuite,
+    paths, program,
     raw_connection::{RawConnector, allow_many_descriptors},
     run_scenario,
     scenario::eventually,
@@ -81,13 +81,13 @@ fn start_server(scenario: &TestScenario, certificates: &Path, settings: &[(&str,
     scenario.start_server(setup)
 }
 
-fn start_kazoo(scenario: &TestScenario, name: &str, server: &TestServer, files: &[String]) -> Result<PeerProcess> {
+fn start_kazoo(scenario: &TestScenario, name: &str, server: &TestServer, files: &[String]) -> Result<InteropProcess> {
     let program = PythonProgram {
         project: "kazoo",
         script: "tls.py",
     };
     let arguments = [&[server.address()], files].concat();
-    scenario.start_peer(&program, name, &arguments)
+    scenario.start_program(&program, name, &arguments)
 }
 
 fn finish(command: &mut Command) -> Result<(Option<i32>, String)> {
@@ -121,7 +121,7 @@ struct EncryptedJavaProgram {
     authority: String,
 }
 
-impl PeerProgram for EncryptedJavaProgram {
+impl InteropProgram for EncryptedJavaProgram {
     fn command(&self, home: &Path) -> Result<Command> {
         let mut command = program::java(home);
         command.args([
@@ -134,7 +134,7 @@ impl PeerProgram for EncryptedJavaProgram {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn every_method_of_the_java_client_works_with_tls() {
     run_scenario("tls-java", 1, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -146,7 +146,7 @@ fn every_method_of_the_java_client_works_with_tls() {
             },
             authority: certificates.client("ca.pem"),
         };
-        let suite = PeerSuite {
+        let suite = InteropSuite {
             program: &program,
             scenarios: JAVA_SCENARIOS,
             timeout: Duration::from_secs(240),
@@ -159,7 +159,7 @@ fn every_method_of_the_java_client_works_with_tls() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_with_and_without_tls_share_a_port_while_certificates_are_renewed() {
     run_scenario("tls-optional", 0, |scenario| {
         let (first, second) = (
@@ -200,7 +200,7 @@ fn clients_with_and_without_tls_share_a_port_while_certificates_are_renewed() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn required_certificates_keep_out_all_other_clients() {
     run_scenario("tls-required", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -260,7 +260,7 @@ fn required_certificates_keep_out_all_other_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_dubbo_application_registers_through_a_dubbo_registry_with_tls() {
     run_scenario("tls-dubbo", 1, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -285,7 +285,7 @@ fn outdated_hello() -> Vec<u8> {
     hello
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn incomplete_and_invalid_handshakes_cost_only_their_clients() {
     run_scenario("tls-hostile", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;

@@ -4,7 +4,7 @@
 use std::{path::Path, process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{JavaProgram, PeerProcess, PeerProgram, TestScenario, program, run_scenario, tier};
+use orana_tests::{InteropProcess, InteropProgram, JavaProgram, TestScenario, program, run_scenario, tier};
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The shell prints a watch event as a heading, an empty line and the event.
@@ -17,7 +17,7 @@ struct ZkCli {
     class_path: String,
 }
 
-impl PeerProgram for ZkCli {
+impl InteropProgram for ZkCli {
     fn command(&self, home: &Path) -> Result<Command> {
         let java = program::java(home);
         // Replies are on standard output and standard error. They are merged to keep their order.
@@ -33,7 +33,7 @@ impl PeerProgram for ZkCli {
 
 /// A connected shell that runs one command at a time.
 struct ShellSession {
-    shell: PeerProcess,
+    shell: InteropProcess,
     commands_run: usize,
     /// Received events that [`expect_events`] has not checked yet. Another thread prints them before,
     /// after or much later than the output of the command that caused them.
@@ -42,7 +42,7 @@ struct ShellSession {
 
 impl ShellSession {
     fn at(scenario: &TestScenario, class_path: String, name: &str, address: &str) -> Result<ShellSession> {
-        let mut shell = scenario.start_peer(&ZkCli { class_path }, name, &[address])?;
+        let mut shell = scenario.start_program(&ZkCli { class_path }, name, &[address])?;
         shell.wait_for("WatchedEvent state:SyncConnected", WAIT_TIMEOUT)?;
         Ok(ShellSession {
             shell,
@@ -101,7 +101,7 @@ impl ShellSession {
     }
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_commands_of_the_3_8_shell_work() {
     run_scenario("zkcli-3.8", 1, |scenario| {
         let jars = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-nop.jar";
@@ -109,7 +109,7 @@ fn the_commands_of_the_3_8_shell_work() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_commands_of_the_3_9_shell_work() {
     run_scenario("zkcli-3.9", 1, |scenario| {
         let client = JavaProgram {

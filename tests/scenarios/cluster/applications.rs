@@ -31,7 +31,7 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longer than a client waits for a silent server: two thirds of its session.
 const FREEZE: Duration = Duration::from_secs(10);
 
-#[tier(peers, originals, releases)]
+#[tier(interop, upstream, releases)]
 fn applications_notice_nothing_when_members_are_lost() {
     let is_long = Tier::current() == Tier::Releases;
     let releases = match is_long {

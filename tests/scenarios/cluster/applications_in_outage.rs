@@ -12,8 +12,8 @@ use orana_tests::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, Provid
 use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::protocol_clients::{HOST, ProtocolClients};
 use orana_tests::scenario::eventually;
-use orana_tests::sdk::peers::BuiltProgram;
-use orana_tests::{JavaProgram, PeerProcess, TestScenario, run_scenario, scenario_size, tier};
+use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::{InteropProcess, JavaProgram, TestScenario, run_scenario, scenario_size, tier};
 
 const PATIENCE: Duration = Duration::from_secs(180);
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -31,7 +31,7 @@ const NETFLIX: JavaProgram = JavaProgram {
     with_sources_of: &["eurekaclient"],
 };
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn spring_cloud_applications_start_and_are_called_without_a_majority() {
     run_scenario("outage-spring", 2, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
@@ -72,7 +72,7 @@ fn spring_cloud_applications_start_and_are_called_without_a_majority() {
     });
 }
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_a_majority() {
     run_scenario("outage-dubbo-sdk", 2, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
@@ -98,7 +98,7 @@ fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_a_majori
 }
 
 /// The mapping from an interface to its applications is a configuration, which they cannot publish.
-#[tier(peers)]
+#[tier(interop)]
 fn new_applications_of_dubbo_and_the_sdk_are_called_by_their_interface_without_a_majority() {
     run_scenario("outage-dubbo-new", 2, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
@@ -225,7 +225,7 @@ fn ensure_called(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -> 
     Ok(())
 }
 
-fn start_netflix(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<PeerProcess> {
+fn start_netflix(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<InteropProcess> {
     let members = cluster.ports.iter();
     let urls = Vec::from_iter(members.map(|ports| format!("http://{HOST}:{}/eureka/", ports.eureka)));
     let settings = [
@@ -236,7 +236,7 @@ fn start_netflix(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<P
     start_spring(scenario, &NETFLIX, "netflix", &settings)
 }
 
-fn start_alibaba(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<PeerProcess> {
+fn start_alibaba(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<InteropProcess> {
     let members = cluster.addresses(|ports| ports.nacos);
     let settings = [
         format!("--spring.cloud.nacos.server-addr={members}"),
@@ -252,13 +252,13 @@ fn start_spring(
     program: &JavaProgram,
     name: &str,
     settings: &[String],
-) -> Result<PeerProcess> {
+) -> Result<InteropProcess> {
     let mut arguments = vec![
         format!("--server.port={}", scenario.reserve_port()?),
         format!("--spring.application.name={name}"),
     ];
     arguments.extend_from_slice(settings);
-    let mut peer = scenario.start_peer(program, name, &arguments)?;
+    let mut peer = scenario.start_program(program, name, &arguments)?;
     peer.wait_for("READY", PATIENCE)?;
     Ok(peer)
 }

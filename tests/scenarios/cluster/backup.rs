@@ -48,7 +48,7 @@ fn synchronize(cluster: &TestCluster, number: usize) -> Result<RawClient> {
     Ok(client)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
     run_cluster("cluster-backup", ServerProduct::Orana, |scenario, cluster| {
         let writing = WriterGroup::start(writers(cluster, "backup", &[0, 1, 2], 8)?);
@@ -105,7 +105,7 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn one_member_continues_after_the_others_are_lost_for_good() {
     run_cluster("cluster-recover", ServerProduct::Orana, |_, cluster| {
         let writing = WriterGroup::start(writers(cluster, "recover", &[0, 1, 2], 8)?);

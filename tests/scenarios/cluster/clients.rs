@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use orana_tests::{
-    JavaProgram, PythonProgram, ServerProduct, TestCluster, peer_suite::PeerSuite, program::PeerProgram, run_scenario,
-    tier,
+    JavaProgram, PythonProgram, ServerProduct, TestCluster, interop_suite::InteropSuite, program::InteropProgram,
+    run_scenario, tier,
 };
 
 const TICK: Duration = Duration::from_secs(2);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn every_curator_recipe_works_with_three_members() {
     let program = JavaProgram {
         project: "curator5",
@@ -20,12 +20,12 @@ fn every_curator_recipe_works_with_three_members() {
     run_suite("cluster-curator", &program, 35, 1);
 }
 
-#[tier(endurance, originals)]
+#[tier(endurance, upstream)]
 fn the_test_suite_of_kazoo_passes_with_three_members() {
     run_suite("cluster-kazoo-suite", &kazoo("suite.py"), 239, 0);
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn kazoo_recipes_work_with_three_members() {
     run_suite("cluster-kazoo-recipes", &kazoo("recipes.py"), 20, 0);
 }
@@ -37,8 +37,8 @@ fn kazoo(script: &'static str) -> PythonProgram {
     }
 }
 
-fn run_suite(name: &str, program: &dyn PeerProgram, scenarios: usize, jvms: usize) {
-    let suite = PeerSuite {
+fn run_suite(name: &str, program: &dyn InteropProgram, scenarios: usize, jvms: usize) {
+    let suite = InteropSuite {
         program,
         scenarios,
         timeout: Duration::from_secs(480),

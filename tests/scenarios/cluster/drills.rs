@@ -32,7 +32,7 @@ fn run_cluster(name: &str, test: impl FnOnce(&TestScenario, &mut TestCluster) ->
     cluster_drill::run_cluster(name, ServerProduct::Orana, test);
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_stopping_leader_hands_over_first_and_lets_a_busy_client_finish() {
     run_cluster("cluster-drain", |_, cluster| {
         let (followers, leader) = cluster.roles()?;
@@ -61,7 +61,7 @@ fn a_stopping_leader_hands_over_first_and_lets_a_busy_client_finish() {
     });
 }
 
-#[tier(peers, kills)]
+#[tier(interop, kills)]
 fn writes_continue_when_the_leader_is_killed() {
     run_cluster("cluster-kill", |_, cluster| {
         let kills = scenario_size("KILLS", 3, 50)?;
@@ -82,7 +82,7 @@ fn writes_continue_when_the_leader_is_killed() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_frozen_leader_is_replaced_and_returns() {
     run_cluster("cluster-freeze", |_, cluster| {
         let (followers, leader) = cluster.roles()?;
@@ -129,7 +129,7 @@ fn ensure_silent_leader_was_replaced(longest: Duration) -> Result<()> {
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_leader_without_a_network_is_replaced_and_returns() {
     run_cluster_with("cluster-cut", PeerNetwork::start, |_, cluster, network| {
         let (followers, leader) = cluster.roles()?;
@@ -147,7 +147,7 @@ fn a_leader_without_a_network_is_replaced_and_returns() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_single_server_grows_to_three_members_and_keeps_its_sessions() {
     let start = |scenario: &TestScenario| {
         let server = scenario.start_server(ServerSetup::new(ServerProduct::Orana).tick(TICK))?;
@@ -165,7 +165,7 @@ fn a_single_server_grows_to_three_members_and_keeps_its_sessions() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_connection_cannot_write_after_its_session_has_moved() {
     run_cluster("cluster-move", |_, cluster| {
         let mut sessions = writers(cluster, "move", &[0, 1, 2], 3)?;
@@ -190,7 +190,7 @@ fn a_connection_cannot_write_after_its_session_has_moved() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn without_a_majority_reads_continue_and_no_session_ends() {
     run_cluster("cluster-minority", |_, cluster| {
         for leader_remains in [false, true] {
@@ -229,7 +229,7 @@ fn without_a_majority_reads_continue_and_no_session_ends() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_member_with_an_empty_disk_returns_and_a_fourth_one_joins() {
     run_cluster("cluster-wiped", |scenario, cluster| {
         let (followers, leader) = cluster.roles()?;
@@ -251,7 +251,7 @@ fn a_member_with_an_empty_disk_returns_and_a_fourth_one_joins() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn members_are_upgraded_one_after_the_other_and_can_return_until_all_have_the_new_version() {
     run_cluster("cluster-upgrade", |_, cluster| {
         let writing = WriterGroup::start(writers(cluster, "upgrade", &[0, 1, 2], 8)?);

@@ -156,9 +156,9 @@ fn kazoo_is_suspended_before_another_client_gets_its_lock() {
         };
         let (followers, leader) = cluster.roles()?;
         let mut address_of = |member| format!("127.0.0.1:{}", cluster.server(member).port());
-        let mut holder = scenario.start_peer(&program, "holder", &[address_of(followers[0])])?;
+        let mut holder = scenario.start_program(&program, "holder", &[address_of(followers[0])])?;
         holder.wait_for("LOCKED", PATIENCE)?;
-        let mut successor = scenario.start_peer(&program, "successor", &[address_of(leader)])?;
+        let mut successor = scenario.start_program(&program, "successor", &[address_of(leader)])?;
 
         network.drop_packets_of(followers[0])?;
         successor.wait_for("LOCKED", PATIENCE)?;

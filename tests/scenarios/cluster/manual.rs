@@ -7,7 +7,7 @@ use orana_tests::manual_page::{ManualPage, PageCommand};
 use orana_tests::nacos_sdk::{JAVA_2, NacosSdk};
 use orana_tests::page_machines::{PageMachines, TYPED_PASSWORD};
 use orana_tests::scenario::eventually;
-use orana_tests::{JavaProgram, PeerProcess, PeerProgram, PythonProgram, TestScenario};
+use orana_tests::{InteropProcess, InteropProgram, JavaProgram, PythonProgram, TestScenario};
 use orana_tests::{network, paths, run_scenario, tier};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,7 +25,7 @@ const EUREKA: PythonProgram = PythonProgram {
 /// Runs a scenario in a private network. `peers` are built before, because that needs the network of the host.
 fn on_machines(
     name: &str,
-    peers: &[&dyn PeerProgram],
+    peers: &[&dyn InteropProgram],
     test: impl FnOnce(&TestScenario, &PageMachines, &ManualPage) -> Result<()>,
 ) -> Result<()> {
     if !network::is_isolated() {
@@ -41,7 +41,7 @@ fn on_machines(
     Ok(())
 }
 
-fn wait_until_curator_knows(curator: &mut PeerProcess, members: &[&str]) -> Result<()> {
+fn wait_until_curator_knows(curator: &mut InteropProcess, members: &[&str]) -> Result<()> {
     eventually(TIMEOUT, || {
         let known = curator.request("servers", "servers ", TIMEOUT)?;
         let is_known = |name: &&str| {
@@ -80,7 +80,7 @@ fn register_applications(scenario: &TestScenario, machines: &PageMachines) -> Re
     let mut nacos = NacosSdk::start(scenario, &machines.on_workstation(&JAVA_2), "nacos", members, login)?;
     nacos.register("cart", 80, &[])?;
     let url = format!("http://shop:{TYPED_PASSWORD}@a:8761/eureka");
-    let _eureka = scenario.start_peer(&machines.on_workstation(&EUREKA), "eureka", &[&url, "80"])?;
+    let _eureka = scenario.start_program(&machines.on_workstation(&EUREKA), "eureka", &[&url, "80"])?;
     eventually(TIMEOUT, || {
         let services = machines.run("w", "orana services")?.to_lowercase();
         ensure!(services.contains("cart") && services.contains("python"), "{services}");
@@ -93,7 +93,7 @@ fn register_applications(scenario: &TestScenario, machines: &PageMachines) -> Re
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Result<()> {
     on_machines(
         "manual-cluster",
@@ -103,7 +103,7 @@ fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Resul
             machines.follow(&page.section("Use the cluster")?)?;
             open_console(machines)?;
             let arguments = ["a:2181", &format!("shop:{TYPED_PASSWORD}")];
-            let mut curator = scenario.start_peer(&machines.on_workstation(&CURATOR), "curator", &arguments)?;
+            let mut curator = scenario.start_program(&machines.on_workstation(&CURATOR), "curator", &arguments)?;
             curator.wait_for("connected ", TIMEOUT)?;
             curator.request("write /shop", "written ", TIMEOUT)?;
             wait_until_curator_knows(&mut curator, &["a", "b", "c"])?;
@@ -126,7 +126,7 @@ fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Resul
     )
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_pages_about_backups_and_failures_hold() -> Result<()> {
     on_machines("manual-failures", &[], |_, machines, page| {
         machines.follow(&page.section("Start in three steps")?)?;
@@ -135,7 +135,7 @@ fn the_pages_about_backups_and_failures_hold() -> Result<()> {
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn one_server_grows_to_three_and_serves_applications_without_users() -> Result<()> {
     on_machines("manual-growth", &[&CURATOR], |scenario, machines, page| {
         let steps = page.section("Start in three steps")?.commands()?;
@@ -148,7 +148,7 @@ fn one_server_grows_to_three_and_serves_applications_without_users() -> Result<(
         machines.follow(&page.section("Grow from one server to three")?)?;
         machines.follow(&ManualPage::read("docs/operate/users.md")?)?;
 
-        let mut curator = scenario.start_peer(&machines.on_workstation(&CURATOR), "curator", &["a:2181"])?;
+        let mut curator = scenario.start_program(&machines.on_workstation(&CURATOR), "curator", &["a:2181"])?;
         curator.wait_for("connected ", TIMEOUT)?;
         curator.request("write /guest", "written ", TIMEOUT)?;
         curator.stop(TIMEOUT).map(drop)

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
 use orana_tests::{
-    JavaProgram, PeerProcess, ServerProduct, TestCluster, TestScenario, health, raw_client::RawClient, requests,
+    InteropProcess, JavaProgram, ServerProduct, TestCluster, TestScenario, health, raw_client::RawClient, requests,
     run_scenario, scenario::eventually, tier,
 };
 use orana_wire::zookeeper::{OpCode, ServerReply};
@@ -62,7 +62,7 @@ fn config_text(cluster: &TestCluster, number: usize) -> Result<String> {
     Ok(text)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn curator_continues_at_a_member_that_it_was_not_told() {
     let program = JavaProgram {
         project: "curator5",
@@ -72,7 +72,7 @@ fn curator_continues_at_a_member_that_it_was_not_told() {
     run_scenario("cluster-members-curator", 1, |scenario| {
         let mut cluster = start_cluster(scenario)?;
         let addresses = cluster.addresses();
-        let mut client = scenario.start_peer(&program, "curator", &[addresses[0].clone()])?;
+        let mut client = scenario.start_program(&program, "curator", &[addresses[0].clone()])?;
         let session = client.wait_for("connected ", TIMEOUT)?;
         eventually(TIMEOUT, || {
             let known = client.request("servers", "servers ", TIMEOUT)?;
@@ -94,7 +94,7 @@ fn curator_continues_at_a_member_that_it_was_not_told() {
 }
 
 /// Removes the lost first member with `reconfig`, and adds it again.
-fn change_members(cluster: &mut TestCluster, client: &mut PeerProcess) -> Result<()> {
+fn change_members(cluster: &mut TestCluster, client: &mut InteropProcess) -> Result<()> {
     let asked = cluster.addresses()[1].clone();
     let mut reconfigure = |password: &str, joining: &str, leaving: &str| {
         let request = format!("reconfig {asked} {password} {joining} {leaving}");
@@ -133,7 +133,7 @@ fn change_members(cluster: &mut TestCluster, client: &mut PeerProcess) -> Result
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn an_application_continues_at_a_member_that_it_was_not_told() {
     run_scenario("cluster-members-sdk", 0, |scenario| {
         let mut cluster = start_cluster(scenario)?;

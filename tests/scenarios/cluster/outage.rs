@@ -16,7 +16,7 @@ use orana_tests::{
     requests::{self, NodeMode},
     run_scenario,
     scenario::eventually,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     tier,
 };
 use orana_wire::dubbo::url::JavaPackage;
@@ -43,7 +43,7 @@ fn configure(cluster: &mut TestCluster, settings: &[(&str, Vec<String>)]) -> Res
     cluster.restart(&[0, 1, 2])
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
     run_cluster("outage-readers", |_, cluster| {
         configure(
@@ -117,7 +117,7 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn new_consumers_start_without_a_majority_and_register_after_it() {
     run_scenario("outage-consumers", 3, |scenario| {
         let mut cluster = TestCluster::start(scenario, ServerProduct::Orana, 3, cluster_drill::TICK)?;
@@ -207,7 +207,7 @@ fn a_resumed_session_belongs_to_its_latest_connection() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn new_clients_read_while_the_majority_is_frozen() {
     run_cluster("outage-frozen", |_, cluster| {
         let mut waits = Vec::new();
@@ -238,7 +238,7 @@ fn new_clients_read_while_the_majority_is_frozen() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_session_that_was_opened_during_an_outage_can_move_at_once_after_it() {
     run_cluster("outage-move", |_, cluster| {
         let (followers, leader) = cluster.roles()?;
@@ -262,7 +262,7 @@ fn a_session_that_was_opened_during_an_outage_can_move_at_once_after_it() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_member_that_starts_alone_serves_reads() {
     run_cluster("outage-start", |_, cluster| {
         let writer = NodeWriter::start(cluster.ports(), 0, "/known", SESSION_MS)?;
@@ -276,7 +276,7 @@ fn a_member_that_starts_alone_serves_reads() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn registrations_over_dubbo_stay_until_the_application_is_back_at_another_member() {
     run_cluster("outage-dubbo", |scenario, cluster| {
         let ports: Vec<u16> = (0..3).map(|_| scenario.reserve_port()).collect::<Result<_>>()?;

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use orana::Application;
 use orana_tests::admin_client::AdminClient;
 use orana_tests::frontends::{FrontendCluster, FrontendPorts};
-use orana_tests::nacos_config_peer::{self, NacosConfigPeer};
+use orana_tests::nacos_config_client::{self, NacosConfigClient};
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::nacos_sdk::{self, NacosSdk};
 use orana_tests::peer_network::PeerNetwork;
@@ -195,7 +195,7 @@ fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_drain_names_the_member_that_it_cannot_ask() {
     for_each_cut("partition-drain", 0, |_, cluster, member, cut_off| {
         let api = AdminClient::new(cluster.ports[cluster.members.roles()?.1].http);
@@ -230,7 +230,7 @@ fn real_clients_follow_the_majority() {
             naming.subscribe("shop")?;
             namings.push(naming);
         }
-        let mut config = NacosConfigPeer::start(scenario, &nacos_config_peer::JAVA_3, "config", &nacos, &[])?;
+        let mut config = NacosConfigClient::start(scenario, &nacos_config_client::JAVA_3, "config", &nacos, &[])?;
         config.wait_until_ready()?;
         config.listen("shop.yaml", "G")?;
         // The clients above choose their member. These ones start at the member that is cut off.

@@ -21,7 +21,7 @@ fn connections(cluster: &FrontendCluster) -> Result<Vec<u64>> {
         .collect())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_are_spread_again_after_a_rolling_restart_and_stay_listed() {
     run_scenario("rebalancing", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;

@@ -25,7 +25,7 @@ fn run_cluster(name: &str, test: impl FnOnce(&mut TestCluster) -> Result<()>) {
     cluster_drill::run_cluster(name, product, |_, cluster| test(cluster));
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn clients_of_a_killed_follower_keep_their_sessions() {
     run_cluster("cluster-follower", |cluster| {
         let (followers, _) = cluster.roles()?;
@@ -40,7 +40,7 @@ fn clients_of_a_killed_follower_keep_their_sessions() {
     });
 }
 
-#[tier(quick, originals)]
+#[tier(quick, upstream)]
 fn a_rolling_restart_loses_no_session_and_no_write() {
     run_cluster("cluster-rolling", |cluster| {
         let (followers, leader) = cluster.roles()?;
@@ -56,7 +56,7 @@ fn a_rolling_restart_loses_no_session_and_no_write() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn everything_acknowledged_survives_the_end_of_all_members() {
     run_cluster("cluster-all", |cluster| {
         let writing = WriterGroup::start(writers(cluster, "all", &[0, 1, 2], 8)?);
@@ -71,7 +71,7 @@ fn everything_acknowledged_survives_the_end_of_all_members() {
     });
 }
 
-#[tier(peers, originals, kills)]
+#[tier(interop, upstream, kills)]
 fn nothing_is_lost_when_random_members_are_killed() {
     run_cluster("cluster-random", |cluster| {
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.subsec_nanos();

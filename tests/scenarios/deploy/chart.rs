@@ -17,7 +17,7 @@ use super::{TIMEOUT, list, run_isolated, text};
 
 const UPGRADE: &str = "helm upgrade orana deploy/helm/orana -n orana -f values.yaml";
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_page_about_kubernetes_works() -> Result<()> {
     run_isolated("deploy-kubernetes", |scenario| {
         let api = ApiServer::start(scenario.dir())?;
@@ -88,7 +88,7 @@ fn the_page_about_kubernetes_works() -> Result<()> {
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn one_member_with_given_secrets_and_only_tls_grows_to_three() -> Result<()> {
     run_isolated("deploy-given-secrets", |scenario| {
         let api = ApiServer::start(scenario.dir())?;
@@ -135,7 +135,7 @@ clientAddresses: false";
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_chart_passes_the_lint_and_refuses_wrong_values() {
     run_scenario("deploy-values", 0, |scenario| {
         let shell = ReaderShell::new(scenario.dir(), &[("kubernetes-helm", "helm")])?;

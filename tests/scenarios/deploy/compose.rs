@@ -106,7 +106,7 @@ impl CommandStandIn for ComposeEngine {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_page_about_containers_works() -> Result<()> {
     run_isolated("deploy-compose", |scenario| {
         let shell = ReaderShell::new(scenario.dir(), &[("docker-compose", "docker-compose")])?;

@@ -33,7 +33,7 @@ fn is_listed(shell: &ReaderShell, service: &str, address: &str) -> Result<bool> 
     Ok(instances.to_string().contains(address))
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_guide_about_deployments_works() -> Result<()> {
     run_isolated("deploy-drain-hook", |scenario| {
         let api = ApiServer::start(scenario.dir())?;

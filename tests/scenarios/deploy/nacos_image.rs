@@ -105,7 +105,7 @@ impl RunningImage {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_image_replaces_nacos_with_and_without_authentication() -> Result<()> {
     run_isolated("deploy-nacos-image", |scenario| {
         let host = ReaderShell::new(scenario.dir(), &[])?;
@@ -165,7 +165,7 @@ fn check_login_is_required(image: &RunningImage) -> Result<()> {
     image.expect_response(&format!("-u admin:{PASSWORD}"), CONFIG, 200, "kept")
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn without_settings_the_image_is_closed_and_explains_how_to_start() -> Result<()> {
     run_isolated("deploy-closed-image", |scenario| {
         let host = ReaderShell::new(scenario.dir(), &[])?;

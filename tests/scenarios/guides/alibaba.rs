@@ -8,7 +8,7 @@ use super::reader::GuideReader;
 
 pub(super) const PAGE: &str = "docs/guides/spring-cloud-alibaba.md";
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_application_registers_and_follows_its_configuration() {
     run_scenario("guide-alibaba", 1, |scenario| {
         let page = ManualPage::read(PAGE)?;
@@ -22,7 +22,7 @@ fn the_application_registers_and_follows_its_configuration() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_application_uses_a_namespace_of_a_secured_cluster() {
     run_scenario("guide-alibaba-secured", 1, |scenario| {
         let page = ManualPage::read(PAGE)?;

@@ -14,7 +14,7 @@ use super::alibaba::PAGE;
 use super::application::{ALIBABA, GATEWAY, GuideApplication};
 use super::reader::{GuideReader, WAIT_TIMEOUT};
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_gateway_and_two_services_start_from_a_dump_and_follow_the_console() {
     run_scenario("guide-alibaba-project", 3, |scenario| {
         let section = ManualPage::read(PAGE)?.section("Import an existing project")?;

@@ -1,10 +1,10 @@
-//! Starts the applications of the guides, which are in `tests/peers/java/guides`.
+//! Starts the applications of the guides, which are in `tests/interop/java/guides`.
 
 use std::fs;
 
 use anyhow::Result;
 use orana_tests::admin_client::PASSWORD;
-use orana_tests::{JavaProgram, PeerProcess, PeerProgram};
+use orana_tests::{InteropProcess, InteropProgram, JavaProgram};
 
 use super::reader::{GuideReader, WAIT_TIMEOUT};
 
@@ -101,7 +101,7 @@ impl GuideApplication {
     }
 
     /// Returns when Spring has started it. Each application of a scenario needs a `name` of its own.
-    pub(super) fn start(self, reader: &GuideReader<'_>, name: &str) -> Result<PeerProcess> {
+    pub(super) fn start(self, reader: &GuideReader<'_>, name: &str) -> Result<InteropProcess> {
         let home = reader.scenario.dir().join(format!("{name}-home"));
         fs::create_dir_all(&home)?;
         let settings = reader.shell.localize(&self.settings.join("\n---\n"));
@@ -110,7 +110,7 @@ impl GuideApplication {
         command.args(&self.arguments).current_dir(&home);
         command.env("JAVA_TOOL_OPTIONS", reader.shell.localize(&self.jvm_options.join(" ")));
         command.env("REGISTRY_PASSWORD", PASSWORD);
-        let mut process = PeerProcess::start(command, name, reader.log(name))?;
+        let mut process = InteropProcess::start(command, name, reader.log(name))?;
         process.wait_for("READY", WAIT_TIMEOUT * 2)?;
         Ok(process)
     }

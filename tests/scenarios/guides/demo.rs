@@ -11,7 +11,7 @@ use super::reader::WAIT_TIMEOUT;
 /// The address of the console on the page.
 const CONSOLE: &str = "127.0.0.1:41983";
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_tour_works() {
     run_scenario("guide-demo", 0, |scenario| {
         let commands = ManualPage::read("docs/start/demo.md")?.commands()?;

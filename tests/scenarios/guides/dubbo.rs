@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::manual_page::ManualPage;
-use orana_tests::{JavaProgram, PeerProcess, run_scenario, tier};
+use orana_tests::{InteropProcess, JavaProgram, run_scenario, tier};
 
 use super::application::{DUBBO, DUBBO_27, GuideApplication};
 use super::reader::{GuideReader, WAIT_TIMEOUT};
@@ -24,7 +24,11 @@ pub(super) fn consumer(
 }
 
 /// Returns the provider, which still runs.
-fn call_and_set_a_rule(reader: &mut GuideReader<'_>, page: &ManualPage, program: JavaProgram) -> Result<PeerProcess> {
+fn call_and_set_a_rule(
+    reader: &mut GuideReader<'_>,
+    page: &ManualPage,
+    program: JavaProgram,
+) -> Result<InteropProcess> {
     let stock = provider(reader, page, program)?.start(reader, "stock")?;
     let _shop = consumer(reader, page, program)?.start(reader, "shop")?;
     reader.shell.run_all(&page.section("Run them")?)?;
@@ -32,7 +36,7 @@ fn call_and_set_a_rule(reader: &mut GuideReader<'_>, page: &ManualPage, program:
     Ok(stock)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn consumers_with_both_addresses_call_the_provider_and_obey_the_rule() {
     run_scenario("guide-dubbo", 2, |scenario| {
         let page = ManualPage::read(PAGE)?;
@@ -49,7 +53,7 @@ fn consumers_with_both_addresses_call_the_provider_and_obey_the_rule() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_same_applications_run_with_dubbo_27() {
     run_scenario("guide-dubbo27", 2, |scenario| {
         let mut reader = GuideReader::with_server(scenario)?;
@@ -57,7 +61,7 @@ fn the_same_applications_run_with_dubbo_27() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn provider_and_consumer_log_in_at_a_secured_cluster_with_both_addresses() {
     run_scenario("guide-dubbo-secured", 2, |scenario| {
         let page = ManualPage::read(PAGE)?;

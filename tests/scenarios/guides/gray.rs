@@ -26,7 +26,7 @@ fn wait_for_small_share(reader: &mut GuideReader<'_>, url: &str, answer: &str) -
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
     run_scenario("guide-gray-spring", 2, |scenario| {
         let page = ManualPage::read(PAGE)?;
@@ -57,7 +57,7 @@ fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_new_dubbo_provider_gets_calls_by_tag_by_caller_and_by_share() {
     run_scenario("guide-gray-dubbo", 3, |scenario| {
         let page = ManualPage::read(PAGE)?;

@@ -8,7 +8,7 @@ use super::reader::{GuideReader, WAIT_TIMEOUT};
 
 const PAGE: &str = "docs/guides/http.md";
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_command_keeps_a_program_registered() {
     run_scenario("guide-http-command", 0, |scenario| {
         let commands = ManualPage::read(PAGE)?
@@ -27,7 +27,7 @@ fn a_command_keeps_a_program_registered() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_requests_work_in_their_order() {
     run_scenario("guide-http", 0, |scenario| {
         let page = ManualPage::read(PAGE)?;
@@ -39,7 +39,7 @@ fn the_requests_work_in_their_order() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_token_opens_a_secured_cluster() {
     run_scenario("guide-http-secured", 0, |scenario| {
         let page = ManualPage::read(PAGE)?;

@@ -8,7 +8,7 @@ use super::reader::GuideReader;
 
 const PAGE: &str = "docs/guides/spring-cloud-netflix.md";
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_application_registers_and_is_taken_out_of_service() {
     run_scenario("guide-netflix", 1, |scenario| {
         let page = ManualPage::read(PAGE)?;
@@ -21,7 +21,7 @@ fn the_application_registers_and_is_taken_out_of_service() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_application_logs_in_at_a_secured_cluster() {
     run_scenario("guide-netflix-secured", 1, |scenario| {
         let page = ManualPage::read(PAGE)?;

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use orana_tests::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
-use super::rig::{PAGE, shipped_file, shipped_files};
+use super::fixture::{PAGE, shipped_file, shipped_files};
 
 #[tier(basic)]
 fn each_alert_links_to_its_section_and_has_a_test() {
@@ -31,7 +31,7 @@ fn each_alert_links_to_its_section_and_has_a_test() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn each_alert_fires_and_stays_silent_in_promtool() {
     run_scenario("alerts-promtool", 0, |_| {
         for arguments in ["check rules --lint-fatal alerts.yml", "test rules alerts.test.yml"] {

@@ -14,7 +14,7 @@ use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::ClientRequest;
 use serde_json::{Value, json};
 
-use super::rig::{PrometheusServer, SecuredCluster, TIMEOUT, shipped_file};
+use super::fixture::{PrometheusServer, SecuredCluster, TIMEOUT, shipped_file};
 
 /// The dashboard as Grafana reads it.
 struct Dashboard(Value);
@@ -129,7 +129,7 @@ fn each_panel_uses_the_chosen_data_source_and_cluster() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn prometheus_reads_secured_clusters_and_answers_each_query() {
     run_scenario("dashboard-prometheus", 0, |scenario| {
         let mut three = SecuredCluster::start(scenario, "three", 3)?;

@@ -15,7 +15,7 @@ use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::{Acl, ClientRequest};
 use serde_json::{Value, json};
 
-use super::rig::{PAGE, PrometheusServer, SecuredCluster, TIMEOUT};
+use super::fixture::{PAGE, PrometheusServer, SecuredCluster, TIMEOUT};
 
 /// Registers an instance that needs no beats for an hour.
 fn register_in_nacos(ports: FrontendPorts, fields: &[(&str, &str)], mut metadata: Value) -> Result<()> {
@@ -198,7 +198,7 @@ fn wait_for_series(prometheus: &PrometheusServer, query: &str, count: usize) -> 
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn prometheus_finds_and_reads_applications_with_the_jobs_of_the_manual() {
     run_scenario("discovery-prometheus", 0, |scenario| {
         let server = SecuredCluster::start(scenario, "server", 1)?;

@@ -3,6 +3,6 @@
 mod alerts;
 mod dashboard;
 mod discovery;
+mod fixture;
 pub(crate) mod probes;
 mod reference;
-mod rig;

@@ -8,7 +8,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{ServerProduct, TestServer, run_scenario, tier};
 use serde_json::{Value, json};
 
-use super::rig::TIMEOUT;
+use super::fixture::TIMEOUT;
 
 const UP: &str = r#"{"status":"UP"}"#;
 const OK_IN_ENVELOPE: &str = r#"{"code":0,"message":"success","data":"ok"}"#;
@@ -123,11 +123,11 @@ fn probes_pass_on_a_secured_server_and_tell_nothing_about_its_data() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn a_eureka_server_answers_its_probes() {
-    let is_original = ServerProduct::under_test() != ServerProduct::Orana;
-    run_scenario("probes-eureka", usize::from(is_original), |scenario| {
-        let server = if is_original {
+    let is_upstream = ServerProduct::under_test() != ServerProduct::Orana;
+    run_scenario("probes-eureka", usize::from(is_upstream), |scenario| {
+        let server = if is_upstream {
             // Spring Boot enables the probes by itself in Kubernetes.
             let settings = [
                 "--management.endpoint.health.probes.enabled=true",
@@ -147,7 +147,7 @@ fn a_eureka_server_answers_its_probes() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn probes_pass_without_a_majority_and_only_liveness_passes_after_a_removal() {
     run_scenario("probes-cluster", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;

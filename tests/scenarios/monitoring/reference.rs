@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, paths, run_scenario, tier};
 
-use super::rig::{SecuredCluster, TIMEOUT, shipped_file};
+use super::fixture::{SecuredCluster, TIMEOUT, shipped_file};
 
 const SNAPSHOT: &str = "docs/reference/metrics.md";
 const TABLE_START: &str = "<!-- generated: start -->\n";

@@ -22,12 +22,12 @@ fn one_member_is_operated() {
     run_scenario("admin-api-1", 0, |scenario| operate(scenario, 1));
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn three_members_are_operated() {
     run_scenario("admin-api-3", 0, |scenario| operate(scenario, 3));
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_drain_is_awaited_across_the_loss_of_the_leader() {
     run_scenario("admin-api-drain", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[("drain-apply-other", "3s")])?;

@@ -7,12 +7,12 @@ use anyhow::{Result, ensure};
 use orana_tests::{ServerProduct, ServerSetup, TestScenario, TreeClient, paths, run_scenario, tier};
 use serde_json::{Value, json};
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn nodes_are_listed_read_and_described_through_the_zookeeper_protocol() {
     run_scenario("cli-nodes", 0, check_nodes);
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn registrations_are_shown_as_services() {
     run_scenario("cli-services", 0, check_services);
 }

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
-    PeerProcess, TestScenario,
+    InteropProcess, TestScenario,
     dubbo::{DubboApplication, DubboRelease, SERVICE},
     paths,
     process::LogFile,
@@ -16,14 +16,14 @@ use orana_tests::{
 };
 use serde_json::{Value, json};
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_dubbo_33_provider_is_listed_watched_and_called() {
     run_scenario("cli-dubbo33", 2, |scenario| {
         check_commands(scenario, DubboRelease::Java33)
     });
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn a_dubbo_27_provider_is_listed_watched_and_called() {
     run_scenario("cli-dubbo27", 2, |scenario| {
         check_commands(scenario, DubboRelease::Java27)
@@ -49,12 +49,12 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
 
     let mut watch = Command::new(paths::orana_binary()?);
     watch.args(["instance", "watch", SERVICE, "-o", "json", "--registry", &registry]);
-    let mut watch = PeerProcess::start(watch, "watch", LogFile::new(scenario.dir().join("watch.log")))?;
+    let mut watch = InteropProcess::start(watch, "watch", LogFile::new(scenario.dir().join("watch.log")))?;
 
     let application = DubboApplication::new(scenario, dubbo, server.address()).without_centres(Duration::from_secs(6));
     let provider = application.start_provider("provider")?.ready()?;
     let address = format!("127.0.0.1:{}", provider.port);
-    let seen = |watch: &mut PeerProcess, event: &str| {
+    let seen = |watch: &mut InteropProcess, event: &str| {
         watch.wait_until(Duration::from_secs(60), |line| {
             let line: Value = serde_json::from_str(line).ok()?;
             (line["event"] == event && line["entry"]["address"] == *address).then_some(())

@@ -1,4 +1,4 @@
-//! The console in Chromium, on `orana demo`. `tests/peers/node/console` has the steps. `SCREENSHOTS=docs/operate/console`
+//! The console in Chromium, on `orana demo`. `tests/interop/node/console` has the steps. `SCREENSHOTS=docs/operate/console`
 //! also writes the pictures of the manual.
 
 use std::time::Duration;
@@ -19,7 +19,7 @@ fn use_console(name: &str, options: &[&str]) {
             let directory = paths::repository().join(directory);
             arguments.extend(["--screenshots".to_owned(), directory.display().to_string()]);
         }
-        let mut browser = scenario.start_peer(&BROWSER, "browser", &arguments)?;
+        let mut browser = scenario.start_program(&BROWSER, "browser", &arguments)?;
         let lines = browser.finish(Duration::from_secs(1_100))?;
         eprintln!("{}", lines.join("\n"));
         ensure!(

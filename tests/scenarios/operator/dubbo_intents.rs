@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_tests::frontends::FrontendCluster;
-use orana_tests::sdk::peers::BuiltProgram;
+use orana_tests::sdk::programs::BuiltProgram;
 use orana_tests::{network, paths, run_scenario, scenario_size, tier};
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ struct RunningSystem {
     swaps_scopes: bool,
 }
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn both_lines_obey_intents_and_drains() -> Result<()> {
     if !network::is_isolated() {
         // Their builds need the network of the host.

@@ -9,7 +9,7 @@ use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE};
 use orana_tests::frontends::FrontendCluster;
 use orana_tests::process::LogFile;
 use orana_tests::scenario::eventually;
-use orana_tests::{JavaProgram, PeerProcess, run_scenario, tier};
+use orana_tests::{InteropProcess, JavaProgram, run_scenario, tier};
 
 const JAVA_26: JavaProgram = JavaProgram {
     project: "dubbo26",
@@ -35,7 +35,7 @@ fn wait_for_calls(api: &AdminClient, query: &str, name: &str) -> Result<()> {
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn applications_find_the_monitor_in_the_registry() {
     run_scenario("dubbo-monitor", 3, |scenario| {
         let cluster = FrontendCluster::start(scenario, 3, &[("monitor", "127.0.0.1:0")])?;
@@ -90,7 +90,7 @@ fn dubbo_30_and_32_report_to_the_monitor() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn prometheus_finds_dubbo_3_and_answers_for_the_charts() {
     run_scenario("dubbo-prometheus", 2, |scenario| {
         let (address, qos) = (
@@ -116,7 +116,7 @@ fn prometheus_finds_dubbo_3_and_answers_for_the_charts() {
             "--web.listen-address",
             &address,
         ]);
-        let _prometheus = PeerProcess::start(
+        let _prometheus = InteropProcess::start(
             command,
             "prometheus",
             LogFile::new(scenario.dir().join("prometheus.log")),

@@ -87,7 +87,7 @@ const CASES: &[ExplainCase] = &[
     },
 ];
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_command_the_consumer_and_real_calls_agree_on_the_providers() {
     run_scenario("governance-explain", 0, |scenario| {
         let subject = scenario.start_default_server()?;

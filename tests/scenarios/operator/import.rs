@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::{
-    PeerProcess, ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient,
+    InteropProcess, ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient,
     eureka::{CREDENTIALS, EurekaServer},
     nacos_server::{NacosProduct, NacosServer},
     paths,
@@ -174,7 +174,7 @@ fn access_list(server: &TestServer, path: &str) -> Result<Vec<String>> {
     }
 }
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
     run_scenario("import", 1, |scenario| {
         let count = scenario_size("NODES", 2_000, 100_000)?;
@@ -250,7 +250,7 @@ fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn changes_are_followed_until_the_applications_have_moved() {
     run_scenario("import-follow", 1, |scenario| {
         let mut registries = Registries::start(scenario)?;
@@ -260,7 +260,7 @@ fn changes_are_followed_until_the_applications_have_moved() {
             TreeClient::new(registries.zookeeper.address())?,
         );
         let log = LogFile::new(scenario.dir().join("import.log"));
-        let mut import = PeerProcess::start(registries.command("ann:secret@", &["--follow"])?, "import", log)?;
+        let mut import = InteropProcess::start(registries.command("ann:secret@", &["--follow"])?, "import", log)?;
         let clients = "com.acme.Service0: still on the other registry: shop0 at 10.0.0.1:20000 (provider), shop1 at";
         import.wait_for(clients, CHANGE_TIMEOUT)?;
 
@@ -315,7 +315,7 @@ fn changes_are_followed_until_the_applications_have_moved() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_node_is_still_followed_after_a_lost_connection() {
     run_scenario("import-reconnect", 0, |scenario| {
         let old = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
@@ -331,7 +331,7 @@ fn a_node_is_still_followed_after_a_lost_connection() {
             &format!("zookeeper://{}", proxy.address()),
         ]);
         command.args(["--server", &orana.admin().to_string()]);
-        let mut import = PeerProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
+        let mut import = InteropProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
         import.wait_for("imported", CHANGE_TIMEOUT)?;
         let change = |text: &str| {
             source.put(RULE, text)?;
@@ -353,7 +353,7 @@ fn a_node_is_still_followed_after_a_lost_connection() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn disabled_instances_of_nacos_are_copied_or_reported() {
     run_scenario("import-disabled", 0, |scenario| {
         for product in [NacosProduct::Orana, NacosProduct::Rnacos] {
@@ -392,7 +392,7 @@ fn disabled_instances_of_nacos_are_copied_or_reported() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn configurations_and_instances_of_nacos_are_copied() {
     run_scenario("import-nacos", 0, |scenario| {
         let nacos = NacosServer::start_product(scenario, NacosProduct::Rnacos)?;
@@ -465,7 +465,7 @@ fn configurations_and_instances_of_nacos_are_copied() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn instances_of_eureka_are_copied() {
     run_scenario("import-eureka", 1, |scenario| {
         let eureka = EurekaServer::launch(scenario, &[])?;

@@ -1,5 +1,5 @@
 //! The OpenAPI document: it changes only on purpose, and public tools can work with it
-//! (`tests/peers/python/openapi`).
+//! (`tests/interop/python/openapi`).
 
 use std::time::Duration;
 
@@ -31,14 +31,14 @@ fn the_document_equals_its_snapshot() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_generated_client_lists_services_and_drains_an_instance() {
     run_scenario("openapi-client", 0, |scenario| {
         run_script(scenario, "generated_client.py")
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn schemathesis_finds_no_failure_and_no_answer_outside_its_schema() {
     run_scenario("openapi-schemathesis", 0, |scenario| run_script(scenario, "fuzz.py"));
 }
@@ -78,7 +78,7 @@ fn run_script(scenario: &TestScenario, script: &'static str) -> Result<()> {
         format!("http://127.0.0.1:{}", ports.http),
         token["token"].as_str().unwrap_or_default().to_owned(),
     ];
-    let mut peer = scenario.start_peer(&program, "peer", &arguments)?;
+    let mut peer = scenario.start_program(&program, "peer", &arguments)?;
     let outcome = peer.wait_until(TIMEOUT, |line| line.strip_prefix("RESULT ").map(str::to_owned))?;
     ensure!(outcome == "ok", "{script}: {outcome}");
     Ok(())

@@ -29,7 +29,7 @@ use tokio::time::timeout;
 
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_configuration_centre_passes_the_contract_suite() {
     run_scenario("config-suite", 0, |scenario| {
         run_contract_suite(shared_server::start_subject(scenario)?)
@@ -37,7 +37,7 @@ fn the_configuration_centre_passes_the_contract_suite() {
 }
 
 /// ZooKeeper 3.5 has no persistent watches. It replies with an error and closes the connection.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_configuration_centre_passes_the_contract_suite_without_persistent_watches() {
     run_scenario("config-suite-old", 1, |scenario| {
         run_contract_suite(OldZooKeeper::launch(scenario)?)
@@ -46,7 +46,7 @@ fn the_configuration_centre_passes_the_contract_suite_without_persistent_watches
 
 /// Dubbo and dubbo-admin store rules in the group `dubbo`, and the properties of an application in its
 /// own group.
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn what_an_operator_writes_into_the_tree_is_followed() {
     run_scenario("config-tree", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -79,7 +79,7 @@ fn what_an_operator_writes_into_the_tree_is_followed() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn data_that_is_not_text_is_reported_and_the_previous_text_stays() {
     run_scenario("config-no-text", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -100,7 +100,7 @@ fn data_that_is_not_text_is_reported_and_the_previous_text_stays() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
     run_scenario("config-of-registry", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -134,7 +134,7 @@ fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
 }
 
 /// The paths are longer than one request to restore watches may be. The session continues nevertheless.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn two_thousand_subscriptions_are_restored_after_a_disconnect() {
     run_scenario("config-two-thousand", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -181,7 +181,7 @@ fn two_thousand_subscriptions_are_restored_after_a_disconnect() {
 }
 
 /// Measures the time from the start of `publish` to the value at the subscriber.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn each_of_many_changes_is_seen() {
     run_scenario("config-latency", 0, |scenario| {
         let subject = scenario.start_default_server()?;

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use orana::{Application, Context, Export, Provider};
 use orana_tests::{
     run_scenario,
-    sdk::peers::{BuiltProgram, PeerKind},
+    sdk::programs::{BuiltProgram, ProgramKind},
     tier,
 };
 
@@ -46,7 +46,7 @@ impl Greeter for DeadlineGreeter {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_deadline_of_a_java_consumer_reaches_the_provider_behind_a_rust_one() {
     run_scenario("sdk-countdown", 1, |scenario| {
         let runtime = tokio::runtime::Runtime::new()?;
@@ -58,7 +58,7 @@ fn the_deadline_of_a_java_consumer_reaches_the_provider_behind_a_rust_one() {
         let left = |name: &str, flags: String| {
             let flags: Vec<String> = flags.split(' ').map(str::to_owned).collect();
             let rust = BuiltProgram(PathBuf::new());
-            let mut consumer = PeerKind::Java33.start(scenario, &rust, name, &flags)?;
+            let mut consumer = ProgramKind::Java33.start(scenario, &rust, name, &flags)?;
             consumer.wait_for("left", WAIT_TIMEOUT)
         };
         let output = left("greeter-consumer", format!("{flags} --countdown true"))?;

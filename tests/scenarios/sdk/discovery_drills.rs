@@ -42,12 +42,12 @@ impl Price for Shop {
     }
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn no_call_over_dubbo_fails() {
     run_drills("dubbo");
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn no_call_over_triple_fails() {
     run_drills("tri");
 }

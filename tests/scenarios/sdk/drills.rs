@@ -16,7 +16,7 @@ use orana_tests::{
     run_scenario,
     scenario::eventually,
     scenario_size,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     sdk_drill::{
         BlackholeProxy,
         outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},
@@ -35,7 +35,7 @@ const DETECTION_TIME: Duration = Duration::from_millis(2_500);
 /// first timeout, with a tolerance for a busy host.
 const MAX_FAILED_CALLS: u64 = CALLS_PER_SECOND as u64 / 2 * 8 / 5;
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn a_registry_restart_fails_no_call_and_loses_no_registration() {
     run_drill("sdk-registry-killed", 2, &[], |_, drill| {
         let outage_time = outage_time()?;
@@ -52,7 +52,7 @@ fn a_registry_restart_fails_no_call_and_loses_no_registration() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn all_providers_register_again_after_the_registry_lost_its_data_and_stay_in_use() {
     run_drill("sdk-registry-emptied", 2, &[], |scenario, drill| {
         drill.registry.kill()?;
@@ -77,7 +77,7 @@ fn all_providers_register_again_after_the_registry_lost_its_data_and_stay_in_use
 }
 
 /// The registry is down, so the consumer is not notified of the return.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn restarted_providers_are_called_again_without_a_registry() {
     run_drill("sdk-all-away", 2, &["check=off"], |_, drill| {
         drill.registry.kill()?;
@@ -102,7 +102,7 @@ fn restarted_providers_are_called_again_without_a_registry() {
     });
 }
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn dropped_packets_to_the_registry_fail_no_call() {
     run_scenario("sdk-registry-cut", 0, |scenario| {
         let rust_program = rust_program();
@@ -134,7 +134,7 @@ fn dropped_packets_to_the_registry_fail_no_call() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_consumer_that_starts_without_a_registry_uses_its_cached_providers() {
     run_drill("sdk-registry-away", 2, &[], |scenario, drill| {
         let ports = drill.ports();
@@ -153,7 +153,7 @@ fn a_consumer_that_starts_without_a_registry_uses_its_cached_providers() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_killed_provider_fails_only_its_calls_in_flight() {
     run_drill("sdk-provider-killed", 2, &[], |_, drill| {
         drill.consumer.set_delay(Duration::from_millis(20))?;
@@ -171,7 +171,7 @@ fn a_killed_provider_fails_only_its_calls_in_flight() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_stopped_provider_fails_no_call() {
     run_drill("sdk-provider-stopped", 2, &[], |_, drill| {
         drill.consumer.set_delay(Duration::from_millis(50))?;
@@ -183,7 +183,7 @@ fn a_stopped_provider_fails_no_call() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_rolling_restart_fails_no_call() {
     run_drill("sdk-providers-restarted", 3, &[], |_, drill| {
         drill.consumer.set_delay(Duration::from_millis(30))?;
@@ -197,7 +197,7 @@ fn a_rolling_restart_fails_no_call() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn dropped_packets_to_a_provider_fail_only_calls_until_the_first_timeout() {
     run_scenario("sdk-provider-cut", 0, |scenario| {
         let rust_program = rust_program();
@@ -225,7 +225,7 @@ fn dropped_packets_to_a_provider_fail_only_calls_until_the_first_timeout() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_provider_that_was_paused_beyond_its_session_registers_again_at_once() {
     let timeout = format!("timeout={}", TIMEOUT.as_millis());
     run_drill("sdk-provider-paused", 2, &[&timeout], |_, drill| {
@@ -251,7 +251,7 @@ fn a_provider_that_was_paused_beyond_its_session_registers_again_at_once() {
 }
 
 /// With a long session, so that only the consumer can notice the outage.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_paused_provider_gets_no_calls_until_it_responds() {
     let timeout = format!("timeout={}", TIMEOUT.as_millis());
     run_drill("sdk-provider-silent", 2, &[&timeout, "session=20000"], |_, drill| {
@@ -269,7 +269,7 @@ fn a_paused_provider_gets_no_calls_until_it_responds() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_consumer_recovers_when_all_providers_return() {
     run_drill("sdk-providers-away", 2, &[], |_, drill| {
         drill.kill_provider(0)?;

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use orana_tests::{
     dubbo::{ConsumerProcess, DubboApplication, DubboRelease},
     run_scenario,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     sdk_drill::outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},
     tier,
 };
@@ -16,7 +16,7 @@ use orana_tests::{
 /// seconds: long enough for the start of a server on a busy host.
 const JAVA_SESSION: Duration = Duration::from_secs(12);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn stopped_java_providers_and_a_registry_restart_fail_no_call_of_a_rust_consumer() {
     run_scenario("sdk-java-providers", 3, |scenario| {
         let rust_program = rust_program();
@@ -57,7 +57,7 @@ fn stopped_java_providers_and_a_registry_restart_fail_no_call_of_a_rust_consumer
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_stopped_rust_provider_fails_no_call_of_java_consumers() {
     run_scenario("sdk-java-consumers", 2, |scenario| {
         let rust_program = rust_program();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Value};
-use orana_tests::peer::PeerProcess;
+use orana_tests::interop_process::InteropProcess;
 use orana_tests::program::JavaProgram;
 use orana_tests::{TestScenario, run_scenario, tier};
 use tokio::runtime::Runtime;
@@ -42,7 +42,7 @@ pub(super) const fn dubbo_33(main: &'static str) -> JavaProgram {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn tokens_and_limits_apply_to_the_built_in_methods_as_in_java() {
     run_scenario("echo-from-java", 3, |scenario| {
         let runtime = Runtime::new()?;
@@ -72,7 +72,7 @@ fn tokens_and_limits_apply_to_the_built_in_methods_as_in_java() {
         let addresses: Vec<&str> = expected.iter().map(|(address, _)| address.as_str()).collect();
         let flags = ["--addresses", &addresses.join(","), "--timeout", "60000"];
         let lines = scenario
-            .start_peer(&BUILT_IN_CALLS, "consumer", &flags)?
+            .start_program(&BUILT_IN_CALLS, "consumer", &flags)?
             .finish(WAIT_TIMEOUT)?;
         for (address, succeeds) in &expected {
             let prefix = format!("{address} ");
@@ -88,7 +88,7 @@ fn tokens_and_limits_apply_to_the_built_in_methods_as_in_java() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_generic_caller_gets_the_echo_of_a_java_provider() {
     run_scenario("echo-of-java", 1, |scenario| {
         let runtime = Runtime::new()?;
@@ -115,10 +115,10 @@ fn is_plain_echo(case: &str) -> bool {
 }
 
 /// Returns the process and its URL.
-fn start_java_provider(scenario: &TestScenario, protocol: &str, more: &[&str]) -> Result<(PeerProcess, String)> {
+fn start_java_provider(scenario: &TestScenario, protocol: &str, more: &[&str]) -> Result<(InteropProcess, String)> {
     let port = scenario.reserve_port()?.to_string();
     let flags = [&["--protocol", protocol, "--port", &port][..], more].concat();
-    let mut provider = scenario.start_peer(&GREETER_PROVIDER, &format!("provider-{protocol}"), &flags)?;
+    let mut provider = scenario.start_program(&GREETER_PROVIDER, &format!("provider-{protocol}"), &flags)?;
     provider.wait_for("READY", WAIT_TIMEOUT)?;
     Ok((provider, format!("{protocol}://127.0.0.1:{port}")))
 }

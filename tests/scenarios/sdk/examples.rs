@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use orana_tests::{
-    PeerProcess, TestScenario, run_scenario,
-    sdk::peers::{BuiltProgram, PeerKind},
+    InteropProcess, TestScenario, run_scenario,
+    sdk::programs::{BuiltProgram, ProgramKind},
     tier,
 };
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn java_calls_the_example_provider_which_shuts_down_orderly() {
     run_scenario("sdk-example-provider", 1, |scenario| {
         let registry = scenario.start_default_server()?;
@@ -28,7 +28,7 @@ fn java_calls_the_example_provider_which_shuts_down_orderly() {
             "--port",
             &port,
         ];
-        let mut provider = scenario.start_peer(&example, "provider", &flags)?;
+        let mut provider = scenario.start_program(&example, "provider", &flags)?;
         ensure!(
             provider.wait_for("READY", WAIT_TIMEOUT)?.is_empty(),
             "unexpected output after READY"
@@ -36,7 +36,7 @@ fn java_calls_the_example_provider_which_shuts_down_orderly() {
         let flags = words(&format!(
             "--registry {registry} --application java --name Rust --calls 5 --rate 10"
         ));
-        let mut consumer = PeerKind::Java33.start(scenario, &example, "greeter-consumer", &flags)?;
+        let mut consumer = ProgramKind::Java33.start(scenario, &example, "greeter-consumer", &flags)?;
         for _ in 0..5 {
             consumer.wait_for("Hello Rust", WAIT_TIMEOUT)?;
         }
@@ -48,7 +48,7 @@ fn java_calls_the_example_provider_which_shuts_down_orderly() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_example_consumer_calls_java_through_the_registry() {
     run_scenario("sdk-example-consumer", 1, |scenario| {
         let registry = scenario.start_default_server()?;
@@ -56,7 +56,7 @@ fn the_example_consumer_calls_java_through_the_registry() {
         let port = scenario.reserve_port()?;
         let consumer = BuiltProgram::example("consumer")?;
         let flags = words(&format!("--registry {registry} --application java --port {port}"));
-        let mut provider = PeerKind::Java33.start(scenario, &consumer, "greeter-provider", &flags)?;
+        let mut provider = ProgramKind::Java33.start(scenario, &consumer, "greeter-provider", &flags)?;
         provider.wait_for("READY", WAIT_TIMEOUT)?;
         let flags = format!("--registry {registry} --application rust-consumer --calls 3");
         let output = run_example(scenario, &consumer, "consumer", &flags)?;
@@ -69,7 +69,7 @@ fn the_example_consumer_calls_java_through_the_registry() {
 }
 
 fn run_example(scenario: &TestScenario, program: &BuiltProgram, name: &str, flags: &str) -> Result<Vec<String>> {
-    let mut peer: PeerProcess = scenario.start_peer(program, name, &words(flags))?;
+    let mut peer: InteropProcess = scenario.start_program(program, name, &words(flags))?;
     peer.finish(WAIT_TIMEOUT)
 }
 

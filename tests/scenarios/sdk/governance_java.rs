@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_tests::{
-    PeerProcess, TestScenario,
+    InteropProcess, TestScenario,
     governance::{
         documented_differences,
         identity::IDENTITIES,
@@ -18,9 +18,9 @@ use orana_tests::{
         rule_tester::{ConsumerLanguage, RuleTester},
     },
     paths,
-    program::{JavaProgram, PeerProgram},
+    program::{InteropProgram, JavaProgram},
     run_scenario, scenario_size,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     tier,
 };
 
@@ -42,7 +42,7 @@ const CONSISTENT_HASH: &str = "override/consistent-hash";
 /// The minimum from issue 5.
 const MIN_RULES: usize = 80;
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn dubbo_33_and_rust_reach_the_same_providers() -> Result<()> {
     let test = "dubbo_33_and_rust_reach_the_same_providers";
     compare(test, JavaRelease::V33, ProviderKind::Rust, |rule| {
@@ -50,7 +50,7 @@ fn dubbo_33_and_rust_reach_the_same_providers() -> Result<()> {
     })
 }
 
-#[tier(releases, originals, endurance)]
+#[tier(releases, upstream, endurance)]
 fn dubbo_27_and_rust_reach_the_same_providers() -> Result<()> {
     let test = "dubbo_27_and_rust_reach_the_same_providers";
     compare(test, JavaRelease::V27, ProviderKind::Rust, |rule| {
@@ -58,7 +58,7 @@ fn dubbo_27_and_rust_reach_the_same_providers() -> Result<()> {
     })
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn there_are_enough_rules_and_every_difference_is_documented() -> Result<()> {
     let rules = RuleFile::load_all(&rule_directory())?;
     let documents: usize = rules
@@ -79,13 +79,13 @@ fn there_are_enough_rules_and_every_difference_is_documented() -> Result<()> {
     Ok(())
 }
 
-#[tier(releases, originals, endurance)]
+#[tier(releases, upstream, endurance)]
 fn providers_in_java_obey_the_rules_for_providers() -> Result<()> {
     let test = "providers_in_java_obey_the_rules_for_providers";
     compare(test, JavaRelease::V33, ProviderKind::Java, RuleFile::is_for_providers)
 }
 
-#[tier(releases, originals, endurance)]
+#[tier(releases, upstream, endurance)]
 fn providers_in_rust_obey_the_rules_for_providers() -> Result<()> {
     let test = "providers_in_rust_obey_the_rules_for_providers";
     compare(test, JavaRelease::V33, ProviderKind::Rust, RuleFile::is_for_providers)
@@ -93,7 +93,7 @@ fn providers_in_rust_obey_the_rules_for_providers() -> Result<()> {
 
 /// Compares the expected hash rings of `orana-routing` with Java. They have two hexadecimal digits for
 /// each key.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_expected_hash_rings_are_those_of_dubbo_33() -> Result<()> {
     let golden = paths::repository().join("crates/sdk/orana-routing/src/load_balance/consistent_hash");
     let home = tempfile::tempdir()?;
@@ -210,14 +210,14 @@ impl ProviderKind {
         }
     }
 
-    fn start(self, scenario: &TestScenario, rust: &BuiltProgram, registry: &str) -> Result<Vec<PeerProcess>> {
+    fn start(self, scenario: &TestScenario, rust: &BuiltProgram, registry: &str) -> Result<Vec<InteropProcess>> {
         let registry = format!("zookeeper://{registry}");
         let mut peers = match self {
-            ProviderKind::Rust => vec![scenario.start_peer(rust, "fleet", &["fleet", "--registry", &registry])?],
+            ProviderKind::Rust => vec![scenario.start_program(rust, "fleet", &["fleet", "--registry", &registry])?],
             ProviderKind::Java => (1..=providers::PROVIDERS)
                 .map(|number| {
                     let name = format!("provider-{number}");
-                    scenario.start_peer(&PROVIDER, &name, &providers::java_arguments(number, &registry))
+                    scenario.start_program(&PROVIDER, &name, &providers::java_arguments(number, &registry))
                 })
                 .collect::<Result<_>>()?,
         };

@@ -38,7 +38,7 @@ const MAX_GROWTH_MIB: u64 = 24;
 /// Number of changes of one document without a delay.
 const BURST_SIZE: usize = 100;
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn frequent_rule_changes_fail_no_call_and_take_effect() {
     run_scenario("governance-live", 0, |scenario| {
         let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -13,7 +13,7 @@ use orana_tests::{
     TreeClient,
     dubbo::{ConsumerProcess, DubboApplication, DubboRelease, SERVICE},
     run_scenario,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     sdk_drill::outage::{self, SESSION_TIMEOUT},
     tier,
 };
@@ -31,7 +31,7 @@ const DELAYED_LIST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of consecutive changes of a rule.
 const CHANGES: u32 = 60;
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_provider_follows_rules_while_it_is_called() {
     run_scenario("governance-provider", 1, |scenario| {
         let rust = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());

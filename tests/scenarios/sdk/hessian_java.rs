@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use bytes::BytesMut;
-use orana_tests::program::{JavaProgram, PeerProgram};
+use orana_tests::program::{InteropProgram, JavaProgram};
 use orana_tests::tier;
 use orana_wire::hessian::java::*;
 use orana_wire::hessian::*;
@@ -307,7 +307,7 @@ fn random_values_come_back_equal(library: &JavaProgram) -> Result<()> {
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn ten_thousand_random_values_come_back_equal_from_the_library_of_dubbo_3() -> Result<()> {
     random_values_come_back_equal(&CURRENT)
 }
@@ -339,7 +339,7 @@ impl TypedValues {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn typed_values_come_back_equal_from_both_libraries() -> Result<()> {
     let mut typed = TypedValues::default();
     for text in [

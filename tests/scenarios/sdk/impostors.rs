@@ -9,10 +9,10 @@ use std::{
 
 use anyhow::{Result, ensure};
 use orana_tests::{
-    PeerProcess, TestScenario, TreeClient, health, run_scenario,
+    InteropProcess, TestScenario, TreeClient, health, run_scenario,
     sdk::{
         faulty_provider::{FaultyProvider, ProtocolFault},
-        peers::BuiltProgram,
+        programs::BuiltProgram,
     },
     tier,
 };
@@ -28,7 +28,7 @@ const LEARNING_CALLS: usize = 300;
 /// Maximum number of later calls to a faulty provider, which test whether it works again.
 const MAX_LATER_CALLS: usize = 5;
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_consumer_avoids_faulty_providers() {
     run_scenario("sdk-impostors", 0, |scenario| {
         let registry = scenario.start_default_server()?;
@@ -70,7 +70,7 @@ fn a_consumer_avoids_faulty_providers() {
 
         let consumer = BuiltProgram::example("consumer")?;
         let flags = format!("--registry {registry} --application victim --calls {CALLS} --rate 20");
-        let mut consumer = scenario.start_peer(&consumer, "consumer", &words(&flags))?;
+        let mut consumer = scenario.start_program(&consumer, "consumer", &words(&flags))?;
         consumer.wait_for("READY", WAIT_TIMEOUT)?;
         let mut output = Vec::new();
         consumer.wait_until(WAIT_TIMEOUT, |line| {
@@ -116,7 +116,7 @@ fn a_consumer_avoids_faulty_providers() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_provider_tolerates_faulty_consumers() {
     run_scenario("sdk-bad-consumers", 0, |scenario| {
         let registry = scenario.start_default_server()?;
@@ -153,7 +153,7 @@ fn a_provider_tolerates_faulty_consumers() {
         }
         let consumer = BuiltProgram::example("consumer")?;
         let flags = format!("--registry {registry} --application good --calls 60 --rate 20");
-        let mut consumer = scenario.start_peer(&consumer, "consumer", &words(&flags))?;
+        let mut consumer = scenario.start_program(&consumer, "consumer", &words(&flags))?;
         let output = consumer.finish(WAIT_TIMEOUT)?;
         ensure!(
             output.iter().filter(|line| line.starts_with("Hello Rust ")).count() == 60,
@@ -174,10 +174,10 @@ fn a_provider_tolerates_faulty_consumers() {
     });
 }
 
-fn provider(scenario: &TestScenario, name: &str, registry: &str) -> Result<(PeerProcess, u16)> {
+fn provider(scenario: &TestScenario, name: &str, registry: &str) -> Result<(InteropProcess, u16)> {
     let port = scenario.reserve_port()?;
     let flags = format!("--registry {registry} --application {name} --port {port}");
-    let mut provider = scenario.start_peer(&BuiltProgram::example("provider")?, name, &words(&flags))?;
+    let mut provider = scenario.start_program(&BuiltProgram::example("provider")?, name, &words(&flags))?;
     provider.wait_for("READY", WAIT_TIMEOUT)?;
     Ok((provider, port))
 }

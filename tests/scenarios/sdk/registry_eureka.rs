@@ -39,14 +39,14 @@ const SHORT_LEASE: LeaseTimes = LeaseTimes {
 /// How long the server may cache a response without the latest change.
 const CACHE_TIME: Duration = Duration::from_secs(1);
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn the_back_end_passes_the_contract_suite_with_eureka() {
     run_scenario("eureka-suite", 1, |scenario| {
         run_suite(EurekaServer::launch(scenario, &[])?, selected_scenarios())
     });
 }
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn the_back_end_passes_the_contract_suite_with_orana() {
     run_scenario("eureka-suite-orana", 0, |scenario| {
         // A server repeats its changes in each delta for three minutes. With a shared one, all later clients

@@ -24,14 +24,14 @@ use tokio::runtime::Runtime;
 const SESSION: Duration = Duration::from_secs(6);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn our_client_and_dubbo_33_see_each_other() {
     run_scenario("registry-java33", 2, |scenario| {
         check_both_directions(scenario, DubboRelease::Java33)
     });
 }
 
-#[tier(releases, originals)]
+#[tier(releases, upstream)]
 fn our_client_and_dubbo_27_see_each_other() {
     run_scenario("registry-java27", 2, |scenario| {
         check_both_directions(scenario, DubboRelease::Java27)

@@ -24,7 +24,7 @@ use orana_tests::{
     network::{self, MULTICAST_ON_LOOPBACK, NetworkHost, ProgramOnHost},
     run_scenario,
     scenario::eventually,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     tier,
 };
 use tokio::runtime::Runtime;
@@ -39,7 +39,7 @@ const REPEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the port of a provider is checked when it may have been killed.
 const SESSION: Duration = Duration::from_secs(2);
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn the_back_end_passes_the_contract_suite() -> Result<()> {
     run_isolated("the_back_end_passes_the_contract_suite", None, |_| {
         run_contract_suite(GROUP)
@@ -66,7 +66,7 @@ fn an_ipv6_group_works() -> Result<()> {
     })
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn our_client_and_dubbo_33_find_each_other() -> Result<()> {
     run_isolated(
         "our_client_and_dubbo_33_find_each_other",
@@ -93,7 +93,7 @@ fn two_hosts_use_unicast_responses_on_request() -> Result<()> {
     )
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn malformed_datagrams_change_nothing_and_use_no_memory() -> Result<()> {
     run_isolated("malformed_datagrams_change_nothing_and_use_no_memory", None, |_| {
         check_malformed_datagrams()
@@ -464,7 +464,7 @@ impl<'d> RemoteDubbo<'d> {
         RemoteDubbo { scenario, host }
     }
 
-    fn start(&self, role: &str, name: &str, more: &[String]) -> Result<orana_tests::PeerProcess> {
+    fn start(&self, role: &str, name: &str, more: &[String]) -> Result<orana_tests::InteropProcess> {
         let mut arguments = vec![
             role.to_owned(),
             format!("registry={GROUP}"),
@@ -474,7 +474,7 @@ impl<'d> RemoteDubbo<'d> {
         ];
         arguments.extend_from_slice(more);
         let program = DubboRelease::Java33.program();
-        self.scenario.start_peer(
+        self.scenario.start_program(
             &ProgramOnHost {
                 host: self.host,
                 program,

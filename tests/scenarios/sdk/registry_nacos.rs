@@ -37,7 +37,7 @@ const CONCURRENT_SCENARIOS: usize = 4;
 /// How often service names are listed. The default is half a minute.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(300);
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn the_registry_passes_the_contract_suite() {
     run_scenario("nacos-registry-suite", 0, |scenario| {
         let product = NacosServers::start(scenario)?;
@@ -76,7 +76,7 @@ fn the_registry_passes_the_contract_suite() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_configuration_centre_passes_the_contract_suite() {
     run_scenario("nacos-config-suite", 0, |scenario| {
         let product = NacosServers::start(scenario)?;
@@ -116,7 +116,7 @@ const UNSUPPORTED: [TestCapability; 3] = [
     TestCapability::PersistentUrls,
 ];
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn registrations_have_the_format_of_dubbo() {
     run_scenario("nacos-layout", 0, |scenario| {
         let server = NacosServer::start(scenario)?;
@@ -185,7 +185,7 @@ fn registrations_have_the_format_of_dubbo() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_persistent_registration_stays() {
     run_scenario("nacos-persistent", 0, |scenario| {
         let server = NacosServer::start(scenario)?;
@@ -214,7 +214,7 @@ fn a_persistent_registration_stays() {
 }
 
 /// Nacos 1 has no gRPC port.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn nacos_1_is_refused_with_a_clear_error() {
     run_scenario("nacos-first-version", 0, |scenario| {
         let port = scenario.reserve_port_pair(1000)?;
@@ -252,7 +252,7 @@ fn nacos_1_is_refused_with_a_clear_error() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_client_uses_the_next_server_and_reports_if_there_is_none() {
     run_scenario("nacos-fail-over", 0, |scenario| {
         let dead = scenario.reserve_port_pair(1000)?;

@@ -21,7 +21,7 @@ const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
 const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(5);
 const SERVICE: &str = "com.example.nodes.Greeter";
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn nodes_that_are_not_urls_are_skipped() {
     run_scenario("registry-junk", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -76,7 +76,7 @@ fn nodes_that_are_not_urls_are_skipped() {
 
 /// An ephemeral node of a dead session is replaced in one transaction, so the provider never
 /// disappears.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_node_of_a_dead_session_is_replaced_without_a_gap() {
     run_scenario("registry-leftover", 0, |scenario| {
         let subject =
@@ -114,7 +114,7 @@ fn the_node_of_a_dead_session_is_replaced_without_a_gap() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn a_chroot_and_a_dead_server_are_supported() {
     run_scenario("registry-members", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -146,7 +146,7 @@ fn a_chroot_and_a_dead_server_are_supported() {
 
 /// Another client registers with an ACL of its own, in directories that are open to all. The
 /// node is listed, but newer servers only notify a persistent watch if its owner may read the node.
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn unreadable_nodes_are_noticed() {
     run_scenario("registry-hidden", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -170,7 +170,7 @@ fn unreadable_nodes_are_noticed() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn deleted_directories_are_created_again() {
     run_scenario("registry-operator", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -199,7 +199,7 @@ fn deleted_directories_are_created_again() {
 }
 
 /// The paths are longer than one request to restore watches may be. The session continues nevertheless.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_thousand_subscriptions_share_their_tasks_and_are_restored_after_a_disconnect() {
     run_scenario("registry-thousand-interfaces", 0, |scenario| {
         let subject = scenario.start_default_server()?;
@@ -251,7 +251,7 @@ fn a_thousand_subscriptions_share_their_tasks_and_are_restored_after_a_disconnec
 }
 
 /// Measures the time from the start of `register` to the list at the subscriber.
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn each_of_many_registrations_is_seen() {
     run_scenario("registry-latency", 0, |scenario| {
         let subject = scenario.start_default_server()?;

@@ -24,7 +24,7 @@ use tokio::runtime::Runtime;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("orana-suite", 0, |scenario| {
         let server = ServerUnderTest::start(scenario)?;
@@ -34,7 +34,7 @@ fn the_back_end_passes_the_contract_suite() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_configuration_centre_passes_the_contract_suite() {
     run_scenario("orana-config-suite", 0, |scenario| {
         let server = ServerUnderTest::start(scenario)?;
@@ -46,7 +46,7 @@ fn the_configuration_centre_passes_the_contract_suite() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_new_client_of_a_busy_member_is_told_when_to_return() {
     run_scenario("orana-admission", 0, |scenario| {
         let mut cluster = FrontendCluster::start(
@@ -87,7 +87,7 @@ fn a_new_client_of_a_busy_member_is_told_when_to_return() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_plain_instance_is_seen_through_all_protocols_and_returns_after_a_loss_of_data() {
     run_scenario("plain-instances", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
@@ -124,7 +124,7 @@ fn a_plain_instance_is_seen_through_all_protocols_and_returns_after_a_loss_of_da
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_client_that_knows_one_member_continues_at_the_others() {
     run_scenario("orana-members", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;

@@ -39,7 +39,7 @@ pub(super) const SERVICE: &str = "com.example.redis.Greeter";
 /// The account of the contract suite.
 pub(super) const SUITE_USERS: &str = "user ann on >secret ~/owned/* ~orana:* &/owned/* +@all\n";
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("redis-suite", 0, |scenario| {
         let redis = RedisProcess::start_durable(scenario, "redis", SUITE_USERS)?;
@@ -70,7 +70,7 @@ pub(super) fn run_suite(port: u16, servers: Vec<RedisProcess>, parameters: &str)
 
 /// Applications publish their services in Redis and find each other through it. Those that publish at the
 /// same time do not remove each other.
-#[tier(peers)]
+#[tier(interop)]
 fn redis_stores_the_metadata_of_applications() {
     run_scenario("redis-metadata", 0, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
@@ -135,7 +135,7 @@ impl Greeter for Polite {
 }
 
 /// Foreign data in Redis is skipped with a reason, and the rest is listed.
-#[tier(peers)]
+#[tier(interop)]
 fn invalid_data_is_skipped() {
     run_scenario("redis-junk", 0, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
@@ -219,7 +219,7 @@ fn invalid_data_is_skipped() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn passwords_databases_and_groups_are_used_and_a_wrong_password_causes_no_retry_storm() {
     run_scenario("redis-password", 0, |scenario| {
         let redis = RedisProcess::start_with(
@@ -282,7 +282,7 @@ fn passwords_databases_and_groups_are_used_and_a_wrong_password_causes_no_retry_
 
 /// A provider writes first and publishes then. A subscriber that reads in between must not hide the
 /// change from older subscribers.
-#[tier(peers)]
+#[tier(interop)]
 fn a_change_that_a_new_subscription_reads_also_reaches_older_ones() {
     run_scenario("redis-between", 0, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
@@ -321,7 +321,7 @@ fn a_change_that_a_new_subscription_reads_also_reaches_older_ones() {
 
 /// If the server returns without data, or another one replaces it, everything is registered again
 /// before the backend reports a connection.
-#[tier(peers)]
+#[tier(interop)]
 fn a_server_that_comes_back_empty_is_a_new_session() {
     run_scenario("redis-empty", 0, |scenario| {
         let mut redis = RedisProcess::start(scenario, "redis")?;
@@ -363,7 +363,7 @@ fn a_server_that_comes_back_empty_is_a_new_session() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn one_of_many_consoles_removes_long_expired_registrations() {
     run_scenario("redis-cleaner", 0, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
@@ -448,7 +448,7 @@ fn one_of_many_consoles_removes_long_expired_registrations() {
 }
 
 /// The first reachable server is used, and an earlier one as soon as it is back.
-#[tier(peers)]
+#[tier(interop)]
 fn failover_uses_the_next_server_and_replicate_registers_at_all_servers() {
     run_scenario("redis-several", 0, |scenario| {
         let (mut one, two) = (
@@ -531,7 +531,7 @@ fn failover_uses_the_next_server_and_replicate_registers_at_all_servers() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn unsupported_servers_are_refused_with_a_clear_error() {
     let runtime = runtime().unwrap();
     let _entered = runtime.enter();
@@ -752,7 +752,7 @@ pub(super) fn runtime() -> Result<Runtime> {
         .context("a runtime")
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_command_clean_removes_only_expired_entries() {
     run_scenario("redis-clean", 0, |scenario| {
         let (redis, key) = (RedisProcess::start(scenario, "redis")?, "/dubbo/a.B/providers");

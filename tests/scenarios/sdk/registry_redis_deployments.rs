@@ -84,7 +84,7 @@ fn expect_error(url: &str, kind: RegistryErrorKind, advice: &str) -> Result<()> 
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_contract_suite_passes_over_tls() {
     run_scenario("redis-tls-suite", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -95,7 +95,7 @@ fn the_contract_suite_passes_over_tls() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_wrong_certificate_is_an_error_that_names_the_parameter() {
     run_scenario("redis-tls-errors", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -117,7 +117,7 @@ fn a_wrong_certificate_is_an_error_that_names_the_parameter() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_follow_a_failover_of_the_sentinels() {
     run_scenario("redis-sentinel", 0, |scenario| {
         let mut master = RedisProcess::start_with(scenario, "master", REPLICATED, Some("secret"))?;
@@ -162,7 +162,7 @@ fn clients_follow_a_failover_of_the_sentinels() {
 }
 
 /// Nobody tells the old master here, as in a partition. The sentinel and both masters have TLS and a password.
-#[tier(peers)]
+#[tier(interop)]
 fn a_client_leaves_a_master_that_still_answers_when_the_sentinels_name_another() {
     run_scenario("redis-sentinel-switch", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -204,7 +204,7 @@ fn a_client_leaves_a_master_that_still_answers_when_the_sentinels_name_another()
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_contract_suite_passes_on_a_cluster() {
     run_scenario("redis-cluster-suite", 0, |scenario| {
         let nodes = RedisProcess::start_cluster(scenario, &[SUITE_USERS; 3])?;
@@ -212,7 +212,7 @@ fn the_contract_suite_passes_on_a_cluster() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn searches_clean_ups_and_the_metadata_report_reach_all_masters_of_a_cluster() {
     run_scenario("redis-cluster", 0, |scenario| {
         let nodes = RedisProcess::start_cluster(scenario, &[""; 3])?;
@@ -257,7 +257,7 @@ fn searches_clean_ups_and_the_metadata_report_reach_all_masters_of_a_cluster() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_of_a_cluster_with_tls_follow_a_moving_slot_and_a_failover() {
     run_scenario("redis-cluster-changes", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -317,7 +317,7 @@ fn clients_of_a_cluster_with_tls_follow_a_moving_slot_and_a_failover() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn an_oversized_hash_fails_its_own_subscription_and_no_other() {
     run_scenario("redis-oversized", 0, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
@@ -344,7 +344,7 @@ fn an_oversized_hash_fails_its_own_subscription_and_no_other() {
 }
 
 /// The limit holds for what waits in the client, not for all that a connection has ever carried.
-#[tier(peers)]
+#[tier(interop)]
 fn messages_and_replies_that_together_exceed_the_limit_keep_their_connections() {
     run_scenario("redis-allowance", 0, |scenario| {
         let redis = RedisProcess::start_with(scenario, "redis", "client-output-buffer-limit pubsub 0 0 0\n", None)?;

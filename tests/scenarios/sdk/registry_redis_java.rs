@@ -12,7 +12,7 @@ use orana_tests::{
     redis::RedisProcess,
     run_scenario,
     scenario::eventually,
-    sdk::peers::BuiltProgram,
+    sdk::programs::BuiltProgram,
     tier,
 };
 use tokio::runtime::Runtime;
@@ -25,7 +25,7 @@ const SLACK: Duration = Duration::from_secs(2);
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-#[tier(peers)]
+#[tier(interop)]
 fn our_client_and_dubbo_27_see_and_call_each_other() {
     run_scenario("redis-java27", 2, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;

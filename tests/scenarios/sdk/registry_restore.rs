@@ -127,7 +127,7 @@ fn wait_for_mapping(tree: &TreeClient, names: &str) -> Result<()> {
     })
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn each_node_that_is_deleted_by_hand_returns_with_a_log_line() {
     run_scenario("restore-deleted", 0, |scenario| {
         let server = scenario.start_default_server()?;
@@ -182,7 +182,7 @@ fn the_log_says_why_an_instance_cannot_return() {
 }
 
 /// The server rejects a session that has seen a later transaction than its own last one.
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn everything_returns_when_the_server_restarts_without_its_data() {
     run_scenario("restore-empty", 0, |scenario| {
         let mut server = scenario.start_default_server()?;
@@ -209,7 +209,7 @@ fn everything_returns_when_the_server_restarts_without_its_data() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn two_programs_with_one_url_do_not_take_the_node_from_each_other() {
     run_scenario("restore-twins", 0, |scenario| {
         let server = scenario.start_default_server()?;
@@ -235,7 +235,7 @@ fn two_programs_with_one_url_do_not_take_the_node_from_each_other() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn a_persistent_url_that_an_operator_deletes_stays_away() {
     run_scenario("restore-persistent", 0, |scenario| {
         let server = scenario.start_default_server()?;

@@ -25,7 +25,7 @@ use orana_rpc::{
     encode_arguments, encode_reply,
 };
 use orana_tests::{
-    JavaProgram, PeerProcess, ServerSetup, TestScenario, TestServer, run_scenario,
+    InteropProcess, JavaProgram, ServerSetup, TestScenario, TestServer, run_scenario,
     scenario::eventually,
     shared_server::{RestartableServer, SharedServer},
     tcp_proxy::TcpProxy,
@@ -64,7 +64,7 @@ fn the_back_end_passes_the_contract_suite_with_a_registry_on_dubbo_26() {
     });
 }
 
-#[tier(peers, endurance)]
+#[tier(interop, endurance)]
 fn the_back_end_passes_the_contract_suite_with_our_server() {
     run_scenario("registry-simple-orana", 0, |scenario| {
         let product = RegistryProduct {
@@ -115,7 +115,7 @@ fn run_contract_suite(product: &dyn RegistryUnderTest, foreign: &[TestCapability
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn invalid_notifications_are_skipped_and_reported_once() {
     run_scenario("registry-simple-noise", 1, |scenario| {
         let mut registry = DubboRegistry::launch(scenario, RegistryRelease::Java27)?;
@@ -172,7 +172,7 @@ fn invalid_notifications_are_skipped_and_reported_once() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn ten_thousand_urls_arrive_in_one_notification() {
     run_scenario("registry-simple-many", 1, |scenario| {
         let registry = DubboRegistry::launch(scenario, RegistryRelease::Java27)?;
@@ -222,7 +222,7 @@ fn ten_thousand_urls_arrive_in_one_notification() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_next_address_is_used_when_the_registry_is_gone() {
     run_scenario("registry-simple-several", 2, |scenario| {
         let mut first = DubboRegistry::launch(scenario, RegistryRelease::Java26)?;
@@ -273,7 +273,7 @@ struct DubboRegistry<'d> {
     scenario: &'d TestScenario,
     exporter: RegistryRelease,
     port: u16,
-    peer: Option<PeerProcess>,
+    peer: Option<InteropProcess>,
     starts: usize,
 }
 
@@ -318,7 +318,7 @@ impl RestartableServer for DubboRegistry<'_> {
         let name = format!("{project}-{}", self.starts);
         let mut peer = self
             .scenario
-            .start_peer(&program, &name, &[self.port.to_string().as_str(), custom])?;
+            .start_program(&program, &name, &[self.port.to_string().as_str(), custom])?;
         peer.wait_for("READY", START_TIMEOUT)?;
         self.peer = Some(peer);
         Ok(())
@@ -534,7 +534,7 @@ async fn call_back(callback: &Callback, words: &str) -> Result<String, RpcError>
     decode_reply(&callback.invoke(&Invocation::new(Arc::new(method), arguments)).await?)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_rust_service_calls_back_a_java_caller() {
     run_scenario("callbacks-java27", 1, |scenario| {
         check_callbacks(scenario, None)?;
@@ -573,7 +573,7 @@ fn check_callbacks(scenario: &TestScenario, group: Option<&str>) -> Result<()> {
         with_sources_of: &["simpleregistry"],
     };
     let arguments: Vec<&str> = std::iter::once(port.as_str()).chain(group).collect();
-    let mut java = scenario.start_peer(&program, &format!("caller-{}", group.unwrap_or("none")), &arguments)?;
+    let mut java = scenario.start_program(&program, &format!("caller-{}", group.unwrap_or("none")), &arguments)?;
     java.wait_for("READY", START_TIMEOUT)?;
     java.send_line("WATCH hello")?;
     ensure!(java.wait_for("TOLD", RECONNECT_TIMEOUT)? == "hello");

@@ -219,7 +219,7 @@ fn clients_show_their_certificates_and_read_renewed_files() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn a_zookeeper_port_is_reached_with_tls_and_a_client_certificate() {
     run_scenario("registry-tls-zookeeper", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -267,7 +267,7 @@ fn a_zookeeper_port_is_reached_with_tls_and_a_client_certificate() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_eureka_server_of_spring_cloud_is_reached_with_tls() {
     run_scenario("registry-tls-eureka", 1, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;
@@ -296,7 +296,7 @@ fn the_eureka_server_of_spring_cloud_is_reached_with_tls() {
 }
 
 /// r-nacos has no TLS of its own.
-#[tier(peers)]
+#[tier(interop)]
 fn a_nacos_server_behind_haproxy_is_reached_with_tls() {
     run_scenario("registry-tls-nacos", 0, |scenario| {
         let certificates = Certificates::create(scenario, "certificates")?;

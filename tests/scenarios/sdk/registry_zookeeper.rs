@@ -17,7 +17,7 @@ use orana_tests::{
     tier,
 };
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn the_back_end_passes_the_contract_suite() {
     run_scenario("registry-suite", 0, |scenario| {
         run_contract_suite(shared_server::start_subject(scenario)?)
@@ -25,7 +25,7 @@ fn the_back_end_passes_the_contract_suite() {
 }
 
 /// ZooKeeper 3.5 has no persistent watches. It replies with an error and closes the connection.
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn the_back_end_passes_the_contract_suite_without_persistent_watches() {
     run_scenario("registry-suite-old", 1, |scenario| {
         run_contract_suite(OldZooKeeper::launch(scenario)?)

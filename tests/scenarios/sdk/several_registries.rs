@@ -39,7 +39,7 @@ struct RunningRegistry {
     java: DubboRelease,
 }
 
-#[tier(peers, originals, releases)]
+#[tier(interop, upstream, releases)]
 fn applications_in_one_or_both_registries_find_each_other_when_a_registry_is_down() {
     let long = Tier::current() == Tier::Releases;
     for (name, [new, old]) in MIGRATIONS.iter().take(if long { MIGRATIONS.len() } else { 1 }) {

@@ -92,7 +92,7 @@ impl TlsPage {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn we_call_java_with_tls_and_each_wrong_setting_has_its_error() {
     run_scenario("tls-to-java", 1, |scenario| {
         let page = TlsPage::prepare(scenario)?;
@@ -106,7 +106,7 @@ fn we_call_java_with_tls_and_each_wrong_setting_has_its_error() {
             let is_wanted = |key: &str| !key.contains(".client-") && (case.is_mutual || !key.contains("trust"));
             let mut flags = page.java_flags(&case.name(), &registry, case, is_wanted);
             flags.extend(["--mode", "instance", "--port", &port.to_string()].map(str::to_owned));
-            let mut java = scenario.start_peer(&GREETER_PROVIDER, &case.name(), &flags)?;
+            let mut java = scenario.start_program(&GREETER_PROVIDER, &case.name(), &flags)?;
             java.wait_for("READY", WAIT_TIMEOUT)?;
 
             let app = Application::new("shop").registry(&registry)?;
@@ -145,13 +145,13 @@ fn we_call_java_with_tls_and_each_wrong_setting_has_its_error() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_consumer_with_tls_does_not_call_a_java_provider_without() {
     run_scenario("tls-to-plain-java", 1, |scenario| {
         let page = TlsPage::prepare(scenario)?;
         let runtime = Runtime::new()?;
         let port = scenario.reserve_port()?.to_string();
-        let mut java = scenario.start_peer(&GREETER_PROVIDER, "provider", &["--port", &port])?;
+        let mut java = scenario.start_program(&GREETER_PROVIDER, "provider", &["--port", &port])?;
         java.wait_for("READY", WAIT_TIMEOUT)?;
         let consumer = Application::new("shop").consumer().tls(page.trusting()?);
         let reference = consumer.refer().direct(&format!("127.0.0.1:{port}"));
@@ -160,7 +160,7 @@ fn a_consumer_with_tls_does_not_call_a_java_provider_without() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn java_calls_us_with_tls() {
     run_scenario("tls-from-java", 1, |scenario| {
         let page = TlsPage::prepare(scenario)?;
@@ -178,7 +178,7 @@ fn java_calls_us_with_tls() {
             let provider = runtime.block_on(provider.export(GreeterService::new(Polite)).start())?;
 
             let flags = page.java_flags("shop", &registry, case, |key| key.contains(".client-"));
-            let mut java = scenario.start_peer(&GREETER_CONSUMER, &case.name(), &flags)?;
+            let mut java = scenario.start_program(&GREETER_CONSUMER, &case.name(), &flags)?;
             let calls = java.wait_for("CALLS", WAIT_TIMEOUT)?;
             ensure!(calls == "ok=1 failed=0", "{case:?}: {calls}");
             runtime.block_on(provider.stop());

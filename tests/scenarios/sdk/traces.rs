@@ -18,8 +18,8 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use orana_tests::process::LogFile;
 use orana_tests::program::java;
 use orana_tests::scenario::eventually;
-use orana_tests::sdk::peers::BuiltProgram;
-use orana_tests::{JavaProgram, PeerProcess, PeerProgram, TestScenario, run_scenario, tier};
+use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::{InteropProcess, InteropProgram, JavaProgram, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, ClientAuthentication, TlsIdentity, TlsPolicy, create_certificates};
 use prost::Message;
 use tokio::runtime::Runtime;
@@ -116,18 +116,18 @@ fn start_rust(
     arguments: &[&str],
     endpoint: &str,
     variables: &[(&str, &str)],
-) -> Result<PeerProcess> {
+) -> Result<InteropProcess> {
     static TRACED: LazyLock<BuiltProgram> = LazyLock::new(|| BuiltProgram::example("traced").unwrap());
     let mut command = TRACED.command(scenario.dir())?;
     command.args(arguments).env_clear();
     command.env("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint);
     command.env("OTEL_BSP_SCHEDULE_DELAY", "3600000");
     command.envs(variables.iter().copied());
-    PeerProcess::start(command, "rust", LogFile::new(scenario.dir().join("rust.log")))
+    InteropProcess::start(command, "rust", LogFile::new(scenario.dir().join("rust.log")))
 }
 
 /// Lets the peer call its own service `count` times.
-fn call_itself(rust: &mut PeerProcess, count: usize) -> Result<()> {
+fn call_itself(rust: &mut InteropProcess, count: usize) -> Result<()> {
     let address = rust.wait_for("READY", TIMEOUT)?;
     for _ in 0..count {
         let found = rust.request(&format!("dubbo://{address}"), "FOUND", TIMEOUT)?;
@@ -270,7 +270,7 @@ fn calls_go_on_while_the_collector_is_missing_or_silent() {
 }
 
 /// Starts Dubbo with the Java agent of OpenTelemetry, with ports for `dubbo://` and for Triple.
-fn start_java(scenario: &TestScenario, endpoint: &str, ports: [u16; 2]) -> Result<PeerProcess> {
+fn start_java(scenario: &TestScenario, endpoint: &str, ports: [u16; 2]) -> Result<InteropProcess> {
     let class_path = JAVA.class_path()?;
     let (libraries, _) = class_path.split_once('*').context("the folder of the libraries")?;
     let agent = Path::new(libraries).join("opentelemetry-javaagent.jar");
@@ -288,10 +288,10 @@ fn start_java(scenario: &TestScenario, endpoint: &str, ports: [u16; 2]) -> Resul
         ("OTEL_INSTRUMENTATION_COMMON_DEFAULT_ENABLED", "false"),
         ("OTEL_INSTRUMENTATION_APACHE_DUBBO_ENABLED", "true"),
     ]);
-    PeerProcess::start(command, "java", LogFile::new(scenario.dir().join("java.log")))
+    InteropProcess::start(command, "java", LogFile::new(scenario.dir().join("java.log")))
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_trace_runs_from_java_through_rust_to_java() {
     run_scenario("traces-java", 1, |scenario| {
         let collector = Collector::start()?;

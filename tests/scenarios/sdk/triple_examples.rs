@@ -7,8 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use futures_util::stream::{self, TryStreamExt};
 use orana::{Application, Stream};
-use orana_tests::sdk::peers::BuiltProgram;
-use orana_tests::{GoProgram, JavaProgram, PeerProgram, PythonProgram, TestScenario, http, paths, run_scenario, tier};
+use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::{
+    GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, http, paths, run_scenario, tier,
+};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -29,7 +31,7 @@ fn all_clients_call_the_example_services() {
         let (server, port) = (scenario.start_default_server()?, scenario.reserve_port()?);
         let registry = format!("zookeeper://{}", server.address());
         let flags = format!("--protocol tri --port {port} --registry {registry} --register-mode instance");
-        let mut services = scenario.start_peer(&BuiltProgram::example("services")?, "services", &words(&flags))?;
+        let mut services = scenario.start_program(&BuiltProgram::example("services")?, "services", &words(&flags))?;
         services.wait_for("READY", TIMEOUT)?;
         check_talk(scenario, &format!("--registry {registry} --compress gzip"))?;
         run_check(scenario, &GO, "go", &format!("check {port}"))?;
@@ -84,7 +86,7 @@ fn all_clients_call_the_example_services() {
 #[tier(releases)]
 fn the_example_talk_calls_all_servers() {
     run_scenario("example-talk", 1, |scenario| {
-        let servers: [(&dyn PeerProgram, &str, &str); 3] = [
+        let servers: [(&dyn InteropProgram, &str, &str); 3] = [
             (&GO, "serve PORT", " --compress gzip"),
             (&PYTHON, "serve PORT identity", " --compress gzip"),
             // Without a generated stub, Dubbo 3.3.6 does not decompress the first message of a request.
@@ -92,7 +94,7 @@ fn the_example_talk_calls_all_servers() {
         ];
         for (program, arguments, compression) in servers {
             let port = scenario.reserve_port()?.to_string();
-            let mut server = scenario.start_peer(program, &port, &words(&arguments.replace("PORT", &port)))?;
+            let mut server = scenario.start_program(program, &port, &words(&arguments.replace("PORT", &port)))?;
             server.wait_for("READY", TIMEOUT)?;
             check_talk(scenario, &format!("--address tri://127.0.0.1:{port}{compression}"))
                 .map_err(|error| error.context(arguments))?;
@@ -125,12 +127,12 @@ impl Texts for TextEcho {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn streams_of_java_values_flow_in_both_directions() {
     run_scenario("triple-java-streams", 2, |scenario| {
         tokio::runtime::Runtime::new()?.block_on(async {
             let (application, port) = (Application::new("rust"), scenario.reserve_port()?);
-            let mut java = scenario.start_peer(
+            let mut java = scenario.start_program(
                 &JAVA,
                 "provider",
                 &words(&format!("--serve texts --protocol tri --port {port}")),
@@ -171,9 +173,9 @@ fn streams_of_java_values_flow_in_both_directions() {
     });
 }
 
-fn run_check(scenario: &TestScenario, program: &dyn PeerProgram, name: &str, arguments: &str) -> Result<()> {
+fn run_check(scenario: &TestScenario, program: &dyn InteropProgram, name: &str, arguments: &str) -> Result<()> {
     let result = scenario
-        .start_peer(program, name, &words(arguments))?
+        .start_program(program, name, &words(arguments))?
         .wait_for("RESULT", TIMEOUT)?;
     ensure!(result.ends_with("ok"), "{name}: {result}");
     Ok(())

@@ -12,7 +12,7 @@ use orana_rpc::{
     reply_attachments,
     triple::TripleConnector,
 };
-use orana_tests::{TestScenario, peer::PeerProcess, program::PythonProgram, run_scenario, tier};
+use orana_tests::{TestScenario, interop_process::InteropProcess, program::PythonProgram, run_scenario, tier};
 use talk::{Talk, Word, call, word};
 
 // The service is the one of the tests of `orana-rpc`.
@@ -62,8 +62,8 @@ fn we_call_a_service_in_python() {
     });
 }
 
-fn start_python(scenario: &TestScenario, arguments: &[&str]) -> Result<PeerProcess> {
-    scenario.start_peer(&PYTHON, &arguments.join("-"), arguments)
+fn start_python(scenario: &TestScenario, arguments: &[&str]) -> Result<InteropProcess> {
+    scenario.start_program(&PYTHON, &arguments.join("-"), arguments)
 }
 
 fn url(port: u16, parameters: &str) -> Result<ServiceUrl> {

@@ -416,7 +416,7 @@ fn sessions_resist_forgery_and_guessing() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn anonymous_clients_of_a_remote_port_cannot_operate() -> Result<()> {
     if !network::is_isolated() {
         return network::run_test_inside("");

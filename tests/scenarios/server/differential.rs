@@ -1,7 +1,7 @@
 //! Runs the same script on the original ZooKeeper and on the server under test. Replies, events and
 //! their order must be equal.
 //!
-//! `DIFFERENTIAL_SEED` and `DIFFERENTIAL_EPISODES` choose another run. The part `originals` compares two
+//! `DIFFERENTIAL_SEED` and `DIFFERENTIAL_EPISODES` choose another run. The part `upstream` compares two
 //! original servers, which proves that the normalization of replies is sufficient.
 
 use std::{env, time::Duration};
@@ -13,7 +13,7 @@ use orana_tests::{
     run_scenario, scenario_size, tier,
 };
 
-#[tier(quick, originals, endurance)]
+#[tier(quick, upstream, endurance)]
 fn both_servers_send_the_same_replies_and_events_in_the_same_order() {
     run_scenario("differential", 1, compare);
 }

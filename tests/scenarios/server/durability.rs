@@ -17,12 +17,12 @@ use orana_tests::{
 
 const TICK: Duration = Duration::from_millis(100);
 
-#[tier(quick, originals, kills)]
+#[tier(quick, upstream, kills)]
 fn acknowledged_writes_survive_every_kill() {
     run_scenario("durability", 0, run_kills);
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn the_test_detects_lost_acknowledged_writes() {
     run_scenario("durability-loss", 0, |scenario| {
         let mut server = scenario.start_server(setup()?)?;

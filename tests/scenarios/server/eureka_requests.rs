@@ -11,7 +11,7 @@ const JSON: &str = "Accept: application/json\r\nContent-Type: application/json\r
 /// The server may cache lists for a second.
 const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn each_request_has_the_answer_that_clients_depend_on() {
     run_scenario("eureka-requests", 1, |scenario| {
         let server = EurekaServer::launch_subject(scenario)?;
@@ -96,7 +96,7 @@ fn each_request_has_the_answer_that_clients_depend_on() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn invalid_input_gets_an_error_and_harms_no_other_client() {
     run_scenario("eureka-invalid", 0, |scenario| {
         let server = EurekaServer::launch_orana(scenario)?;

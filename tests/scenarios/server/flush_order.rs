@@ -27,7 +27,7 @@ struct TracedWrite {
     xid: i32,
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn each_of_many_single_writes_is_flushed_before_it_is_acknowledged() {
     run_scenario("flush-single", 0, |scenario| {
         trace_writes(scenario, |port| {
@@ -41,7 +41,7 @@ fn each_of_many_single_writes_is_flushed_before_it_is_acknowledged() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn writes_that_share_a_flush_are_acknowledged_after_it() {
     run_scenario("flush-concurrent", 0, |scenario| {
         trace_writes(scenario, |port| {
@@ -67,7 +67,7 @@ fn writes_that_share_a_flush_are_acknowledged_after_it() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_test_detects_an_acknowledgement_before_the_flush() {
     let trace = |order: [&str; 4]| orana_tests::syscall_trace::parse(&order.join("\n")).expect("a trace");
     let received = "1 recvfrom(5<TCP:[127.0.0.1:9->127.0.0.1:7]>, \"\\x74\\x6f\\x6b\", 64, 0, NULL, NULL) = 3";

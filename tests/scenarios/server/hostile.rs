@@ -49,7 +49,7 @@ fn wait_for_warning(server: &TestServer, address: Ipv4Addr) -> Result<()> {
     health::wait_for_line(server.log(), 0, &["WARN", &peer], REACTION_TIMEOUT).map(drop)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn malformed_input_is_answered_with_an_error_or_a_close_and_logged_with_the_address() {
     run_scenario("hostile-malformed", 0, |scenario| {
         let mut server = server(scenario)?;
@@ -120,7 +120,7 @@ fn error_of(reply: &[u8]) -> Option<ErrorCode> {
     ErrorCode::from_i32(i32::from_be_bytes(code))
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_wrong_password_gets_no_session_and_does_not_disturb_the_owner() {
     run_scenario("hostile-password", 0, |scenario| {
         let mut server = server(scenario)?;
@@ -149,7 +149,7 @@ fn a_wrong_password_gets_no_session_and_does_not_disturb_the_owner() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_client_that_sends_one_byte_per_second_is_disconnected_after_the_handshake_timeout() {
     run_scenario("hostile-slow", 0, |scenario| {
         let mut server = server(scenario)?;
@@ -183,7 +183,7 @@ fn a_client_that_sends_one_byte_per_second_is_disconnected_after_the_handshake_t
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn ten_thousand_silent_connections_do_not_affect_other_clients() {
     run_scenario("hostile-silent", 0, |scenario| {
         const CONNECTIONS: usize = 10_000;
@@ -224,7 +224,7 @@ fn ten_thousand_silent_connections_do_not_affect_other_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_flood_of_malformed_frames_neither_fills_the_log_nor_slows_the_server() {
     run_scenario("hostile-flood", 0, |scenario| {
         let mut server = server(scenario)?;
@@ -279,7 +279,7 @@ fn a_flood_of_malformed_frames_neither_fills_the_log_nor_slows_the_server() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn requests_of_the_maximum_size_do_not_delay_other_clients() {
     run_scenario("hostile-large", 0, |scenario| {
         let mut server = server(scenario)?;
@@ -335,7 +335,7 @@ fn requests_of_the_maximum_size_do_not_delay_other_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn connections_beyond_the_limits_are_refused_and_logged() {
     run_scenario("hostile-limits", 0, |scenario| {
         let setup = ServerSetup::new(ServerProduct::Orana)
@@ -385,7 +385,7 @@ fn connections_beyond_the_limits_are_refused_and_logged() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn incomplete_requests_cost_their_senders_the_connection_and_affect_no_other_client() {
     run_scenario("hostile-unfinished", 0, |scenario| {
         const SENDERS: usize = 150;

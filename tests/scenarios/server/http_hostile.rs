@@ -170,7 +170,7 @@ fn smuggled_requests_and_pages_of_other_origins_register_nothing() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn ten_thousand_long_polls_and_slow_senders_delay_no_other_client() {
     with_server("http-long-polls", |server, ports| {
         let maximum = getrlimit(Resource::Nofile).maximum;

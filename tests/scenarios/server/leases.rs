@@ -52,7 +52,7 @@ fn is_unknown(port: u16, key: SessionKey) -> Result<bool> {
     }
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_session_expires_after_its_timeout_and_at_most_a_tick_later() {
     run_scenario("leases-expiry", 0, |scenario| {
         let server = server(scenario, ServerProduct::under_test())?;
@@ -100,7 +100,7 @@ fn a_session_expires_after_its_timeout_and_at_most_a_tick_later() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn after_a_restart_each_session_has_its_full_timeout() {
     run_scenario("leases-restart", 0, |scenario| {
         let mut server = server(scenario, ServerProduct::under_test())?;
@@ -155,7 +155,7 @@ fn after_a_restart_each_session_has_its_full_timeout() {
     });
 }
 
-#[tier(peers, originals, endurance)]
+#[tier(interop, upstream, endurance)]
 fn a_paused_server_keeps_the_sessions_of_clients_that_ping_afterwards() {
     run_scenario("leases-pause", 0, |scenario| {
         let pause = Duration::from_secs(scenario_size("PAUSE", 10, 30)?.try_into()?);
@@ -205,7 +205,7 @@ fn a_paused_server_keeps_the_sessions_of_clients_that_ping_afterwards() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_resumed_session_closes_its_previous_connection() {
     run_scenario("leases-move", 0, |scenario| {
         let mut server = server(scenario, ServerProduct::under_test())?;
@@ -233,7 +233,7 @@ fn a_resumed_session_closes_its_previous_connection() {
     });
 }
 
-#[tier(basic, originals)]
+#[tier(basic, upstream)]
 fn sessions_that_do_not_exist_are_refused_with_zeros() {
     run_scenario("leases-unknown", 0, |scenario| {
         let product = ServerProduct::under_test();
@@ -284,7 +284,7 @@ fn sessions_that_do_not_exist_are_refused_with_zeros() {
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn closing_a_session_deletes_its_nodes_notifies_watchers_first_and_closes_the_connection() {
     run_scenario("leases-close", 0, |scenario| {
         let mut server = server(scenario, ServerProduct::under_test())?;
@@ -367,7 +367,7 @@ fn closing_a_session_deletes_its_nodes_notifies_watchers_first_and_closes_the_co
     });
 }
 
-#[tier(peers, originals)]
+#[tier(interop, upstream)]
 fn a_session_lives_while_its_client_pings_and_survives_gaps_between_connections() {
     run_scenario("leases-alive", 0, |scenario| {
         let server = server(scenario, ServerProduct::under_test())?;

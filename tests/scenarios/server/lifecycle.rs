@@ -57,7 +57,7 @@ fn write_until_the_end(port: u16, name: &str) -> Result<usize> {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn sigterm_ends_a_busy_server_within_seconds_and_no_acknowledged_write_is_lost() {
     run_scenario("life-term", 0, |scenario| {
         let mut server = scenario.start_server(orana())?;
@@ -129,7 +129,7 @@ fn shutdown_with_unread_replies(
     Ok((server, slow))
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_client_that_does_not_read_cannot_prevent_the_shutdown() {
     run_scenario("life-held", 0, |scenario| {
         let start = Instant::now();
@@ -142,7 +142,7 @@ fn a_client_that_does_not_read_cannot_prevent_the_shutdown() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_second_signal_ends_the_server_at_once() {
     run_scenario("life-twice", 0, |scenario| {
         let (mut server, slow) = shutdown_with_unread_replies(scenario)?;
@@ -165,7 +165,7 @@ fn a_second_signal_ends_the_server_at_once() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_second_process_on_the_same_data_names_the_first_one() {
     run_scenario("life-two", 0, |scenario| {
         let mut server = scenario.start_server(orana())?;
@@ -188,7 +188,7 @@ fn a_second_process_on_the_same_data_names_the_first_one() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn an_address_in_use_is_named_in_the_error() {
     run_scenario("life-port", 0, |scenario| {
         let server = scenario.start_server(orana())?;
@@ -227,7 +227,7 @@ fn newest_snapshot(data: &Path) -> Result<PathBuf> {
 /// Damages a data directory. Returns the file that the error message must name.
 type DamageFn = fn(&Path) -> Result<PathBuf>;
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_damaged_data_directory_is_refused_with_the_file_and_the_next_step() {
     run_scenario("life-damage", 0, |scenario| {
         let setup = orana()
@@ -343,7 +343,7 @@ fn corrupt(path: &Path, at: u64) -> Result<()> {
     Ok(())
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn remote_access_needs_a_setting_and_logs_a_warning() {
     run_scenario("life-remote", 0, |scenario| {
         let run = |arguments: &[&str]| -> Result<(Option<i32>, String)> {
@@ -388,7 +388,7 @@ fn remote_access_needs_a_setting_and_logs_a_warning() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_ready_line_is_printed_at_every_log_level_and_in_every_format() {
     run_scenario("life-ready", 0, |scenario| {
         for (level, format) in [("info", "text"), ("off", "text"), ("info", "json"), ("off", "json")] {
@@ -427,7 +427,7 @@ fn the_ready_line_is_printed_at_every_log_level_and_in_every_format() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_server_starts_again_after_each_kind_of_end() {
     run_scenario("life-start", 0, |scenario| {
         let mut server = scenario.start_server(orana())?;

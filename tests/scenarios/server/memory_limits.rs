@@ -245,7 +245,7 @@ fn a_small_request_does_not_multiply_a_large_instance() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_command_that_is_too_large_for_the_members_is_refused() {
     run_scenario("large-command", 0, |scenario| {
         let cluster = FrontendCluster::start(scenario, 3, &[("max-request-bytes", "40MiB")])?;

@@ -276,7 +276,7 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
 }
 
 /// `strace` delays the flushes of the real server.
-#[tier(peers)]
+#[tier(interop)]
 fn a_slow_disk_is_a_problem_until_it_is_fast_again() {
     run_scenario("metrics-slow-disk", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 1, &[])?;

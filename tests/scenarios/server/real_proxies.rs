@@ -63,7 +63,7 @@ fn curl(arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn nginx_ends_tls_and_mounts_the_console_below_a_path() {
     run_scenario("proxies-nginx", 1, |scenario| {
         let request = CertificateRequest {
@@ -128,7 +128,7 @@ fn nginx_ends_tls_and_mounts_the_console_below_a_path() {
         ensure_audited(&root, TestedPort::Http, "by-nginx", "127.9.0.7")?;
 
         let lines = scenario
-            .start_peer(&BROWSER, "browser", &[&*base, PASSWORD])?
+            .start_program(&BROWSER, "browser", &[&*base, PASSWORD])?
             .finish(Duration::from_secs(300))?;
         ensure!(lines.last().is_some_and(|line| line == "passed"), "{lines:?}");
         Ok(())

@@ -233,7 +233,7 @@ fn a_url_that_two_connections_registered_stays_until_both_are_closed() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn thousands_of_registrations_survive_a_restart_and_get_new_owners() {
     const COUNT: u16 = 5_000;
     run_scenario("simple-restart", 0, |scenario| {
@@ -280,7 +280,7 @@ fn thousands_of_registrations_survive_a_restart_and_get_new_owners() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_stop_or_a_pause_of_the_server_removes_no_active_client() {
     run_scenario("simple-stop", 0, |scenario| {
         let mut registry = RegistryServer::start(scenario, &[("dubbo-session-timeout", "3s")])?;
@@ -328,7 +328,7 @@ fn a_stop_or_a_pause_of_the_server_removes_no_active_client() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn silent_clients_and_clients_that_do_not_read_are_disconnected_without_effect_on_others() {
     run_scenario("simple-rude", 0, |scenario| {
         let settings = [("dubbo-session-timeout", "3s"), ("max-out-queue-bytes", "4096")];

@@ -140,7 +140,7 @@ fn metric(server: &TestServer, name: &str) -> Result<u64> {
         .parse()?)
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_client_that_requests_a_gigabyte_and_does_not_read_is_disconnected() {
     run_scenario("slow-unread", 0, |scenario| {
         let mut setup = SlowClientScenario::new(scenario)?;
@@ -165,7 +165,7 @@ fn a_client_that_requests_a_gigabyte_and_does_not_read_is_disconnected() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_client_that_reads_gets_all_replies_to_a_large_burst() {
     run_scenario("slow-reader", 0, |scenario| {
         let mut setup = SlowClientScenario::new(scenario)?;
@@ -220,7 +220,7 @@ fn a_client_that_reads_gets_all_replies_to_a_large_burst() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_request_for_the_same_megabyte_ten_thousand_times_costs_its_sender_the_connection() {
     run_scenario("slow-multi", 0, |scenario| {
         let mut setup = SlowClientScenario::new(scenario)?;
@@ -237,7 +237,7 @@ fn a_request_for_the_same_megabyte_ten_thousand_times_costs_its_sender_the_conne
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_that_do_not_read_are_disconnected_at_the_total_limit() {
     run_scenario("slow-together", 0, |scenario| {
         const READERS: usize = 50;
@@ -292,7 +292,7 @@ fn clients_that_do_not_read_are_disconnected_at_the_total_limit() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_very_long_list_of_children_is_encoded_once_and_delays_no_client() {
     run_scenario("slow-children", 0, |scenario| {
         const CHILDREN: usize = 50_000;
@@ -337,7 +337,7 @@ fn a_very_long_list_of_children_is_encoded_once_and_delays_no_client() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_session_with_twenty_thousand_nodes_ends_without_delaying_others_and_before_a_restart() {
     run_scenario("slow-ephemerals", 0, |scenario| {
         const NODES: usize = 20_000;
@@ -401,7 +401,7 @@ fn count(client: &mut RawClient) -> Result<i32> {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_thousand_watchers_of_one_node_do_not_delay_other_clients() {
     run_scenario("slow-watchers", 0, |scenario| {
         const WATCHERS: usize = 1000;
@@ -445,7 +445,7 @@ fn a_thousand_watchers_of_one_node_do_not_delay_other_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn watchers_that_do_not_read_do_not_delay_other_watchers_of_the_node() {
     run_scenario("slow-mixed", 0, |scenario| {
         const READERS: usize = 80;
@@ -513,7 +513,7 @@ fn watchers_that_do_not_read_do_not_delay_other_watchers_of_the_node() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_watcher_that_does_not_read_its_events_is_disconnected_at_its_limit() {
     run_scenario("slow-events", 0, |scenario| {
         let setup = ServerSetup::new(ServerProduct::Orana).setting(ServerProduct::Orana, "max-out-queue-bytes", "1MiB");

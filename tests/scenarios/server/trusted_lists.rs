@@ -26,7 +26,7 @@ use tokio::runtime::{Builder, Runtime};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-#[tier(peers)]
+#[tier(interop)]
 fn clients_that_fall_silent_together_stay_listed_as_suspects() {
     on_one_and_three("mass-expiry", &[("mass-expiry-hold", "14s")], |cluster, near, far| {
         for port in 1..=6 {
@@ -84,7 +84,7 @@ fn clients_that_fall_silent_together_stay_listed_as_suspects() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn silent_connections_of_dubbo_clients_become_suspects() {
     on_one_and_three(
         "mass-expiry-dubbo",
@@ -144,7 +144,7 @@ fn a_client_whose_connection_was_lost_is_hidden_until_it_returns() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_last_instances_stay_after_a_lost_connection_until_their_sessions_end() {
     on_one_and_three("lost-last", &[], |_, near, far| {
         sleep(Duration::from_secs(6));
@@ -158,7 +158,7 @@ fn the_last_instances_stay_after_a_lost_connection_until_their_sessions_end() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_hold_needs_more_than_half_of_a_service_and_ends_with_new_instances_or_a_release() {
     on_one_and_three("half-remain", &[], |_, near, far| {
         let mut silent = Vec::new();
@@ -237,7 +237,7 @@ fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn missed_beats_make_an_instance_unhealthy_only_for_nacos_and_only_without_another_lease() {
     on_one_and_three("missed-beats", &[], |_, near, far| {
         register(near, "shop", 1, "1h")?;
@@ -364,7 +364,7 @@ fn a_resumed_stream_reports_a_service_whose_directory_was_removed() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_member_that_has_not_caught_up_gives_no_short_list() {
     run_scenario("not-ready", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
@@ -400,7 +400,7 @@ fn a_member_that_has_not_caught_up_gives_no_short_list() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_members_share_the_health_checks_and_take_over_those_of_a_lost_member() {
     run_scenario("shared-health-checks", 0, |scenario| {
         let mut cluster = FrontendCluster::start(scenario, 3, &[])?;

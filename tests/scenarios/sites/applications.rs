@@ -22,7 +22,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The Spring consumers keep a list for one second.
 const SETTINGS: [(&str, &str); 1] = [("drain-apply-other", "5s")];
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_by_interface_on_zookeeper_uses_other_sites() {
     prove(
         "sites-interface",
@@ -31,7 +31,7 @@ fn dubbo_by_interface_on_zookeeper_uses_other_sites() {
     );
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_by_application_on_nacos_uses_other_sites() {
     prove(
         "sites-application",
@@ -40,7 +40,7 @@ fn dubbo_by_application_on_nacos_uses_other_sites() {
     );
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_with_remote_metadata_on_nacos_uses_other_sites() {
     prove(
         "sites-metadata",
@@ -49,7 +49,7 @@ fn dubbo_with_remote_metadata_on_nacos_uses_other_sites() {
     );
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_with_remote_metadata_on_zookeeper_uses_other_sites() {
     prove(
         "sites-metadata-zk",
@@ -58,12 +58,12 @@ fn dubbo_with_remote_metadata_on_zookeeper_uses_other_sites() {
     );
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn spring_cloud_on_nacos_uses_other_sites() {
     prove("sites-spring-nacos", Framework::SpringCloud, RegistryProtocol::Nacos);
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn spring_cloud_on_eureka_uses_other_sites() {
     prove("sites-spring-eureka", Framework::SpringCloud, RegistryProtocol::Eureka);
 }
@@ -72,7 +72,7 @@ fn prove(name: &str, framework: Framework, protocol: RegistryProtocol) {
     let jvms = if framework == Framework::SpringCloud { 5 } else { 3 };
     run_scenario(name, jvms, |scenario| {
         let applications = ShopApplications::new(scenario, framework, protocol);
-        let mut proof = SiteProof::start(scenario, &applications).context("without a local provider")?;
+        let mut proof = SiteFixture::start(scenario, &applications).context("without a local provider")?;
         let local = proof.start_local_provider().context("with a local provider")?;
         proof.drain_local_provider(&local).context("during a local drain")?;
         proof.list_both(&local).context("with the policy `both`")?;
@@ -83,7 +83,7 @@ fn prove(name: &str, framework: Framework, protocol: RegistryProtocol) {
 }
 
 /// The sites, the providers in `west` and `north`, and the consumers in `east`.
-struct SiteProof<'a> {
+struct SiteFixture<'a> {
     applications: &'a ShopApplications<'a>,
     consumers: Vec<ConsumerProcess>,
     in_west: ProviderProcess,
@@ -95,9 +95,9 @@ struct SiteProof<'a> {
     _links_of_north: Vec<TestLink>,
 }
 
-impl<'a> SiteProof<'a> {
+impl<'a> SiteFixture<'a> {
     /// No provider has ever registered in `east`, so its consumers depend on all that the links bring.
-    fn start(scenario: &TestScenario, applications: &'a ShopApplications<'a>) -> Result<SiteProof<'a>> {
+    fn start(scenario: &TestScenario, applications: &'a ShopApplications<'a>) -> Result<SiteFixture<'a>> {
         let members = if applications.framework == Framework::DubboByInterface {
             3
         } else {
@@ -116,7 +116,7 @@ impl<'a> SiteProof<'a> {
         if let Some(of_sdk) = applications.sdk_consumer(&east) {
             consumers.push(of_sdk.start_consumer("sdk-consumer")?.ready()?);
         }
-        let mut proof = SiteProof {
+        let mut proof = SiteFixture {
             applications,
             consumers,
             in_west,

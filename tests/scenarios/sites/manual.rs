@@ -21,7 +21,7 @@ const CONFIGS: [(&str, &str, &str); 3] = [
     ("west", "shop.yaml", "timeout: 3s"),
 ];
 
-#[tier(peers)]
+#[tier(interop)]
 fn each_command_of_the_page_holds() -> Result<()> {
     if !network::is_isolated() {
         return network::run_test_inside("");

@@ -284,7 +284,7 @@ fn a_remote_instance_is_no_process_of_this_site_and_its_service_goes_after_it() 
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_command_line_sets_a_policy_and_says_why_a_call_leaves_the_site() {
     run_with_two_sites("site-commands", |sites| {
         let cart = TestService::interface("Cart", "1.0", "g");

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result};
 use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports};
-use orana_tests::sdk::peers::BuiltProgram;
+use orana_tests::sdk::programs::BuiltProgram;
 use orana_tests::test_sites::TestSite;
 use orana_tests::{JavaProgram, TestScenario, TreeClient};
 

@@ -20,7 +20,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use orana_tests::sdk::cases::CaseChecker;
 use orana_tests::sdk::contract::{CorpusClient, CorpusService};
-use orana_tests::sdk::flags::PeerFlags;
+use orana_tests::sdk::flags::ProgramFlags;
 use orana_tests::sdk::{call_corpus, service::CorpusProvider};
 
 /// How long a consumer waits for a provider.
@@ -32,7 +32,7 @@ async fn main() -> Result<ExitCode> {
     let role = arguments
         .next()
         .context("missing role: `corpus-provider` or `corpus-consumer`")?;
-    let flags = PeerFlags::read(arguments)?;
+    let flags = ProgramFlags::read(arguments)?;
     match &*role {
         "corpus-provider" => provide(&flags).await,
         "corpus-consumer" => consume(&flags).await,
@@ -40,7 +40,7 @@ async fn main() -> Result<ExitCode> {
     }
 }
 
-async fn provide(flags: &PeerFlags) -> Result<ExitCode> {
+async fn provide(flags: &ProgramFlags) -> Result<ExitCode> {
     let port = flags.get("port").unwrap_or("0");
     let builder = flags.application().provider().listen(format!(
         "{}://127.0.0.1:{port}",
@@ -62,7 +62,7 @@ async fn provide(flags: &PeerFlags) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn consume(flags: &PeerFlags) -> Result<ExitCode> {
+async fn consume(flags: &ProgramFlags) -> Result<ExitCode> {
     let corpus = flags.refer::<CorpusClient>().check_wait(WAIT_TIMEOUT).await?;
     println!("READY");
     let mut cases = CaseChecker::new(flags);

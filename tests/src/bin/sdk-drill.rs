@@ -18,7 +18,7 @@ use std::io::BufRead;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use orana_tests::sdk_drill::arguments::PeerArguments;
+use orana_tests::sdk_drill::arguments::ProgramArguments;
 use orana_tests::sdk_drill::caller::SteadyCaller;
 use orana_tests::sdk_drill::greeter::{GreeterClient, GreeterProvider, GreeterService};
 use tokio::signal::unix::{SignalKind, signal};
@@ -31,7 +31,7 @@ async fn main() -> Result<()> {
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .init();
-    let arguments = PeerArguments::read(std::env::args().skip(1))?;
+    let arguments = ProgramArguments::read(std::env::args().skip(1))?;
     let commands = commands();
     match &*arguments.role {
         "provider" => provide(&arguments, commands).await,
@@ -40,7 +40,7 @@ async fn main() -> Result<()> {
     }
 }
 
-async fn provide(arguments: &PeerArguments, commands: mpsc::Receiver<String>) -> Result<()> {
+async fn provide(arguments: &ProgramArguments, commands: mpsc::Receiver<String>) -> Result<()> {
     let application = arguments.application()?;
     let port: u16 = arguments.number("port")?.context("`port=PORT` is missing")?;
     let seen = arguments.number("seen")?.unwrap_or(port);
@@ -60,7 +60,7 @@ async fn provide(arguments: &PeerArguments, commands: mpsc::Receiver<String>) ->
     Ok(())
 }
 
-async fn consume(arguments: &PeerArguments, commands: mpsc::Receiver<String>, started: Instant) -> Result<()> {
+async fn consume(arguments: &ProgramArguments, commands: mpsc::Receiver<String>, started: Instant) -> Result<()> {
     let application = arguments.application()?;
     let timeout = Duration::from_millis(arguments.number("timeout")?.unwrap_or(5_000));
     let mut refer = application.consumer().refer::<GreeterClient>();

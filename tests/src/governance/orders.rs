@@ -8,7 +8,7 @@ use orana::Result;
 /// The name of the interface.
 pub const INTERFACE: &str = "org.example.orders.OrderService";
 
-/// Equal to the Java interface in `tests/peers/java/governance`. The result is null if a rule mocks the
+/// Equal to the Java interface in `tests/interop/java/governance`. The result is null if a rule mocks the
 /// call.
 #[orana::service(interface = "org.example.orders.OrderService")]
 #[allow(missing_docs, reason = "as the Java interface")]

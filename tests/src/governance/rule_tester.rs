@@ -14,8 +14,8 @@ use super::identity::ConsumerIdentity;
 use super::providers;
 use super::rule_file::{JavaRelease, RuleCheck, RuleFile, RuleStep};
 use super::stored_rule::RuleStorage;
-use crate::peer::PeerProcess;
-use crate::program::{JavaProgram, PeerProgram};
+use crate::interop_process::InteropProcess;
+use crate::program::{InteropProgram, JavaProgram};
 use crate::scenario::{TestScenario, eventually};
 use crate::tree::TreeClient;
 
@@ -56,7 +56,7 @@ pub enum ConsumerLanguage {
 pub struct RunningConsumer {
     language: ConsumerLanguage,
     identity: &'static ConsumerIdentity,
-    peer: PeerProcess,
+    peer: InteropProcess,
 }
 
 /// Consumers, and the tree in which rules are stored.
@@ -89,18 +89,18 @@ impl ConsumerLanguage {
     fn start(
         self,
         scenario: &TestScenario,
-        rust: &dyn PeerProgram,
+        rust: &dyn InteropProgram,
         identity: &ConsumerIdentity,
         registry: &str,
-    ) -> Result<PeerProcess> {
+    ) -> Result<InteropProcess> {
         let flags = identity.flags(registry);
         let name = format!("{}-{self}", identity.name);
         match self {
-            ConsumerLanguage::Java(JavaRelease::V33) => scenario.start_peer(&JAVA_33, &name, &flags),
-            ConsumerLanguage::Java(JavaRelease::V27) => scenario.start_peer(&JAVA_27, &name, &flags),
+            ConsumerLanguage::Java(JavaRelease::V33) => scenario.start_program(&JAVA_33, &name, &flags),
+            ConsumerLanguage::Java(JavaRelease::V27) => scenario.start_program(&JAVA_27, &name, &flags),
             ConsumerLanguage::Rust => {
                 let role = std::iter::once("consumer".to_owned());
-                scenario.start_peer(rust, &name, &role.chain(flags).collect::<Vec<_>>())
+                scenario.start_program(rust, &name, &role.chain(flags).collect::<Vec<_>>())
             }
         }
     }
@@ -143,7 +143,7 @@ impl RuleTester {
     /// providers that they reach without rules.
     pub fn start(
         scenario: &TestScenario,
-        rust: &dyn PeerProgram,
+        rust: &dyn InteropProgram,
         registry: &str,
         languages: &[ConsumerLanguage],
         identities: &[&'static ConsumerIdentity],

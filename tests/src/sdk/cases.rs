@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use std::future::Future;
 
 use super::canonical::{self, ToCanonical};
-use super::flags::PeerFlags;
+use super::flags::ProgramFlags;
 
 /// Longer values are cut in the output.
 const MAX_PRINTED: usize = 600;
@@ -32,7 +32,7 @@ pub struct CaseChecker {
 
 impl CaseChecker {
     /// The cases that the flags choose.
-    pub fn new(flags: &PeerFlags) -> CaseChecker {
+    pub fn new(flags: &ProgramFlags) -> CaseChecker {
         let go = flags.get("peer") == Some("go");
         let names = |key: &str, of_go: &str| {
             let list = flags.get(key).unwrap_or(if go { of_go } else { "" });

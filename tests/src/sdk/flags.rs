@@ -12,14 +12,14 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The flags of a program, and the application that they describe.
 #[derive(Debug, Clone)]
-pub struct PeerFlags {
+pub struct ProgramFlags {
     values: HashMap<String, String>,
     application: Application,
 }
 
-impl PeerFlags {
+impl ProgramFlags {
     /// Parses the arguments after the role.
-    pub fn read(arguments: impl IntoIterator<Item = String>) -> Result<PeerFlags> {
+    pub fn read(arguments: impl IntoIterator<Item = String>) -> Result<ProgramFlags> {
         let mut values = HashMap::new();
         let mut arguments = arguments.into_iter();
         while let Some(key) = arguments.next() {
@@ -34,7 +34,7 @@ impl PeerFlags {
             None | Some("N/A") => application,
             Some(url) => application.registry(url)?,
         };
-        Ok(PeerFlags { values, application })
+        Ok(ProgramFlags { values, application })
     }
 
     /// The value of a flag.

@@ -1,6 +1,6 @@
 //! The Rust peer of the SDK scenarios: exports and calls `org.example.peer.Corpus` with the crate
 //! `orana`, like the Java and Go peers.
-//! `tests/peers/java/dubbo33/src/main/java/org/example/peer/Corpus.java` defines the methods and the
+//! `tests/interop/java/dubbo33/src/main/java/org/example/peer/Corpus.java` defines the methods and the
 //! canonical text of values. This module does not know which peer is on the other side.
 
 pub mod beans;
@@ -11,7 +11,7 @@ pub mod faulty_provider;
 pub mod flags;
 mod generic_cases;
 mod outcome_cases;
-pub mod peers;
+pub mod programs;
 pub mod samples;
 pub mod service;
 mod type_cases;
@@ -21,7 +21,7 @@ use crate::sdk::{cases::CaseChecker, contract::CorpusClient};
 /// Calls every method and checks the results.
 pub async fn call_corpus(
     corpus: &CorpusClient,
-    asked: &flags::PeerFlags,
+    asked: &flags::ProgramFlags,
     cases: &mut CaseChecker,
 ) -> anyhow::Result<()> {
     type_cases::run(corpus, cases).await;

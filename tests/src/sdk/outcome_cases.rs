@@ -10,7 +10,7 @@ use super::beans::Refused;
 use super::canonical;
 use super::cases::CaseChecker;
 use super::contract::{Corpus, CorpusClient};
-use super::flags::PeerFlags;
+use super::flags::ProgramFlags;
 use super::samples;
 
 /// Long enough for a trivial call on a busy host.
@@ -18,7 +18,7 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs all cases.
-pub(super) async fn run(corpus: &CorpusClient, flags: &PeerFlags, cases: &mut CaseChecker) -> Result<()> {
+pub(super) async fn run(corpus: &CorpusClient, flags: &ProgramFlags, cases: &mut CaseChecker) -> Result<()> {
     overloads(corpus, cases).await;
     exceptions(corpus, cases).await;
     futures(corpus, cases).await;
@@ -199,7 +199,7 @@ async fn timeout(corpus: &CorpusClient, cases: &mut CaseChecker) {
         .await;
 }
 
-async fn wrong_version(flags: &PeerFlags, cases: &mut CaseChecker) -> Result<()> {
+async fn wrong_version(flags: &ProgramFlags, cases: &mut CaseChecker) -> Result<()> {
     let refer = flags.refer::<CorpusClient>().version("0.0.0-missing").check(false);
     let missing = refer.await?;
     let call = async {

@@ -9,15 +9,15 @@ use orana::Application;
 
 /// The parsed arguments.
 #[derive(Debug, Clone)]
-pub struct PeerArguments {
+pub struct ProgramArguments {
     /// `provider` or `consumer`.
     pub role: String,
     values: HashMap<String, String>,
 }
 
-impl PeerArguments {
+impl ProgramArguments {
     /// Parses a command line without the name of the program.
-    pub fn read(arguments: impl IntoIterator<Item = String>) -> Result<PeerArguments> {
+    pub fn read(arguments: impl IntoIterator<Item = String>) -> Result<ProgramArguments> {
         let mut arguments = arguments.into_iter();
         let role = arguments.next().context("missing role: `provider` or `consumer`")?;
         let pairs = arguments.map(|argument| {
@@ -25,7 +25,7 @@ impl PeerArguments {
             let (key, value) = pair.with_context(|| format!("`{argument}` is not `key=value`"))?;
             Ok((key.to_owned(), value.to_owned()))
         });
-        Ok(PeerArguments {
+        Ok(ProgramArguments {
             role,
             values: pairs.collect::<Result<_>>()?,
         })

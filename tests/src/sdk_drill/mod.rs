@@ -1,6 +1,6 @@
 //! Programs for outage drills of the SDK: a Rust application that exports and calls
 //! `org.orana.interop.Greeter` and has the same commands as the Java one
-//! (`tests/peers/java/dubbo33/…/DubboApplication.java`), and a proxy that drops all packets. The scenarios
+//! (`tests/interop/java/dubbo33/…/DubboApplication.java`), and a proxy that drops all packets. The scenarios
 //! choose the outage.
 
 pub mod arguments;

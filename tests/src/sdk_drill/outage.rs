@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::{
     dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, ProviderProcess, wait_registered},
-    program::PeerProgram,
+    program::InteropProgram,
     scenario::TestScenario,
     test_server::{ServerProduct, ServerSetup, TestServer},
     tree::TreeClient,
@@ -43,7 +43,7 @@ pub fn registry_setup() -> Result<ServerSetup> {
 /// Applications of a program, with short sessions and a steady rate.
 pub fn applications<'a>(
     scenario: &'a TestScenario,
-    program: &'a dyn PeerProgram,
+    program: &'a dyn InteropProgram,
     registry: &TestServer,
 ) -> DubboApplication<'a> {
     applications_at(scenario, program, &registry.address())
@@ -52,7 +52,7 @@ pub fn applications<'a>(
 /// Applications with the registry at this address, for instance that of a proxy.
 pub fn applications_at<'a>(
     scenario: &'a TestScenario,
-    program: &'a dyn PeerProgram,
+    program: &'a dyn InteropProgram,
     registry: &str,
 ) -> DubboApplication<'a> {
     DubboApplication::from_program(scenario, program, registry)
@@ -65,7 +65,7 @@ impl<'a> OutageDrill<'a> {
     /// programs.
     pub fn start(
         scenario: &'a TestScenario,
-        program: &'a dyn PeerProgram,
+        program: &'a dyn InteropProgram,
         providers: usize,
         options: &[&str],
     ) -> Result<OutageDrill<'a>> {

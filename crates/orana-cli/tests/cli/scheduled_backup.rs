@@ -15,11 +15,11 @@ use crate::running::{Server, eventually};
 use crate::scripted::orana;
 
 /// The data and the backups of one server.
-struct BackupRig(TempDir);
+struct BackupFixture(TempDir);
 
-impl BackupRig {
-    fn new() -> BackupRig {
-        BackupRig(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory"))
+impl BackupFixture {
+    fn new() -> BackupFixture {
+        BackupFixture(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory"))
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -70,15 +70,15 @@ fn stop(mut server: Server) {
 
 #[test]
 fn the_oldest_backups_go_and_other_files_stay() {
-    let rig = BackupRig::new();
-    let server = rig.start(&["--backup-interval", "1s", "--backup-keep", "2"]);
-    let first = rig.wait_for_backup();
-    let foreign = rig.path("backups/orana-29990101T000000Z-ffff.backup");
+    let fixture = BackupFixture::new();
+    let server = fixture.start(&["--backup-interval", "1s", "--backup-keep", "2"]);
+    let first = fixture.wait_for_backup();
+    let foreign = fixture.path("backups/orana-29990101T000000Z-ffff.backup");
     fs::write(&foreign, "of another member").expect("written");
     eventually("the end of the first backup", || !first.exists());
     stop(server);
 
-    let backups = rig.backups();
+    let backups = fixture.backups();
     // The server can stop between a backup and the deletion.
     assert!(matches!(backups.len(), 3 | 4) && foreign.exists(), "{backups:?}");
     let mode = fs::metadata(&backups[0]).expect("a backup").permissions().mode();
@@ -88,38 +88,38 @@ fn the_oldest_backups_go_and_other_files_stay() {
         "restore",
         text(&backups[0]),
         "--data",
-        text(&rig.path("restored")),
+        text(&fixture.path("restored")),
     ]);
     assert_eq!(code, 0, "{error}");
 }
 
 #[test]
 fn a_restart_continues_the_schedule() {
-    let rig = BackupRig::new();
-    let server = rig.start(&[]);
-    let first = rig.wait_for_backup();
+    let fixture = BackupFixture::new();
+    let server = fixture.start(&[]);
+    let first = fixture.wait_for_backup();
     stop(server);
     // As if the server had been stopped for years.
     let name = first.file_name().expect("a name").to_string_lossy();
     let (_, member) = name.rsplit_once('-').expect("the id of the member");
     let old = first.with_file_name(format!("orana-20200101T000000Z-{member}"));
     fs::rename(&first, &old).expect("renamed");
-    let server = rig.start(&[]);
-    eventually("the backup that was missed", || rig.backups().len() == 2);
+    let server = fixture.start(&[]);
+    eventually("the backup that was missed", || fixture.backups().len() == 2);
     stop(server);
 
     // With an interval of a century, none is due.
-    fs::remove_file(&rig.backups()[1]).expect("removed");
-    let server = rig.start(&["--backup-interval", "36500d"]);
+    fs::remove_file(&fixture.backups()[1]).expect("removed");
+    let server = fixture.start(&["--backup-interval", "36500d"]);
     assert_eq!(orana(&["cluster", "check", "--server", server.address("http")]).0, 0);
     stop(server);
-    assert_eq!(rig.backups(), [old]);
+    assert_eq!(fixture.backups(), [old]);
 }
 
 #[test]
 #[allow(deprecated, reason = "the `age` of current distributions makes only X25519 keys")]
 fn a_recipient_can_restore_and_a_secret_key_is_never_shown() {
-    let rig = BackupRig::new();
+    let fixture = BackupFixture::new();
     let key = Identity::generate();
     let secret = key.to_string();
     let (code, _, error) = orana(&["server", "--print-config", "--backup-recipient", secret.expose_secret()]);
@@ -128,16 +128,16 @@ fn a_recipient_can_restore_and_a_secret_key_is_never_shown() {
     let (code, _, error) = orana(&["server", "--print-config", "--backup-recipient", &public]);
     assert!(code == 2 && error.contains("needs `backup-directory`"), "{error}");
 
-    let _server = rig.start(&["--backup-recipient", &public]);
-    let backup = rig.wait_for_backup();
+    let _server = fixture.start(&["--backup-recipient", &public]);
+    let backup = fixture.wait_for_backup();
     assert!(
         fs::read(&backup)
             .expect("a backup")
             .starts_with(b"age-encryption.org/v1")
     );
-    let key_file = rig.path("key");
+    let key_file = fixture.path("key");
     fs::write(&key_file, secret.expose_secret()).expect("written");
-    let data = rig.path("restored");
+    let data = fixture.path("restored");
     let (code, _, error) = orana(&[
         "backup",
         "restore",
@@ -152,9 +152,9 @@ fn a_recipient_can_restore_and_a_secret_key_is_never_shown() {
 
 #[test]
 fn a_failure_shows_everywhere_until_a_backup_succeeds() {
-    let rig = BackupRig::new();
-    fs::write(rig.path("backups"), "no directory").expect("written");
-    let server = rig.start(&["--backup-interval", "1s"]);
+    let fixture = BackupFixture::new();
+    fs::write(fixture.path("backups"), "no directory").expect("written");
+    let server = fixture.start(&["--backup-interval", "1s"]);
     let self_check = || orana(&["cluster", "check", "--server", server.address("http")]).1;
     eventually("the failure", || {
         get(&server, "/metrics").contains("\norana_scheduled_backup_failed 1\n")
@@ -172,7 +172,7 @@ fn a_failure_shows_everywhere_until_a_backup_succeeds() {
         );
     }
 
-    fs::remove_file(rig.path("backups")).expect("removed");
+    fs::remove_file(fixture.path("backups")).expect("removed");
     eventually("the recovery", || {
         let metrics = get(&server, "/metrics");
         metrics.contains("\norana_scheduled_backup_failed 0\n") && metrics.contains("\norana_last_backup_age_seconds ")

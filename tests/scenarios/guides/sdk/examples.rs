@@ -5,8 +5,8 @@ use std::fs;
 use anyhow::{Context, Result, ensure};
 use orana_tests::manual_page::ManualPage;
 use orana_tests::process::LogFile;
-use orana_tests::sdk::peers::BuiltProgram;
-use orana_tests::{PeerProcess, PeerProgram, TestScenario, run_scenario, tier};
+use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::{InteropProcess, InteropProgram, TestScenario, run_scenario, tier};
 
 use crate::guides::reader::WAIT_TIMEOUT;
 
@@ -35,13 +35,13 @@ pub(super) const SELF_CONTAINED: [GuideExample; 4] = [
 
 impl GuideExample {
     /// Starts it with the ZooKeeper port at `registry`.
-    pub(super) fn start(self, scenario: &TestScenario, registry: &str) -> Result<PeerProcess> {
+    pub(super) fn start(self, scenario: &TestScenario, registry: &str) -> Result<InteropProcess> {
         let home = scenario.dir().join(format!("{}-home", self.name));
         fs::create_dir_all(&home)?;
         let mut command = BuiltProgram::example(self.name)?.command(&home)?;
         command.env("ORANA_REGISTRY", format!("zookeeper://{registry}"));
         let log = LogFile::new(scenario.dir().join(format!("{}.log", self.name)));
-        PeerProcess::start(command, self.name, log)
+        InteropProcess::start(command, self.name, log)
     }
 
     /// Runs it to its end, and compares its output with the page.
@@ -51,7 +51,7 @@ impl GuideExample {
     }
 
     /// Starts a provider, and compares its first line with the page.
-    pub(super) fn serve(self, scenario: &TestScenario, registry: &str) -> Result<PeerProcess> {
+    pub(super) fn serve(self, scenario: &TestScenario, registry: &str) -> Result<InteropProcess> {
         let mut provider = self.start(scenario, registry)?;
         self.check_output(&provider.wait_until(WAIT_TIMEOUT, |line| Some(line.to_owned()))?)?;
         Ok(provider)

@@ -9,7 +9,7 @@ use super::types;
 use crate::guides::application::{DUBBO, GuideApplication};
 use crate::guides::reader::{GuideReader, WAIT_TIMEOUT};
 
-#[tier(peers)]
+#[tier(interop)]
 fn java_calls_the_provider_of_the_guide() {
     run_scenario("sdk-guide-provide", 1, |scenario| {
         let mut reader = GuideReader::with_server(scenario)?;
@@ -27,7 +27,7 @@ fn java_calls_the_provider_of_the_guide() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_consumer_of_the_guide_and_each_type_of_the_table_work_with_java() {
     run_scenario("sdk-guide-call", 1, |scenario| {
         let mut reader = GuideReader::with_server(scenario)?;

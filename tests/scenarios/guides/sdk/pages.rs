@@ -56,7 +56,7 @@ fn read_all(folders: &[&str], extension: &str) -> Result<String> {
 #[tier(basic)]
 fn each_block_of_code_is_a_doc_test_or_a_quotation() -> Result<()> {
     let rust = read_all(&QUOTED_FOLDERS, "rs")?;
-    let java = read_all(&["tests/peers/java"], "java")?;
+    let java = read_all(&["tests/interop/java"], "java")?;
     let mut failures = Vec::new();
     for path in files(Path::new("docs/sdk"), "md")? {
         let path = path.to_string_lossy();

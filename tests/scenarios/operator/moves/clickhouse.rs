@@ -70,7 +70,7 @@ impl ClickHouse {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn clickhouse_inserts_into_a_replicated_table_after_the_move() {
     run_scenario("import-clickhouse", 1, |scenario| {
         let zookeeper = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;

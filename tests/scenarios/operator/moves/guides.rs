@@ -8,7 +8,7 @@ use orana_tests::manual_page::ManualPage;
 use orana_tests::nacos_server::NacosServer;
 use orana_tests::page_shell::PageShell;
 use orana_tests::process::LogFile;
-use orana_tests::{PeerProcess, ServerProduct, ServerSetup, TestScenario, TreeClient, http, run_scenario, tier};
+use orana_tests::{InteropProcess, ServerProduct, ServerSetup, TestScenario, TreeClient, http, run_scenario, tier};
 use orana_wire::eureka::{InstanceInfo, InstancePort, InstanceStatus};
 
 use super::{CHANGE_TIMEOUT, MoveServer, PASSWORD};
@@ -26,7 +26,7 @@ fn open_shell(scenario: &TestScenario, orana: &MoveServer) -> Result<PageShell> 
 }
 
 /// Runs the commands of a section. Returns the one with `--follow`, when it has printed its first summary.
-fn run_until_following(scenario: &TestScenario, shell: &mut PageShell, section: &ManualPage) -> Result<PeerProcess> {
+fn run_until_following(scenario: &TestScenario, shell: &mut PageShell, section: &ManualPage) -> Result<InteropProcess> {
     let mut following = None;
     for command in section.commands()? {
         if command.text.contains("--follow") {
@@ -40,7 +40,7 @@ fn run_until_following(scenario: &TestScenario, shell: &mut PageShell, section: 
     following.context("the section has no command with `--follow`")
 }
 
-fn stop(mut import: PeerProcess) -> Result<()> {
+fn stop(mut import: InteropProcess) -> Result<()> {
     let status = import.process().terminate(CHANGE_TIMEOUT)?;
     ensure!(
         status.success(),
@@ -57,7 +57,7 @@ fn region_rule(region: &str) -> String {
     )
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn dubbo_calls_go_on_while_applications_move_from_nacos_a_rule_changes_and_they_move_back() {
     run_scenario("move-from-nacos", 5, |scenario| {
         let page = ManualPage::read("docs/guides/move-from-nacos.md")?;
@@ -112,7 +112,7 @@ fn dubbo_calls_go_on_while_applications_move_from_nacos_a_rule_changes_and_they_
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn an_export_reaches_r_nacos_and_the_guide_imports_a_zip_file() {
     run_scenario("move-nacos-file", 0, |scenario| {
         let nacos = NacosServer::start_with_login(scenario, "nacos", PASSWORD)?;
@@ -137,7 +137,7 @@ fn an_export_reaches_r_nacos_and_the_guide_imports_a_zip_file() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_guide_for_eureka_works() {
     run_scenario("move-from-eureka", 1, |scenario| {
         let page = ManualPage::read("docs/guides/move-from-eureka.md")?;
@@ -171,7 +171,7 @@ fn the_guide_for_eureka_works() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_guide_for_a_running_zookeeper_works() {
     run_scenario("move-from-running-zookeeper", 1, |scenario| {
         let page = ManualPage::read("docs/guides/move-from-zookeeper.md")?;

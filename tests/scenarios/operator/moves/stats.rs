@@ -5,7 +5,7 @@ use orana_tests::process::LogFile;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
-use orana_tests::{PeerProcess, ServerProduct, ServerSetup, TestScenario, TestServer, Tier, run_scenario, tier};
+use orana_tests::{InteropProcess, ServerProduct, ServerSetup, TestScenario, TestServer, Tier, run_scenario, tier};
 use orana_wire::zookeeper::request::{CreateRequest, SetAclRequest};
 use orana_wire::zookeeper::{Acl, ClientRequest, OpCode, ServerReply, Stat};
 
@@ -119,7 +119,7 @@ fn fill(source: &mut TreeSession) -> Result<Vec<&'static str>> {
     .concat())
 }
 
-#[tier(basic, peers)]
+#[tier(basic, interop)]
 fn an_import_keeps_counters_versions_and_times() {
     run_scenario("import-stats", 1, |scenario| {
         let old = start_source(scenario)?;
@@ -157,7 +157,7 @@ fn an_import_keeps_counters_versions_and_times() {
     });
 }
 
-#[tier(basic, peers)]
+#[tier(basic, interop)]
 fn an_import_that_follows_keeps_them_too() {
     run_scenario("import-stats-follow", 1, |scenario| {
         let old = start_source(scenario)?;
@@ -165,7 +165,7 @@ fn an_import_that_follows_keeps_them_too() {
         let mut source = TreeSession::open(&old)?;
         let paths = fill(&mut source)?;
         let command = orana.command(&format!("import --follow --from zookeeper://{}", old.address()))?;
-        let mut import = PeerProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
+        let mut import = InteropProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
         import.wait_for("imported", CHANGE_TIMEOUT)?;
 
         for _ in 0..20 {

@@ -11,7 +11,7 @@ use orana_tests::page_shell::PageShell;
 use orana_tests::scenario::eventually;
 use orana_tests::zookeeper_data::with_long_sessions;
 use orana_tests::{
-    JavaProgram, PeerProcess, ServerProduct, ServerSetup, TestCluster, TestScenario, run_scenario, tier,
+    InteropProcess, JavaProgram, ServerProduct, ServerSetup, TestCluster, TestScenario, run_scenario, tier,
 };
 
 const MACHINES: [&str; 3] = ["a", "b", "c"];
@@ -34,14 +34,14 @@ struct Machines<'s> {
     cluster: Option<TestCluster>,
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn the_guide_moves_an_ensemble_in_and_back_and_no_lock_changes_hands() {
     run_scenario("zookeeper-data-guide", 4, |scenario| {
         let page = ManualPage::read("docs/guides/move-from-zookeeper.md")?;
         let mut machines = Machines::new(scenario)?;
         machines.start(ServerProduct::Zookeeper)?;
         let addresses = machines.cluster()?.addresses().join(",");
-        let mut clients = scenario.start_peer(&LOCK_CLIENTS, "curator", &[addresses])?;
+        let mut clients = scenario.start_program(&LOCK_CLIENTS, "curator", &[addresses])?;
         let first = clients.request("acquire first", "queued", TIMEOUT)?;
         let second = clients.request("acquire second", "queued", TIMEOUT)?;
         wait_for_status(&mut clients, "first", &format!("holds {first}"))?;
@@ -61,7 +61,7 @@ fn the_guide_moves_an_ensemble_in_and_back_and_no_lock_changes_hands() {
 }
 
 /// `expected` says whether the client holds the lock, and has its session or `lost`.
-fn wait_for_status(clients: &mut PeerProcess, name: &str, expected: &str) -> Result<()> {
+fn wait_for_status(clients: &mut InteropProcess, name: &str, expected: &str) -> Result<()> {
     eventually(TIMEOUT, || {
         let status = clients.request(&format!("status {name}"), "status", TIMEOUT)?;
         ensure!(status == expected, "`{name}` says `{status}` instead of `{expected}`");

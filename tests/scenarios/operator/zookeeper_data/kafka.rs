@@ -13,7 +13,7 @@ use orana_tests::{ServerProduct, ServerSetup, TreeClient, run_scenario, tier};
 /// Longer than Kafka's default, so that a busy host starts a server in time.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(120);
 
-#[tier(peers)]
+#[tier(interop)]
 fn kafka_loses_no_record_and_keeps_its_controller_during_the_move_in_and_back() {
     run_scenario("zookeeper-data-kafka", 4, |scenario| {
         let zookeeper = with_long_sessions(zookeeper_release("3.8")?);

@@ -15,7 +15,7 @@ use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, run_scen
 
 const ZOOKEEPER: ServerProduct = ServerProduct::Zookeeper;
 
-#[tier(peers)]
+#[tier(interop)]
 fn data_move_in_from_zookeeper_3_4_and_back() {
     move_in_and_back("3.4", "");
 }
@@ -40,7 +40,7 @@ fn data_move_in_from_zookeeper_3_8_and_back() {
     move_in_and_back("3.8", "");
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn data_move_in_from_zookeeper_3_9_and_back() {
     move_in_and_back("3.9", "");
 }
@@ -106,7 +106,7 @@ fn move_in_and_back(line: &str, compression: &str) {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn a_zookeeper_that_is_killed_under_writes_is_imported_as_it_would_restart() {
     run_scenario("zookeeper-data-killed", 1, |scenario| {
         let logs = scenario.dir().join("logs").display().to_string();

@@ -51,7 +51,7 @@ const fn grpc_java(main: &'static str) -> JavaProgram {
     }
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn our_server_passes_the_official_cases() {
     run_scenario("grpc-interop-server", 1, |scenario| {
         let files = create_server_certificate(scenario)?;
@@ -67,7 +67,7 @@ fn our_server_passes_the_official_cases() {
                 arguments.push(files.join("ca.pem").display().to_string());
             }
             let lines = scenario
-                .start_peer(&JAVA_CASES, name, &arguments)?
+                .start_program(&JAVA_CASES, name, &arguments)?
                 .finish(WAIT_TIMEOUT)?;
             let expected = SERVER_CASES.map(|case| format!("ok {case}"));
             ensure!(lines == expected, "{name}:\n{}", lines.join("\n"));
@@ -78,12 +78,12 @@ fn our_server_passes_the_official_cases() {
     });
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn our_client_passes_the_official_cases() {
     run_scenario("grpc-interop-client", 1, |scenario| {
         let files = create_server_certificate(scenario)?;
         let arguments = ["certificate.pem", "key.pem"].map(|name| files.join(name).display().to_string());
-        let mut java = scenario.start_peer(&JAVA_SERVER, "server", &arguments)?;
+        let mut java = scenario.start_program(&JAVA_SERVER, "server", &arguments)?;
         let ports = java.wait_for("READY", WAIT_TIMEOUT)?;
         let (plain_port, tls_port) = ports.split_once(' ').context("expected two ports")?;
         let runtime = Runtime::new()?;

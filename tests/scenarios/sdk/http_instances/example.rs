@@ -6,8 +6,8 @@ use orana_tests::manual_page::ManualPage;
 use orana_tests::page_shell::PageShell;
 use orana_tests::process::LogFile;
 use orana_tests::scenario::eventually;
-use orana_tests::sdk::peers::BuiltProgram;
-use orana_tests::{PeerProcess, PeerProgram, http, run_scenario, tier};
+use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::{InteropProcess, InteropProgram, http, run_scenario, tier};
 use rustix::process::Signal;
 
 use super::shop::{WAIT_LIMIT, registry};
@@ -35,7 +35,7 @@ fn the_example_registers_can_be_drained_and_serves_after_sigterm() {
         command.env("SHOP_ADDRESS", format!("127.0.0.1:{port}"));
         // The port of a Dubbo provider in the same process.
         command.env("DUBBO_PORT_TO_REGISTRY", "20880");
-        let mut example = PeerProcess::start(command, "axum", LogFile::new(scenario.dir().join("axum.log")))?;
+        let mut example = InteropProcess::start(command, "axum", LogFile::new(scenario.dir().join("axum.log")))?;
         let output = example.wait_until(WAIT_LIMIT, |line| Some(line.replace(&port.to_string(), "8080")))?;
         wait_until_listed(1)?;
         let commands = page.commands()?;

@@ -28,22 +28,22 @@ const DRAIN_TIME: Duration = Duration::from_secs(15);
 /// Enough for a random choice to come near the weights.
 const COUNTED_CALLS: u64 = 300;
 
-#[tier(peers)]
+#[tier(interop)]
 fn spring_calls_axum_through_nacos() {
     spring_calls_axum("nacos", "spring.cloud.loadbalancer.nacos.enabled=true");
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn spring_calls_axum_through_eureka() {
     spring_calls_axum("eureka", "spring.cloud.loadbalancer.configurations=weighted");
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn spring_calls_axum_through_zookeeper() {
     spring_calls_axum("zookeeper", "shop.weighted=true");
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn rust_calls_spring_through_nacos() {
     rust_calls_spring(
         "nacos",
@@ -52,7 +52,7 @@ fn rust_calls_spring_through_nacos() {
     );
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn rust_calls_spring_through_eureka() {
     rust_calls_spring(
         "eureka",
@@ -61,7 +61,7 @@ fn rust_calls_spring_through_eureka() {
     );
 }
 
-#[tier(peers)]
+#[tier(interop)]
 fn rust_calls_spring_through_zookeeper() {
     rust_calls_spring(
         "zookeeper",

@@ -18,27 +18,30 @@ use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 
 use super::client::RightsClient;
-use super::rig::{REMOTE, RightsRig, TIMEOUT};
+use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
 
 #[tier(basic)]
 fn plain_logins_work_on_the_named_front_ends_only() {
     run_scenario("rights-plain", 0, |scenario| {
-        let mut rig = RightsRig::start(scenario, &[("anonymous", "none")])?;
-        let ports = rig.ports;
+        let mut fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
+        let ports = fixture.ports;
         for allowed in ["none", "zookeeper", "nacos", "eureka", "http"] {
-            let server = rig.cluster.members.server(0);
+            let server = fixture.cluster.members.server(0);
             server.terminate()?;
             server.change_setting("test-remote-clients", "true");
             server.change_setting("plain-logins", allowed);
             server.restart()?;
-            ensure!(rig.root.zookeeper().is_ok() == (allowed == "zookeeper"), "{allowed}");
-            ensure!(rig.root.grpc().is_ok() == (allowed == "nacos"), "{allowed}");
+            ensure!(
+                fixture.root.zookeeper().is_ok() == (allowed == "zookeeper"),
+                "{allowed}"
+            );
+            ensure!(fixture.root.grpc().is_ok() == (allowed == "nacos"), "{allowed}");
             for (frontend, port, path) in [
                 ("nacos", ports.nacos, "/nacos/v1/ns/instance/list?serviceName=a"),
                 ("eureka", ports.eureka, "/eureka/apps"),
                 ("http", ports.http, "/v1/services"),
             ] {
-                let (status, answer) = rig.root.http(port).request(&format!("GET {path}"), "")?;
+                let (status, answer) = fixture.root.http(port).request(&format!("GET {path}"), "")?;
                 let is_refused = status == 403 && answer.to_string().contains("`plain-logins`");
                 ensure!(
                     if frontend == allowed { status == 200 } else { is_refused },
@@ -46,7 +49,7 @@ fn plain_logins_work_on_the_named_front_ends_only() {
                 );
             }
         }
-        let check = rig.root.api().get("self-check")?.to_string();
+        let check = fixture.root.api().get("self-check")?.to_string();
         ensure!(check.contains("accepted without TLS"), "{check}");
         Ok(())
     });
@@ -55,10 +58,10 @@ fn plain_logins_work_on_the_named_front_ends_only() {
 #[tier(basic)]
 fn the_sdk_logs_in_without_tls() {
     run_scenario("rights-plain-sdk", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[REMOTE[0], REMOTE[2], ("anonymous", "none")])?;
-        rig.add_user("shop", "client", "shop* read:bank*")?;
+        let fixture = RightsFixture::start(scenario, &[REMOTE[0], REMOTE[2], ("anonymous", "none")])?;
+        fixture.add_user("shop", "client", "shop* read:bank*")?;
         let runtime = Runtime::new()?;
-        let ports = rig.ports;
+        let ports = fixture.ports;
         for (scheme, port) in [
             ("orana", ports.http),
             ("zookeeper", ports.zookeeper),
@@ -73,7 +76,7 @@ fn the_sdk_logs_in_without_tls() {
                 let _provider = registry.register(&provider).await?;
                 let _consumer = registry.register(&consumer).await?;
                 let _providers = registry.subscribe(&query).await?;
-                rig.root.api().get("services/shop.Cart::")
+                fixture.root.api().get("services/shop.Cart::")
             });
             used.context(scheme)?;
         }
@@ -151,14 +154,14 @@ pub(super) fn read_files(directory: &Path) -> Result<String> {
 #[tier(basic)]
 fn no_secret_in_the_data_directory_logs_anyone_in() {
     run_scenario("rights-stored", 0, |scenario| {
-        let mut rig = RightsRig::start(scenario, &[("anonymous", "none")])?;
-        let anonymous = AdminClient::new(rig.ports.http);
+        let mut fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
+        let anonymous = AdminClient::new(fixture.ports.http);
         let login = anonymous.expect(200, "POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
-        let token = rig
+        let token = fixture
             .root
             .api()
             .expect(201, "POST /v1/tokens", json!({"name": "deploy"}))?;
-        let server = rig.cluster.members.server(0);
+        let server = fixture.cluster.members.server(0);
         server.terminate()?;
         let stored = read_files(&server.data())? + &server.log().text_from(0);
         server.restart()?;
@@ -178,7 +181,7 @@ fn no_secret_in_the_data_directory_logs_anyone_in() {
             anonymous
                 .with_bearer(&hash.into())
                 .expect(401, "GET /v1/services", "")?;
-            let thief = RightsClient::with_password(rig.ports, "root", hash);
+            let thief = RightsClient::with_password(fixture.ports, "root", hash);
             thief.api().expect(401, "GET /v1/services", "")?;
         }
         Ok(())
@@ -188,8 +191,8 @@ fn no_secret_in_the_data_directory_logs_anyone_in() {
 #[tier(basic)]
 fn a_user_changes_its_own_password() {
     run_scenario("rights-password", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[("anonymous", "none")])?;
-        let ann = rig.add_user("ann", "viewer", "shop*")?.api();
+        let fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
+        let ann = fixture.add_user("ann", "viewer", "shop*")?.api();
         let login = ann.expect(200, "POST /v1/session", json!({"name": "ann", "password": PASSWORD}))?;
         let session = ann.with_bearer(&login["ticket"]);
         let change = |current| json!({"current": current, "password": "a new password"});
@@ -199,7 +202,7 @@ fn a_user_changes_its_own_password() {
         ann.expect(401, "GET /v1/services", "")?;
         session.expect(401, "GET /v1/services", "")?;
         ann.with_bearer(&renewed["ticket"]).get("services")?;
-        RightsClient::with_password(rig.ports, "ann", "a new password")
+        RightsClient::with_password(fixture.ports, "ann", "a new password")
             .api()
             .get("services")?;
         Ok(())
@@ -209,21 +212,22 @@ fn a_user_changes_its_own_password() {
 #[tier(basic)]
 fn a_zookeeper_session_ends_with_its_account_or_its_password() {
     run_scenario("rights-sessions", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut observer = rig.root.zookeeper()?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut observer = fixture.root.zookeeper()?;
         for (name, method, body, ends) in [
             ("limited", "PUT", r#"{"patterns": ["shop*"]}"#, false),
             ("removed", "DELETE", "", true),
             ("renewed", "PUT", r#"{"password": "a new password"}"#, true),
         ] {
             let node = format!("/{name}");
-            let mut session = rig.add_user(name, "client", "")?.zookeeper()?;
+            let mut session = fixture.add_user(name, "client", "")?.zookeeper()?;
             ensure!(
                 session
                     .call(&requests::create(&node, b"", NodeMode::Ephemeral))?
                     .is_ok()
             );
-            rig.root
+            fixture
+                .root
                 .api()
                 .expect(200, &format!("{method} /v1/users/{name}"), body)?;
             eventually(TIMEOUT, || {
@@ -232,7 +236,10 @@ fn a_zookeeper_session_ends_with_its_account_or_its_password() {
             // The port is open, so the client can keep its session alive without a login.
             let resume = ConnectOptions::resume(600_000, session.session());
             eventually(TIMEOUT, || {
-                ensure!(RawClient::open(rig.ports.zookeeper, &resume).is_err() == ends, "{name}");
+                ensure!(
+                    RawClient::open(fixture.ports.zookeeper, &resume).is_err() == ends,
+                    "{name}"
+                );
                 ensure!(observer.call(&requests::exists(&node))?.is_ok() != ends, "{name}");
                 Ok(())
             })?;
@@ -261,9 +268,9 @@ async fn log_in_from(address: Ipv4Addr, port: u16, name: &str, password: &str) -
 #[tier(basic)]
 fn guesses_from_many_addresses_are_delayed_but_not_the_owner() {
     run_scenario("rights-guesses", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[])?;
-        rig.root.api().get("users")?;
-        let port = rig.ports.http;
+        let fixture = RightsFixture::start(scenario, &[])?;
+        fixture.root.api().get("users")?;
+        let port = fixture.ports.http;
         Runtime::new()?.block_on(async {
             let guesses = (1..=100).map(|host| log_in_from(Ipv4Addr::new(127, 0, 1, host), port, "root", "a guess"));
             let statuses = futures_util::future::try_join_all(guesses).await?;

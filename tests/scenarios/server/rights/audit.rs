@@ -6,7 +6,7 @@ use orana_tests::{run_scenario, tier};
 use serde_json::Value;
 
 use super::client::{RightsClient, create_node, set_list, stranger_only};
-use super::rig::{REMOTE, RightsRig, TIMEOUT};
+use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
 
 fn parse_entry(line: String) -> Option<Value> {
     serde_json::from_str(&line).ok()
@@ -15,24 +15,24 @@ fn parse_entry(line: String) -> Option<Value> {
 #[tier(basic)]
 fn logins_backups_and_access_lists_are_audited_and_streamed() {
     run_scenario("rights-audit", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let ann = rig.add_user("ann", "client", "")?;
-        let mut stream = rig.root.stream("/v1/audit/stream")?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let ann = fixture.add_user("ann", "client", "")?;
+        let mut stream = fixture.root.stream("/v1/audit/stream")?;
         ensure!(stream.next().context("a status")?.contains("200"));
         for _ in 0..20 {
-            ann.http(rig.ports.eureka).expect(200, "GET /eureka/apps", "")?;
+            ann.http(fixture.ports.eureka).expect(200, "GET /eureka/apps", "")?;
         }
         ann.grpc()?;
         ann.api().get("services")?;
         let mut session = ann.zookeeper()?;
         ensure!(
-            RightsClient::with_password(rig.ports, "ann", "a guess")
+            RightsClient::with_password(fixture.ports, "ann", "a guess")
                 .zookeeper()
                 .is_err()
         );
         create_node(&mut session, "/own", "")?;
         ensure!(session.call(&set_list("/own", stranger_only()))?.is_ok());
-        rig.root.api().expect(200, "GET /v1/backup", "")?;
+        fixture.root.api().expect(200, "GET /v1/backup", "")?;
 
         let is_of_test = |entry: &Value| entry["subject"] != "root";
         let entries: Vec<_> = stream.filter_map(parse_entry).filter(is_of_test).take(7).collect();
@@ -51,12 +51,12 @@ fn logins_backups_and_access_lists_are_audited_and_streamed() {
         ensure!(found == expected, "{found:#?}");
         ensure!(entries[4]["result"] == "refused" && entries[5]["reason"] == "digest:stranger:rwcda");
 
-        let rest = rig
+        let rest = fixture
             .root
             .stream(&format!("/v1/audit/stream?after={}", entries[5]["revision"]))?;
         ensure!(rest.filter_map(parse_entry).next().as_ref() == entries.last());
         eventually(TIMEOUT, || {
-            rig.root.api().get("audit?q=back")?["entries"]
+            fixture.root.api().get("audit?q=back")?["entries"]
                 .get(0)
                 .cloned()
                 .context("no entry")

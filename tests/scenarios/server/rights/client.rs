@@ -15,7 +15,7 @@ use orana_tests::requests::{self, NodeMode};
 use orana_wire::zookeeper::request::{AuthRequest, SetAclRequest};
 use orana_wire::zookeeper::{Acl, ClientRequest};
 
-use super::rig::TIMEOUT;
+use super::fixture::TIMEOUT;
 
 /// All permission bits of ZooKeeper.
 pub(super) const ALL: i32 = 31;

@@ -15,7 +15,7 @@ use orana_wire::nacos::naming::{InstanceRequest, NacosServiceKey, RegisterOp};
 use serde_json::{Value, json};
 
 use super::client::{RightsClient, create_node};
-use super::rig::{REMOTE, RightsRig, TIMEOUT};
+use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
 use super::routes::{READS, Route, RouteClient, WRITES};
 use super::subject::Subject;
 
@@ -136,11 +136,11 @@ impl InstanceWriter {
     }
 }
 
-fn add_drainer(rig: &RightsRig, patterns: &[&str]) -> Result<RightsClient> {
+fn add_drainer(fixture: &RightsFixture, patterns: &[&str]) -> Result<RightsClient> {
     let request = json!({"name": format!("drain{}", patterns.len()), "role": "drainer", "patterns": patterns});
-    let created = rig.root.api().expect(201, "POST /v1/tokens", request)?;
+    let created = fixture.root.api().expect(201, "POST /v1/tokens", request)?;
     let token = created["token"].as_str().context("a token")?;
-    Ok(RightsClient::with_password(rig.ports, "token", token))
+    Ok(RightsClient::with_password(fixture.ports, "token", token))
 }
 
 fn forced_drain(address: &str) -> Value {
@@ -173,13 +173,13 @@ fn check_drains(drainer: &AdminClient, root: &AdminClient, host: &str) -> Result
 fn a_drainer_drains_only_its_own_application_in_each_protocol() {
     run_scenario("rights-drainer", 0, |scenario| {
         let at_once = [("drain-apply-dubbo", "100ms"), ("drain-apply-other", "100ms")];
-        let rig = RightsRig::start(scenario, &[&REMOTE[..], &at_once].concat())?;
-        let root = rig.root.api();
-        let drainer = add_drainer(&rig, &["shop"])?.api();
+        let fixture = RightsFixture::start(scenario, &[&REMOTE[..], &at_once].concat())?;
+        let root = fixture.root.api();
+        let drainer = add_drainer(&fixture, &["shop"])?.api();
         let mut writer = InstanceWriter {
-            root: rig.root.clone(),
-            session: rig.root.zookeeper()?,
-            dubbo: DubboRegistryClient::connect(rig.ports.dubbo, JavaPackage::Apache)?,
+            root: fixture.root.clone(),
+            session: fixture.root.zookeeper()?,
+            dubbo: DubboRegistryClient::connect(fixture.ports.dubbo, JavaPackage::Apache)?,
             grpc: Vec::new(),
         };
         for (number, kind) in KINDS.into_iter().enumerate() {
@@ -196,7 +196,7 @@ fn a_drainer_drains_only_its_own_application_in_each_protocol() {
         // Without a neighbor, a drain of the host would still hide the next one.
         writer.register(RegistrationKind::Http, "shop", "10.9.1.1", 1)?;
         drainer.expect(403, "POST /v1/drains", forced_drain("10.9.1.1"))?;
-        let elsewhere = add_drainer(&rig, &["shop", "namespace:dev"])?.api();
+        let elsewhere = add_drainer(&fixture, &["shop", "namespace:dev"])?.api();
         elsewhere.expect(403, "POST /v1/drains", forced_drain("10.9.1.1:1"))?;
         Ok(())
     });
@@ -205,9 +205,9 @@ fn a_drainer_drains_only_its_own_application_in_each_protocol() {
 #[tier(basic)]
 fn a_drainer_has_no_other_right_even_within_its_patterns() {
     run_scenario("rights-drainer-routes", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let root = rig.root.api();
-        let drainer = add_drainer(&rig, &["*"])?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let root = fixture.root.api();
+        let drainer = add_drainer(&fixture, &["*"])?;
 
         let mut open = BTreeSet::new();
         for (path, methods) in root.get("openapi.json")?["paths"].as_object().context("paths")? {
@@ -227,7 +227,7 @@ fn a_drainer_has_no_other_right_even_within_its_patterns() {
         ensure!(open.iter().eq(expected), "{open:?}");
         drainer.api().expect(403, "GET /metrics", "")?;
 
-        let mut session = rig.root.zookeeper()?;
+        let mut session = fixture.root.zookeeper()?;
         let mut client = RouteClient::connect(drainer)?;
         // The port `dubbo` has no logins.
         let routes = READS
@@ -252,8 +252,8 @@ fn a_drainer_has_no_other_right_even_within_its_patterns() {
 #[tier(basic)]
 fn a_drainer_is_a_token_with_a_pattern() {
     run_scenario("rights-drainer-accounts", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let root = rig.root.api();
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let root = fixture.root.api();
         let unlimited = root.expect(422, "POST /v1/tokens", json!({"name": "a", "role": "drainer"}))?;
         ensure_fields(&unlimited, json!({"field": "patterns"}))?;
         let user = json!({"name": "a", "password": PASSWORD, "role": "drainer", "patterns": ["shop"]});

@@ -10,7 +10,7 @@ use orana_wire::zookeeper::{Acl, ClientRequest, OpCode, ServerReply};
 use serde_json::json;
 
 use super::client::{ALL, create_node, create_parents, create_with_list, set_list, stranger_only};
-use super::rig::{REMOTE, RightsRig};
+use super::fixture::{REMOTE, RightsFixture};
 
 const GLOBAL_PROPERTIES: &str = "/dubbo/config/dubbo/dubbo.properties";
 
@@ -21,9 +21,9 @@ fn succeeds(session: &mut RawClient, request: &ClientRequest<'_>) -> Result<bool
 #[tier(basic)]
 fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
     run_scenario("rights-guests", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut root = rig.root.zookeeper()?;
-        let mut guest = rig.anonymous().zookeeper()?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut root = fixture.root.zookeeper()?;
+        let mut guest = fixture.anonymous().zookeeper()?;
         for (path, is_open) in [
             (GLOBAL_PROPERTIES, true),
             ("/dubbo/config/dubbo/shop.tag-router", true),
@@ -45,7 +45,7 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
             &requests::get_children("/dubbo/config/DEFAULT_GROUP")
         )?);
 
-        let api = rig.root.api().with("If-None-Match: *");
+        let api = fixture.root.api().with("If-None-Match: *");
         api.expect(201, "POST /v1/namespaces?id=dev", "")?;
         api.expect(201, "PUT /v1/configs/dev/dubbo/dubbo.properties", "key=hidden")?;
         for path in [
@@ -55,11 +55,11 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
             "changes",
             "self-check",
         ] {
-            rig.anonymous().api().expect(401, &format!("GET /v1/{path}"), "")?;
+            fixture.anonymous().api().expect(401, &format!("GET /v1/{path}"), "")?;
         }
-        let explained = rig.anonymous().api().command("explain a.Missing --method find");
+        let explained = fixture.anonymous().api().command("explain a.Missing --method find");
         ensure!(format!("{explained:?}").contains("no provider"), "{explained:?}");
-        let check = rig.root.api().get("self-check")?.to_string();
+        let check = fixture.root.api().get("self-check")?.to_string();
         ensure!(check.contains("Other configurations, and the ACLs"), "{check}");
         Ok(())
     });
@@ -68,8 +68,8 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
 #[tier(basic)]
 fn an_anonymous_client_locks_no_other_out() {
     run_scenario("rights-lock-out", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut guest = rig.anonymous().zookeeper()?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut guest = fixture.anonymous().zookeeper()?;
         let shared =
             "/dubbo /dubbo/config /dubbo/config/dubbo /dubbo/config/G /dubbo/mapping /dubbo/metadata /services";
         for path in shared.split(' ').chain([GLOBAL_PROPERTIES]) {
@@ -86,7 +86,7 @@ fn an_anonymous_client_locks_no_other_out() {
         create_node(&mut guest, "/own", "")?;
         ensure!(succeeds(&mut guest, &set_list("/own", stranger_only()))?);
         ensure!(succeeds(
-            &mut rig.root.zookeeper()?,
+            &mut fixture.root.zookeeper()?,
             &set_list("/dubbo/config/G", stranger_only())
         )?);
         Ok(())
@@ -96,9 +96,9 @@ fn an_anonymous_client_locks_no_other_out() {
 #[tier(basic)]
 fn the_list_of_a_dubbo_client_with_a_password_locks_no_other_account_out() {
     run_scenario("rights-auth-list", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut bank = rig.add_user("bank", "client", "bank*")?.zookeeper()?;
-        let mut shop = rig.add_user("shop", "client", "shop* read:bank*")?.zookeeper()?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut bank = fixture.add_user("bank", "client", "bank*")?.zookeeper()?;
+        let mut shop = fixture.add_user("shop", "client", "shop* read:bank*")?.zookeeper()?;
         let own = || Acl::new(ALL, "auth", "");
         for (session, node) in [
             (&mut bank, registration_path("bank.Vault", "10.0.0.1:1", "")),
@@ -123,15 +123,15 @@ fn the_list_of_a_dubbo_client_with_a_password_locks_no_other_account_out() {
 #[tier(basic)]
 fn a_grant_for_reading_stores_only_the_small_entry_of_a_consumer() {
     run_scenario("rights-consumer", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let shop = rig.add_user("shop", "client", "shop* read:bank*")?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let shop = fixture.add_user("shop", "client", "shop* read:bank*")?;
         let mut session = shop.zookeeper()?;
         let consumer = registration_path("bank.Vault", "10.0.0.2", "");
         let foreign = registration_path("bank.Vault", "10.0.0.3", "");
         let rule = percent::encode("override://0.0.0.0/bank.Vault?category=configurators");
         let rule = format!("/dubbo/bank.Vault/consumers/{rule}");
         create_parents(&mut session, &consumer)?;
-        create_node(&mut rig.root.zookeeper()?, &foreign, "")?;
+        create_node(&mut fixture.root.zookeeper()?, &foreign, "")?;
         for (request, is_allowed) in [
             (requests::create(&consumer, &[0; 100_000], NodeMode::Ephemeral), false),
             (requests::create(&consumer, b"", NodeMode::Persistent), false),
@@ -151,7 +151,7 @@ fn a_grant_for_reading_stores_only_the_small_entry_of_a_consumer() {
                 format!("{request:?}")
             );
         }
-        let nacos = shop.http(rig.ports.nacos);
+        let nacos = shop.http(fixture.ports.nacos);
         let register = "POST /nacos/v1/ns/instance?serviceName=consumers:bank.Vault::&ip=10.0.0.2&port=0";
         let metadata = json!({"protocol": "consumer", "path": "bank.Vault", "category": "consumers"});
         let register = format!("{register}&metadata={}", percent::encode(&metadata.to_string()));
@@ -164,10 +164,10 @@ fn a_grant_for_reading_stores_only_the_small_entry_of_a_consumer() {
 #[tier(basic)]
 fn the_global_properties_are_for_the_accounts_of_their_namespace() {
     run_scenario("rights-properties", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        create_node(&mut rig.root.zookeeper()?, GLOBAL_PROPERTIES, "key=hidden")?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        create_node(&mut fixture.root.zookeeper()?, GLOBAL_PROPERTIES, "key=hidden")?;
         for (name, patterns, may_read) in [("shop", "shop*", true), ("dev", "namespace:dev", false)] {
-            let client = rig.add_user(name, "client", patterns)?;
+            let client = fixture.add_user(name, "client", patterns)?;
             let mut session = client.zookeeper()?;
             ensure!(succeeds(&mut session, &requests::get_data(GLOBAL_PROPERTIES))? == may_read);
             ensure!(!succeeds(&mut session, &set_list(GLOBAL_PROPERTIES, stranger_only()))?);
@@ -188,8 +188,8 @@ fn the_global_properties_are_for_the_accounts_of_their_namespace() {
 #[tier(basic)]
 fn the_number_of_descendants_leaves_out_hidden_nodes() {
     run_scenario("rights-descendants", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut root = rig.root.zookeeper()?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut root = fixture.root.zookeeper()?;
         create_node(&mut root, "/dubbo/config/G/shop", "")?;
         let count = |session: &mut RawClient| {
             let reply = session.call(&ClientRequest::GetAllChildrenNumber(Some("/dubbo".into())))?;
@@ -198,7 +198,7 @@ fn the_number_of_descendants_leaves_out_hidden_nodes() {
                 other => anyhow::bail!("{other:?}"),
             }
         };
-        for (number, client) in [rig.add_user("shop", "client", "shop*")?, rig.anonymous()]
+        for (number, client) in [fixture.add_user("shop", "client", "shop*")?, fixture.anonymous()]
             .iter()
             .enumerate()
         {
@@ -215,8 +215,8 @@ fn the_number_of_descendants_leaves_out_hidden_nodes() {
 fn remote_clients_get_only_the_four_letter_words_of_monitors() {
     for (settings, is_remote) in [(&REMOTE[..], true), (&[][..], false)] {
         run_scenario(&format!("rights-words-{is_remote}"), 0, |scenario| {
-            let mut rig = RightsRig::start(scenario, settings)?;
-            let server = rig.cluster.members.server(0);
+            let mut fixture = RightsFixture::start(scenario, settings)?;
+            let server = fixture.cluster.members.server(0);
             for word in "conf cons dirs dump envi stat wchc wchp wchs isro mntr ruok srvr".split(' ') {
                 let is_refused = server.four_letter_word(word)?.contains("is not executed");
                 ensure!(
@@ -232,8 +232,8 @@ fn remote_clients_get_only_the_four_letter_words_of_monitors() {
 #[tier(basic)]
 fn an_access_list_can_name_a_sasl_user() {
     run_scenario("rights-sasl-list", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[])?;
-        let mut session = rig.anonymous().zookeeper()?;
+        let fixture = RightsFixture::start(scenario, &[])?;
+        let mut session = fixture.anonymous().zookeeper()?;
         for (path, id, is_valid) in [
             ("/a", "ann", true),
             ("/b", "ann/host@REALM", true),

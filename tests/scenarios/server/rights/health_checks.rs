@@ -8,7 +8,7 @@ use orana_core::percent;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 
-use super::rig::{REMOTE, RightsRig, TIMEOUT};
+use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
 
 fn listen() -> Result<(TcpListener, u16)> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
@@ -18,8 +18,8 @@ fn listen() -> Result<(TcpListener, u16)> {
 }
 
 /// Registers a persistent instance with an HTTP check.
-fn register(rig: &RightsRig, service: &str, host: &str, port: u16) -> Result<()> {
-    let nacos = rig.root.http(rig.ports.nacos);
+fn register(fixture: &RightsFixture, service: &str, host: &str, port: u16) -> Result<()> {
+    let nacos = fixture.root.http(fixture.ports.nacos);
     let checker = percent::encode(r#"{"type": "HTTP", "path": "/admin"}"#);
     let cluster = format!("clusterName=DEFAULT&checkPort=1&useInstancePort4Check=true&healthChecker={checker}");
     let instance = format!("ip={}&port={port}&ephemeral=false", percent::encode(host));
@@ -36,9 +36,9 @@ fn register(rig: &RightsRig, service: &str, host: &str, port: u16) -> Result<()>
     Ok(())
 }
 
-fn wait_for_reason(rig: &RightsRig, service: &str, expected: &str) -> Result<()> {
+fn wait_for_reason(fixture: &RightsFixture, service: &str, expected: &str) -> Result<()> {
     eventually(3 * TIMEOUT, || {
-        let instances = rig
+        let instances = fixture
             .root
             .api()
             .get(&format!("services/{service}/instances"))?
@@ -51,7 +51,7 @@ fn wait_for_reason(rig: &RightsRig, service: &str, expected: &str) -> Result<()>
 #[tier(basic)]
 fn no_check_of_a_remote_client_connects_to_loopback() {
     run_scenario("rights-check-loopback", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
         let (target, port) = listen()?;
         let hosts = [
             "127.0.0.1",
@@ -61,10 +61,10 @@ fn no_check_of_a_remote_client_connects_to_loopback() {
             "169.254.169.254",
         ];
         for (number, host) in hosts.iter().enumerate() {
-            register(&rig, &format!("probe{number}"), host, port)?;
+            register(&fixture, &format!("probe{number}"), host, port)?;
         }
         for number in 0..hosts.len() {
-            wait_for_reason(&rig, &format!("probe{number}"), "health-check-networks")?;
+            wait_for_reason(&fixture, &format!("probe{number}"), "health-check-networks")?;
         }
         ensure!(target.accept().is_err(), "a check has connected");
         Ok(())
@@ -75,10 +75,10 @@ fn no_check_of_a_remote_client_connects_to_loopback() {
 fn a_check_reaches_the_named_networks_and_follows_no_redirect() {
     run_scenario("rights-check-networks", 0, |scenario| {
         let settings = [&REMOTE[..], &[("health-check-networks", "127.0.0.1/32")]].concat();
-        let rig = RightsRig::start(scenario, &settings)?;
+        let fixture = RightsFixture::start(scenario, &settings)?;
         let (instance, port) = listen()?;
         let (elsewhere, other_port) = listen()?;
-        register(&rig, "shop", "127.0.0.1", port)?;
+        register(&fixture, "shop", "127.0.0.1", port)?;
         let redirect = format!("HTTP/1.1 307 Moved\r\nLocation: http://127.0.0.1:{other_port}/\r\n\r\n");
         let mut answered = 0;
         while answered < 2 {

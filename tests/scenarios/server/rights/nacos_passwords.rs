@@ -11,7 +11,7 @@ use orana_wire::nacos::config::{ConfigPublishRequest, NacosConfigKey};
 use serde_json::json;
 
 use super::accounts::read_files;
-use super::rig::RightsRig;
+use super::fixture::RightsFixture;
 
 const AUTH_ON: (&str, &str) = ("anonymous", "none");
 const PUBLISH: &str = "/nacos/v1/cs/configs?group=G&dataId=shop&tenant=";
@@ -41,9 +41,15 @@ const PLACEMENTS: [Placement; 6] = [
 
 impl Placement {
     /// Publishes the config `shop`. The error contains the server's response.
-    fn publish(self, rig: &RightsRig, user: &str, password: &str) -> Result<()> {
+    fn publish(self, fixture: &RightsFixture, user: &str, password: &str) -> Result<()> {
         let post = |query: &str, headers: &str, body: &str| {
-            let (status, text) = http::request(rig.ports.nacos, "POST", &format!("{PUBLISH}&{query}"), headers, body)?;
+            let (status, text) = http::request(
+                fixture.ports.nacos,
+                "POST",
+                &format!("{PUBLISH}&{query}"),
+                headers,
+                body,
+            )?;
             ensure!(status == 200 && text == "true", "{self:?}: {status} {text}");
             Ok(())
         };
@@ -65,7 +71,7 @@ impl Placement {
                 post("content=headers", &headers, "")
             }
             Placement::Grpc => {
-                let mut connection = NacosConnection::open(rig.ports.nacos)?;
+                let mut connection = NacosConnection::open(fixture.ports.nacos)?;
                 connection.set_header("username", user);
                 connection.set_header("password", password);
                 let key = NacosConfigKey {
@@ -78,8 +84,8 @@ impl Placement {
         }
     }
 
-    fn expect_refusal(self, rig: &RightsRig, user: &str, password: &str, reason: &str) -> Result<()> {
-        let Err(error) = self.publish(rig, user, password) else {
+    fn expect_refusal(self, fixture: &RightsFixture, user: &str, password: &str, reason: &str) -> Result<()> {
+        let Err(error) = self.publish(fixture, user, password) else {
             bail!("{self:?}: `{user}` was accepted, expected `{reason}`");
         };
         let text = error.to_string();
@@ -91,29 +97,29 @@ impl Placement {
 #[tier(basic)]
 fn a_password_works_until_it_changes_and_is_never_recorded() {
     run_scenario("nacos-passwords", 0, |scenario| {
-        let mut rig = RightsRig::start(scenario, &[AUTH_ON])?;
-        let root = rig.root.api();
-        rig.add_user("viewer", "viewer", "")?;
-        rig.add_user("bank", "client", "bank*")?;
+        let mut fixture = RightsFixture::start(scenario, &[AUTH_ON])?;
+        let root = fixture.root.api();
+        fixture.add_user("viewer", "viewer", "")?;
+        fixture.add_user("bank", "client", "bank*")?;
         let new_password = format!("{PASSWORD} &=+%密码");
         for (number, placement) in PLACEMENTS.into_iter().enumerate() {
             let user = format!("user{number}");
-            rig.add_user(&user, "client", "")?;
-            placement.publish(&rig, &user, PASSWORD)?;
+            fixture.add_user(&user, "client", "")?;
+            placement.publish(&fixture, &user, PASSWORD)?;
             ensure_fields(&root.get("configs/public/G/shop")?, json!({"user": user}))?;
-            placement.expect_refusal(&rig, "viewer", PASSWORD, "`viewer`")?;
-            placement.expect_refusal(&rig, "bank", PASSWORD, "`bank`")?;
-            placement.expect_refusal(&rig, &user, "", "needs a user")?;
-            placement.expect_refusal(&rig, PASSWORD, &user, WRONG)?;
+            placement.expect_refusal(&fixture, "viewer", PASSWORD, "`viewer`")?;
+            placement.expect_refusal(&fixture, "bank", PASSWORD, "`bank`")?;
+            placement.expect_refusal(&fixture, &user, "", "needs a user")?;
+            placement.expect_refusal(&fixture, PASSWORD, &user, WRONG)?;
 
             root.expect(200, &format!("PUT /v1/users/{user}"), json!({"password": new_password}))?;
-            placement.expect_refusal(&rig, &user, PASSWORD, WRONG)?;
-            placement.publish(&rig, &user, &new_password)?;
+            placement.expect_refusal(&fixture, &user, PASSWORD, WRONG)?;
+            placement.publish(&fixture, &user, &new_password)?;
             root.expect(200, &format!("DELETE /v1/users/{user}"), "")?;
-            placement.expect_refusal(&rig, &user, &new_password, WRONG)?;
+            placement.expect_refusal(&fixture, &user, &new_password, WRONG)?;
         }
 
-        let nacos = AdminClient::new(rig.ports.nacos);
+        let nacos = AdminClient::new(fixture.ports.nacos);
         let login = format!("username=root&password={PASSWORD}");
         let mut recorded = String::new();
         for (status, request) in [
@@ -125,7 +131,7 @@ fn a_password_works_until_it_changes_and_is_never_recorded() {
             recorded += &nacos.expect(status, &format!("{request}&{login}"), "")?.to_string();
         }
         recorded += &root.get("audit")?.to_string();
-        let server = rig.cluster.members.server(0);
+        let server = fixture.cluster.members.server(0);
         server.terminate()?;
         recorded += &server.log().text_from(0);
         recorded += &read_files(&server.data())?;
@@ -137,15 +143,15 @@ fn a_password_works_until_it_changes_and_is_never_recorded() {
 #[tier(basic)]
 fn each_wrong_password_counts_as_one_guess() {
     run_scenario("nacos-guesses", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[AUTH_ON])?;
-        rig.add_user("ann", "client", "")?;
-        let nacos = AdminClient::new(rig.ports.nacos);
+        let fixture = RightsFixture::start(scenario, &[AUTH_ON])?;
+        fixture.add_user("ann", "client", "")?;
+        let nacos = AdminClient::new(fixture.ports.nacos);
         nacos.expect(403, "POST /nacos/v1/auth/login?username=ann&password=guess", "")?;
         for placement in PLACEMENTS.into_iter().cycle().take(9) {
-            placement.expect_refusal(&rig, "ann", "guess", WRONG)?;
+            placement.expect_refusal(&fixture, "ann", "guess", WRONG)?;
         }
         for placement in PLACEMENTS {
-            placement.expect_refusal(&rig, "ann", PASSWORD, "too many failed logins")?;
+            placement.expect_refusal(&fixture, "ann", PASSWORD, "too many failed logins")?;
         }
         Ok(())
     });
@@ -154,8 +160,8 @@ fn each_wrong_password_counts_as_one_guess() {
 #[tier(basic)]
 fn a_token_takes_precedence_and_works_in_a_form() {
     run_scenario("nacos-token-first", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[AUTH_ON])?;
-        let nacos = AdminClient::new(rig.ports.nacos);
+        let fixture = RightsFixture::start(scenario, &[AUTH_ON])?;
+        let nacos = AdminClient::new(fixture.ports.nacos);
         let login = format!("username=root&password={PASSWORD}");
         let session = nacos.expect(200, "POST /nacos/v1/auth/login", &login)?;
         let token = session["accessToken"].as_str().context("a token")?;
@@ -173,11 +179,11 @@ fn a_token_takes_precedence_and_works_in_a_form() {
 #[tier(basic)]
 fn an_open_port_ignores_unknown_users() {
     run_scenario("nacos-open-passwords", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &[])?;
+        let fixture = RightsFixture::start(scenario, &[])?;
         for placement in PLACEMENTS {
-            placement.publish(&rig, "nacos", "nacos")?;
-            placement.publish(&rig, "", "")?;
-            placement.expect_refusal(&rig, "root", "guess", WRONG)?;
+            placement.publish(&fixture, "nacos", "nacos")?;
+            placement.publish(&fixture, "", "")?;
+            placement.expect_refusal(&fixture, "root", "guess", WRONG)?;
         }
         Ok(())
     });
@@ -198,9 +204,9 @@ fn a_remote_password_needs_tls_or_plain_logins() {
             ("certificates", &certificates),
             ("http-tls", "optional"),
         ];
-        let rig = RightsRig::start(scenario, &settings)?;
+        let fixture = RightsFixture::start(scenario, &settings)?;
         for placement in PLACEMENTS {
-            placement.expect_refusal(&rig, "root", PASSWORD, "`plain-logins`")?;
+            placement.expect_refusal(&fixture, "root", PASSWORD, "`plain-logins`")?;
         }
         Ok(())
     });

@@ -19,7 +19,7 @@ use orana_wire::zookeeper::{ClientRequest, MultiOp};
 
 use self::Route::{Dubbo, Events, Grpc, Http, ZooKeeper};
 use super::client::RightsClient;
-use super::rig::TIMEOUT;
+use super::fixture::TIMEOUT;
 use super::subject::Subject;
 use super::subject::SubjectKind::{self, Config, Instance as App, Metadata, Provider, Rule};
 

@@ -11,7 +11,7 @@ use orana_tls::{CertificateRequest, create_certificates};
 use serde_json::json;
 
 use super::client::RightsClient;
-use super::rig::{LONG_SESSIONS, REMOTE, RightsRig, TIMEOUT};
+use super::fixture::{LONG_SESSIONS, REMOTE, RightsFixture, TIMEOUT};
 use super::routes::{READS, Route, RouteClient, WRITES, ZooKeeperCall};
 use super::subject::{Subject, SubjectKind};
 use super::tls_bridge::TlsBridge;
@@ -61,17 +61,17 @@ fn passes_access_list(kind: SubjectKind, route: Route) -> bool {
 
 /// Sends the routes, and collects what differs from the table.
 struct RouteWalk<'r> {
-    rig: &'r RightsRig,
+    fixture: &'r RightsFixture,
     session: RawClient,
     subjects: usize,
     faults: Vec<String>,
 }
 
 impl RouteWalk<'_> {
-    fn new(rig: &RightsRig) -> Result<RouteWalk<'_>> {
+    fn new(fixture: &RightsFixture) -> Result<RouteWalk<'_>> {
         Ok(RouteWalk {
-            rig,
-            session: rig.root.zookeeper()?,
+            fixture,
+            session: fixture.root.zookeeper()?,
             subjects: 0,
             faults: Vec::new(),
         })
@@ -81,7 +81,7 @@ impl RouteWalk<'_> {
         self.subjects += 1;
         let subject = Subject::create(&mut self.session, kind, self.subjects)?;
         if row.is_protected {
-            subject.protect(&mut self.session, &self.rig.root.api())?;
+            subject.protect(&mut self.session, &self.fixture.root.api())?;
         }
         Ok(subject)
     }
@@ -108,7 +108,7 @@ impl RouteWalk<'_> {
                     .push(format!("{} reads {kind:?} by {route:?}: {answer:.300}", row.name));
             }
         }
-        let root = self.rig.root.api();
+        let root = self.fixture.root.api();
         for &(kind, route) in WRITES.iter().filter(|(kind, route)| applies(*kind, *route)) {
             let subject = self.subject(kind, row)?;
             let before = subject.fingerprint(&root)?;
@@ -133,7 +133,7 @@ impl RouteWalk<'_> {
         templates.retain(|path| !path.starts_with("/v1/") && !path.contains('?'));
         let fields = "dataId={name}&group=G&serviceName={name}&pageNo=1&pageSize=500&nid=1&id=1&tenant=&namespaceId=";
         let mut templates: Vec<_> = templates.iter().map(|path| format!("{path}?{fields}")).collect();
-        let document = self.rig.root.api().get("openapi.json")?;
+        let document = self.fixture.root.api().get("openapi.json")?;
         for path in document["paths"].as_object().context("paths")?.keys() {
             let path = path.replace("{namespace}/{group}/{key}", "public/G/{name}");
             let path = path.replace("{key}", "{name}.tag-router").replace("{number}", "1");
@@ -195,10 +195,10 @@ impl RouteWalk<'_> {
 #[tier(basic)]
 fn grants_and_access_lists_hold_on_every_route_with_a_password() {
     run_scenario("rights-passwords", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut walk = RouteWalk::new(&rig)?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut walk = RouteWalk::new(&fixture)?;
         for row in ACCOUNTS {
-            let client = rig.add_user(row.name, row.role, row.patterns)?;
+            let client = fixture.add_user(row.name, row.role, row.patterns)?;
             // The registry protocol of Dubbo has no passwords.
             walk.check(row, client, |_, route| !matches!(route, Route::Dubbo(_)))?;
         }
@@ -206,7 +206,7 @@ fn grants_and_access_lists_hold_on_every_route_with_a_password() {
             name: "guest",
             ..REFUSED
         };
-        walk.check(guest, rig.anonymous(), |kind, _| kind == SubjectKind::Config)?;
+        walk.check(guest, fixture.anonymous(), |kind, _| kind == SubjectKind::Config)?;
         walk.finish()
     });
 }
@@ -233,16 +233,16 @@ fn grants_and_access_lists_hold_on_every_route_with_a_certificate() {
         let server = cluster.ports[0];
         let bridge = |name| TlsBridge::start(scenario, server, &directory.join("clients").join(name));
         let of_root = bridge("root")?;
-        let rig = RightsRig::set_up(cluster, of_root.ports)?;
+        let fixture = RightsFixture::set_up(cluster, of_root.ports)?;
         // A certificate counts only for a user that has asked for it.
-        rig.anonymous().api().expect(401, "GET /v1/services", "")?;
+        fixture.anonymous().api().expect(401, "GET /v1/services", "")?;
 
-        let mut walk = RouteWalk::new(&rig)?;
+        let mut walk = RouteWalk::new(&fixture)?;
         let mut bridges = Vec::new();
         for row in ACCOUNTS {
             let patterns: Vec<_> = row.patterns.split_whitespace().collect();
             let user = json!({"name": row.name, "role": row.role, "patterns": patterns, "by_certificate": true});
-            rig.root.api().expect(201, "POST /v1/users", user)?;
+            fixture.root.api().expect(201, "POST /v1/users", user)?;
             let own = bridge(row.name)?;
             walk.check(row, RightsClient::without_password(own.ports), |_, _| true)?;
             bridges.push(own);
@@ -255,10 +255,10 @@ fn grants_and_access_lists_hold_on_every_route_with_a_certificate() {
 fn no_declared_route_shows_data_that_the_client_may_not_read() {
     use SubjectKind::{Config, Instance, Metadata, Provider, Rule};
     run_scenario("rights-leaks", 0, |scenario| {
-        let rig = RightsRig::start(scenario, &REMOTE)?;
-        let mut walk = RouteWalk::new(&rig)?;
+        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+        let mut walk = RouteWalk::new(&fixture)?;
         for row in ACCOUNTS.into_iter().filter(|row| !row.may_read) {
-            let client = rig.add_user(row.name, row.role, row.patterns)?;
+            let client = fixture.add_user(row.name, row.role, row.patterns)?;
             walk.search_for_leaks(row, client, &[Config, Rule, Metadata, Instance, Provider])?;
         }
         walk.search_for_leaks(
@@ -266,7 +266,7 @@ fn no_declared_route_shows_data_that_the_client_may_not_read() {
                 name: "guest",
                 ..REFUSED
             },
-            rig.anonymous(),
+            fixture.anonymous(),
             &[Config],
         )?;
         walk.finish()

@@ -78,13 +78,13 @@ mod tests {
         }
     }
 
-    mod peers {
+    mod interop {
         use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
         use super::*;
 
         #[test]
-        #[ignore = "needs lsof; run `cargo xtask peers`"]
+        #[ignore = "needs lsof; run `cargo xtask interop`"]
         fn lsof_names_the_user_of_a_client_while_it_is_connected() -> io::Result<()> {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
             let server = listener.local_addr()?;

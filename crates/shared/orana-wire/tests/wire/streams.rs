@@ -1,4 +1,4 @@
-//! The golden streams that `tests/peers/java/hessian` created. Each line contains a name and the bytes;
+//! The golden streams that `tests/interop/java/hessian` created. Each line contains a name and the bytes;
 //! `(61*32768)` is a repeated byte.
 
 use std::collections::BTreeMap;

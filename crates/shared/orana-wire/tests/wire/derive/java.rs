@@ -31,7 +31,7 @@ enum Colour {
     Unknown,
 }
 
-/// The bean in `tests/peers/java/hessian` with the parent class `Base`.
+/// The bean in `tests/interop/java/hessian` with the parent class `Base`.
 #[derive(Debug, Clone, PartialEq, Hessian)]
 #[hessian(class = "org.orana.interop.hessian.Beans$Item")]
 struct Item {

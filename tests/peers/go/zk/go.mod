@@ -1,5 +1,0 @@
-module orana.test/peers/zk
-
-go 1.24
-
-require github.com/go-zookeeper/zk v1.0.4

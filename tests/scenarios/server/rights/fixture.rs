@@ -1,0 +1,62 @@
+//! A server with an administrator, for the scenarios about rights.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use orana_tests::TestScenario;
+use orana_tests::admin_client::{AdminClient, PASSWORD};
+use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::scenario::eventually;
+use serde_json::json;
+
+use super::client::RightsClient;
+
+pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// All clients are remote. Nacos needs a login, and the other ports are open.
+pub(super) const REMOTE: [(&str, &str); 3] = [
+    ("test-remote-clients", "true"),
+    ("anonymous", "zookeeper,eureka,dubbo,http"),
+    ("plain-logins", "zookeeper,nacos,eureka,http"),
+];
+
+/// The ZooKeeper clients of the scenarios send no pings.
+pub(super) const LONG_SESSIONS: (&str, &str) = ("max-session-timeout", "10m");
+
+pub(super) struct RightsFixture {
+    pub(super) cluster: FrontendCluster,
+    pub(super) ports: FrontendPorts,
+    /// The administrator.
+    pub(super) root: RightsClient,
+}
+
+impl RightsFixture {
+    pub(super) fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<RightsFixture> {
+        let cluster = FrontendCluster::start(scenario, 1, &[settings, &[LONG_SESSIONS]].concat())?;
+        let ports = cluster.ports[0];
+        RightsFixture::set_up(cluster, ports)
+    }
+
+    /// Creates the administrator through `ports`.
+    pub(super) fn set_up(mut cluster: FrontendCluster, ports: FrontendPorts) -> Result<RightsFixture> {
+        let data = cluster.members.server(0).data();
+        eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&data))?;
+        Ok(RightsFixture {
+            cluster,
+            ports,
+            root: RightsClient::user(ports, "root"),
+        })
+    }
+
+    /// `patterns` are separated by spaces.
+    pub(super) fn add_user(&self, name: &str, role: &str, patterns: &str) -> Result<RightsClient> {
+        let patterns: Vec<_> = patterns.split_whitespace().collect();
+        let user = json!({"name": name, "password": PASSWORD, "role": role, "patterns": patterns});
+        self.root.api().expect(201, "POST /v1/users", user)?;
+        Ok(RightsClient::user(self.ports, name))
+    }
+
+    pub(super) fn anonymous(&self) -> RightsClient {
+        RightsClient::without_password(self.ports)
+    }
+}

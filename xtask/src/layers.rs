@@ -1,0 +1,142 @@
+//! Compares the block of arrows in ARCHITECTURE.md with the dependencies between the crates.
+//!
+//! Each crate below `crates/` has one line, which lists exactly its dependencies on other crates of the
+//! workspace. Development dependencies do not count. The block may have lines for crates that do not exist yet.
+
+mod frontends;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+
+use anyhow::{Context, Result, bail, ensure};
+use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
+
+use crate::paths;
+
+/// A crate and the crates it depends on.
+type Layers = BTreeMap<String, BTreeSet<String>>;
+
+/// Fails with every difference between the document and the workspace.
+pub(crate) fn check() -> Result<()> {
+    let path = paths::repository().join("ARCHITECTURE.md");
+    let text = fs::read_to_string(&path).context("cannot read ARCHITECTURE.md")?;
+    let metadata = MetadataCommand::new()
+        .current_dir(paths::repository())
+        .no_deps()
+        .exec()?;
+    let differences = differences(&written(&text)?, &actual(&metadata));
+    ensure!(
+        differences.is_empty(),
+        "ARCHITECTURE.md and the workspace differ:\n  {}",
+        differences.join("\n  ")
+    );
+    frontends::check()?;
+    println!("the arrows of ARCHITECTURE.md are those of the workspace, and no front-end has a new import");
+    Ok(())
+}
+
+/// Reads the arrows of the document.
+fn written(text: &str) -> Result<Layers> {
+    let block = text
+        .split_once("```layers\n")
+        .and_then(|(_, rest)| rest.split_once("```"))
+        .map(|(block, _)| block)
+        .context("ARCHITECTURE.md has no block that begins with ```layers")?;
+    let mut layers = Layers::new();
+    for line in block.lines().filter(|line| !line.trim().is_empty()) {
+        let (from, to) = line.split_once("->").with_context(|| format!("no arrow in `{line}`"))?;
+        let to = to.split_whitespace().map(str::to_owned).collect();
+        if layers.insert(from.trim().to_owned(), to).is_some() {
+            bail!("`{}` has two lines", from.trim());
+        }
+    }
+    Ok(layers)
+}
+
+/// Reads the arrows from the manifests below `crates/`.
+fn actual(metadata: &Metadata) -> Layers {
+    let packages = metadata.workspace_packages();
+    let crates: Vec<_> = packages
+        .iter()
+        .filter(|package| {
+            package
+                .manifest_path
+                .starts_with(metadata.workspace_root.join("crates"))
+        })
+        .collect();
+    let names: BTreeSet<String> = crates.iter().map(|package| package.name.to_string()).collect();
+    crates
+        .iter()
+        .map(|package| {
+            let to = package
+                .dependencies
+                .iter()
+                .filter(|dependency| dependency.kind != DependencyKind::Development);
+            let to = to
+                .map(|dependency| dependency.name.clone())
+                .filter(|name| names.contains(name));
+            (package.name.to_string(), to.collect())
+        })
+        .collect()
+}
+
+fn differences(written: &Layers, actual: &Layers) -> Vec<String> {
+    let mut differences = Vec::new();
+    for (from, real) in actual {
+        let Some(stated) = written.get(from) else {
+            differences.push(format!("`{from}` is missing in the block"));
+            continue;
+        };
+        for to in real.difference(stated) {
+            differences.push(format!("`{from}` depends on `{to}`, which the block does not allow"));
+        }
+        for to in stated.difference(real).filter(|to| actual.contains_key(*to)) {
+            differences.push(format!(
+                "the block says `{from} -> {to}`, but `{from}` does not depend on it"
+            ));
+        }
+    }
+    differences
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn layers(block: &str) -> Layers {
+        written(&format!("# Title\n```layers\n{block}\n```\nmore\n")).expect("a block")
+    }
+
+    #[test]
+    fn the_same_layers_in_any_layout_do_not_differ() {
+        assert!(differences(&layers("a   ->\nb -> a"), &layers("b->a\n\na ->")).is_empty());
+    }
+
+    #[test]
+    fn a_dependency_too_many_or_too_few_is_a_difference() {
+        assert_eq!(
+            differences(&layers("a ->\nb ->"), &layers("a ->\nb -> a")),
+            ["`b` depends on `a`, which the block does not allow"]
+        );
+        assert_eq!(
+            differences(&layers("a ->\nb -> a"), &layers("a ->\nb ->")),
+            ["the block says `b -> a`, but `b` does not depend on it"]
+        );
+        assert_eq!(
+            differences(&layers("a ->"), &layers("a ->\nb ->")),
+            ["`b` is missing in the block"]
+        );
+    }
+
+    #[test]
+    fn crates_that_are_still_to_come_may_stand_in_the_block() {
+        assert!(differences(&layers("a -> later\nlater ->"), &layers("a ->")).is_empty());
+    }
+
+    #[test]
+    fn a_document_without_a_block_is_refused() {
+        assert!(written("# nothing").is_err());
+        assert!(written("```layers\na b\n```").is_err());
+        assert!(written("```layers\na ->\na ->\n```").is_err());
+    }
+}
