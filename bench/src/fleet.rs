@@ -4,7 +4,7 @@
 //! It has no peer and no rounds. Each protocol gets a new server and the same providers. The figure is the
 //! growth of the whole process, so it includes sessions, caches and the buffers of the log.
 
-mod frontend;
+mod protocol;
 mod providers;
 
 use std::time::Duration;
@@ -14,11 +14,11 @@ use askama::Template;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::time::sleep;
 
-use self::frontend::{FleetClient, Frontend};
+use self::protocol::{FleetClient, Protocol};
 use self::providers::Fleet;
 use crate::benchmark::RunSize;
 use crate::machine;
-use crate::product::all_frontends::AllFrontends;
+use crate::product::all_protocols::AllProtocols;
 use crate::report::grouped_digits;
 
 /// Lets the server finish a snapshot, and lets its allocator return freed memory.
@@ -35,12 +35,12 @@ struct FleetReport {
     providers: String,
     processes: String,
     services: String,
-    rows: Vec<FrontendMemory>,
+    rows: Vec<ProtocolMemory>,
 }
 
 /// Kilobytes for each provider.
-struct FrontendMemory {
-    frontend: &'static str,
+struct ProtocolMemory {
+    protocol: &'static str,
     registered: f64,
     listed: f64,
 }
@@ -60,10 +60,10 @@ pub(crate) async fn run(size: RunSize) -> Result<String> {
         },
     };
     let mut rows = Vec::new();
-    for frontend in Frontend::ALL {
-        eprintln!("fleet: {}", frontend.name());
-        let memory = measure(frontend, fleet).await;
-        rows.push(memory.with_context(|| format!("through {}", frontend.name()))?);
+    for protocol in Protocol::ALL {
+        eprintln!("fleet: {}", protocol.name());
+        let memory = measure(protocol, fleet).await;
+        rows.push(memory.with_context(|| format!("through {}", protocol.name()))?);
     }
     let report = FleetReport {
         date: chrono::Utc::now().date_naive().to_string(),
@@ -76,9 +76,9 @@ pub(crate) async fn run(size: RunSize) -> Result<String> {
     Ok(report.render()?)
 }
 
-async fn measure(frontend: Frontend, fleet: Fleet) -> Result<FrontendMemory> {
-    let server = AllFrontends::start().await?;
-    let client = FleetClient::new(frontend, &server);
+async fn measure(protocol: Protocol, fleet: Fleet) -> Result<ProtocolMemory> {
+    let server = AllProtocols::start().await?;
+    let client = FleetClient::new(protocol, &server);
     let empty = settled_bytes(&server).await?;
 
     let starts = stream::iter(fleet.processes()).map(|providers| client.start_process(providers));
@@ -90,14 +90,14 @@ async fn measure(frontend: Frontend, fleet: Fleet) -> Result<FrontendMemory> {
     drop(sessions);
 
     let per_provider = |bytes: u64| bytes.saturating_sub(empty) as f64 / fleet.provider_count() as f64 / 1e3;
-    Ok(FrontendMemory {
-        frontend: frontend.name(),
+    Ok(ProtocolMemory {
+        protocol: protocol.name(),
         registered: per_provider(registered),
         listed: per_provider(listed),
     })
 }
 
-async fn settled_bytes(server: &AllFrontends) -> Result<u64> {
+async fn settled_bytes(server: &AllProtocols) -> Result<u64> {
     sleep(SETTLE_TIME).await;
     machine::resident_bytes(server.process.id()?)
 }

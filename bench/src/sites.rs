@@ -25,7 +25,7 @@ use self::relay::DelayRelay;
 use crate::latency::LatencyHistogram;
 use crate::machine;
 use crate::nacos_client::{INSTANCES_PER_SERVICE, service_name};
-use crate::product::all_frontends::AllFrontends;
+use crate::product::all_protocols::AllProtocols;
 use crate::report::grouped_digits;
 
 /// The size of the small site.
@@ -82,7 +82,7 @@ struct LinkFigures {
 
 /// A server with the client of its administrator.
 struct MeasuredSite {
-    server: AllFrontends,
+    server: AllProtocols,
     api: ApiClient,
 }
 
@@ -123,7 +123,7 @@ pub(crate) async fn run(arguments: &SiteArguments) -> Result<String> {
 
 impl MeasuredSite {
     async fn start(name: &str) -> Result<MeasuredSite> {
-        let mut server = AllFrontends::start_with(&[format!("--site={name}")]).await?;
+        let mut server = AllProtocols::start_with(&[format!("--site={name}")]).await?;
         let settings = HttpSettings::new(ARRIVAL_TIMEOUT, MAX_RESPONSE_BYTES);
         let api = ApiClient::new(format!("http://{}", server.http), settings);
         let set_up = SetUp {

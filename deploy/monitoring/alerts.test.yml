@@ -281,39 +281,39 @@ tests:
   - name: OranaRequestsFail
     interval: 1m
     input_series:
-      - {series: 'orana_frontend_requests_total{job="orana", instance="a", frontend="nacos"}', values: 0+600x40}
-      - {series: 'orana_frontend_errors_total{job="orana", instance="a", frontend="nacos"}', values: 0+12x19 288+60x20}
-      - {series: 'orana_frontend_requests_total{job="orana", instance="a", frontend="http"}', values: 0+2x40}
-      - {series: 'orana_frontend_errors_total{job="orana", instance="a", frontend="http"}', values: 0+1x40}
+      - {series: 'orana_protocol_requests_total{job="orana", instance="a", protocol="nacos"}', values: 0+600x40}
+      - {series: 'orana_protocol_errors_total{job="orana", instance="a", protocol="nacos"}', values: 0+12x19 288+60x20}
+      - {series: 'orana_protocol_requests_total{job="orana", instance="a", protocol="http"}', values: 0+2x40}
+      - {series: 'orana_protocol_errors_total{job="orana", instance="a", protocol="http"}', values: 0+1x40}
     promql_expr_test:
       - {eval_time: 19m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 38m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaRequestsFail", severity="warning", job="orana", frontend="nacos"}'}
+          - {value: 1, labels: '{alertname="OranaRequestsFail", severity="warning", job="orana", protocol="nacos"}'}
 
   # From minute 20 on, no push is fast.
   - name: OranaPushesSlow
     interval: 1m
     input_series:
-      - {series: 'orana_frontend_push_delay_seconds_bucket{job="orana", instance="a", frontend="nacos", le="1.0"}', values: 0+10x19 190x20}
-      - {series: 'orana_frontend_push_delay_seconds_bucket{job="orana", instance="a", frontend="nacos", le="5.0"}', values: 0+10x40}
-      - {series: 'orana_frontend_push_delay_seconds_bucket{job="orana", instance="a", frontend="nacos", le="+Inf"}', values: 0+10x40}
+      - {series: 'orana_protocol_push_delay_seconds_bucket{job="orana", instance="a", protocol="nacos", le="1.0"}', values: 0+10x19 190x20}
+      - {series: 'orana_protocol_push_delay_seconds_bucket{job="orana", instance="a", protocol="nacos", le="5.0"}', values: 0+10x40}
+      - {series: 'orana_protocol_push_delay_seconds_bucket{job="orana", instance="a", protocol="nacos", le="+Inf"}', values: 0+10x40}
     promql_expr_test:
       - {eval_time: 19m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 35m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaPushesSlow", severity="warning", job="orana", instance="a", frontend="nacos"}'}
+          - {value: 1, labels: '{alertname="OranaPushesSlow", severity="warning", job="orana", instance="a", protocol="nacos"}'}
 
   # A user who mistypes is silent. A client that tries every 5 s is not.
   - name: OranaLoginsFail
     interval: 1m
     input_series:
-      - {series: 'orana_logins_failed_total{job="orana", instance="a", frontend="nacos"}', values: 0 3x18 15+12x20}
+      - {series: 'orana_logins_failed_total{job="orana", instance="a", protocol="nacos"}', values: 0 3x18 15+12x20}
     promql_expr_test:
       - {eval_time: 12m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 35m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaLoginsFail", severity="warning", job="orana", frontend="nacos"}'}
+          - {value: 1, labels: '{alertname="OranaLoginsFail", severity="warning", job="orana", protocol="nacos"}'}

@@ -178,30 +178,30 @@ groups:
 
       - alert: OranaRequestsFail
         expr: |
-          sum by (cluster, namespace, job, frontend) (rate(orana_frontend_errors_total[5m]))
-          / sum by (cluster, namespace, job, frontend) (rate(orana_frontend_requests_total[5m])) > 0.05
-          and sum by (cluster, namespace, job, frontend) (rate(orana_frontend_errors_total[5m])) > 0.1
+          sum by (cluster, namespace, job, protocol) (rate(orana_protocol_errors_total[5m]))
+          / sum by (cluster, namespace, job, protocol) (rate(orana_protocol_requests_total[5m])) > 0.05
+          and sum by (cluster, namespace, job, protocol) (rate(orana_protocol_errors_total[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the {{ $labels.frontend }} requests to {{ $labels.job }} fail.'
+          summary: '{{ $value | humanizePercentage }} of the {{ $labels.protocol }} requests to {{ $labels.job }} fail.'
           runbook: docs/operate/monitoring.md#oranarequestsfail
 
       - alert: OranaPushesSlow
         expr: |
           histogram_quantile(0.99,
-            sum by (cluster, namespace, job, instance, frontend, le) (rate(orana_frontend_push_delay_seconds_bucket[5m]))
+            sum by (cluster, namespace, job, instance, protocol, le) (rate(orana_protocol_push_delay_seconds_bucket[5m]))
           ) > 2
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Member {{ $labels.instance }} takes {{ $value | humanizeDuration }} to notify {{ $labels.frontend }} clients of a change.'
+          summary: 'Member {{ $labels.instance }} takes {{ $value | humanizeDuration }} to notify {{ $labels.protocol }} clients of a change.'
           runbook: docs/operate/monitoring.md#oranapushesslow
 
       - alert: OranaLoginsFail
-        expr: sum by (cluster, namespace, job, frontend) (rate(orana_logins_failed_total[5m])) > 0.05
+        expr: sum by (cluster, namespace, job, protocol) (rate(orana_logins_failed_total[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.frontend }} clients of {{ $labels.job }} keep sending wrong passwords or tokens.'
+          summary: '{{ $labels.protocol }} clients of {{ $labels.job }} keep sending wrong passwords or tokens.'
           runbook: docs/operate/monitoring.md#oranaloginsfail

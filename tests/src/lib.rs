@@ -13,7 +13,6 @@ pub mod dubbo;
 pub mod durability;
 mod embedded_server;
 pub mod eureka;
-pub mod frontends;
 pub mod governance;
 #[cfg(doctest)]
 mod guide_pages;
@@ -41,6 +40,7 @@ pub mod ports;
 pub mod process;
 pub mod program;
 pub mod protocol_clients;
+pub mod protocol_cluster;
 pub mod raw_client;
 pub mod raw_connection;
 pub mod redis;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use crate::cluster_drill::TICK;
-use crate::frontends::FrontendCluster;
+use crate::protocol_cluster::ProtocolCluster;
 use crate::scenario::eventually;
 use crate::sdk_drill::BlackholeProxy;
 use crate::{ServerProduct, ServerSetup, TestCluster, TestScenario};
@@ -50,18 +50,18 @@ impl PeerNetwork {
     }
 
     /// Like [`PeerNetwork::start`], with the protocol adapters for all clients.
-    pub fn start_with_frontends(scenario: &TestScenario) -> Result<(FrontendCluster, PeerNetwork)> {
+    pub fn start_with_protocols(scenario: &TestScenario) -> Result<(ProtocolCluster, PeerNetwork)> {
         PeerNetwork::start_with_setup(scenario, |setup| setup)
     }
 
-    /// Like [`PeerNetwork::start_with_frontends`]. `configure` changes the setup of each member.
+    /// Like [`PeerNetwork::start_with_protocols`]. `configure` changes the setup of each member.
     pub fn start_with_setup(
         scenario: &TestScenario,
         configure: impl Fn(ServerSetup) -> ServerSetup,
-    ) -> Result<(FrontendCluster, PeerNetwork)> {
+    ) -> Result<(ProtocolCluster, PeerNetwork)> {
         let network = PeerNetwork::new(scenario)?;
         let connect = |member, setup| network.connect(member, configure(setup));
-        let cluster = FrontendCluster::start_with(scenario, MEMBERS, connect)?;
+        let cluster = ProtocolCluster::start_with(scenario, MEMBERS, connect)?;
         Ok((cluster, network))
     }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use crate::frontends::FrontendPorts;
 use crate::nacos_server::GRPC_PORT_OFFSET;
+use crate::protocol_cluster::ProtocolPorts;
 use crate::raw_connection::{self, RawConnector};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -54,7 +54,7 @@ impl TestedPort {
     ];
 
     /// Its number at one member.
-    pub fn number(self, ports: FrontendPorts) -> u16 {
+    pub fn number(self, ports: ProtocolPorts) -> u16 {
         match self {
             TestedPort::ZooKeeper => ports.zookeeper,
             TestedPort::Dubbo => ports.dubbo,
@@ -104,7 +104,7 @@ impl TestedPort {
 
 impl PortClient {
     /// Connects from the address `127.9.0.HOST`, and sends nothing.
-    pub fn connect(port: TestedPort, ports: FrontendPorts, host: u8) -> Result<PortClient> {
+    pub fn connect(port: TestedPort, ports: ProtocolPorts, host: u8) -> Result<PortClient> {
         PortClient::connect_to(port, port.number(ports), host)
     }
 

@@ -8,8 +8,8 @@ use orana_api::{Endpoint, encode_segment};
 use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::frontends::FrontendPorts;
 use crate::http::{self, FORM, JSON};
+use crate::protocol_cluster::ProtocolPorts;
 
 /// The host of all instances.
 pub const HOST: &str = "127.0.0.1";
@@ -17,14 +17,14 @@ pub const HOST: &str = "127.0.0.1";
 /// The clients.
 pub struct ProtocolClients {
     /// The ports of their member.
-    pub ports: FrontendPorts,
+    pub ports: ProtocolPorts,
     api: ApiClient,
     runtime: Runtime,
 }
 
 impl ProtocolClients {
     /// Connects to nothing yet.
-    pub fn new(ports: FrontendPorts) -> Result<ProtocolClients> {
+    pub fn new(ports: ProtocolPorts) -> Result<ProtocolClients> {
         let settings = HttpSettings {
             connections: ConnectionMode::OnePerRequest,
             ..HttpSettings::new(Duration::from_secs(30), 64 << 20)

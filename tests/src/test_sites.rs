@@ -29,8 +29,8 @@ use serde_json::json;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::admin_client::AdminClient;
-use crate::frontends::{FrontendCluster, FrontendPorts};
 use crate::protocol_clients::ProtocolClients;
+use crate::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use crate::scenario::eventually;
 use crate::tcp_proxy::TcpProxy;
 use crate::{TestScenario, Tier, paths};
@@ -43,7 +43,7 @@ pub struct TestSite {
     /// The value of `--site`.
     pub name: String,
     /// Its members.
-    pub cluster: FrontendCluster,
+    pub cluster: ProtocolCluster,
     /// A token of an administrator.
     pub admin_token: String,
     /// Each token needs a name of its own.
@@ -74,7 +74,7 @@ impl TestSite {
         members: usize,
         settings: &[(&str, &str)],
     ) -> Result<TestSite> {
-        let mut cluster = FrontendCluster::start(scenario, members, &[&[("site", name)], settings].concat())?;
+        let mut cluster = ProtocolCluster::start(scenario, members, &[&[("site", name)], settings].concat())?;
         let root = eventually(SITE_TIMEOUT, || {
             let mut directories = (0..members).map(|number| (number, cluster.members.server(number).data()));
             let with_secret = directories.find(|(_, data)| data.join("setup-secret").exists());
@@ -91,7 +91,7 @@ impl TestSite {
     }
 
     /// The ports of the first member that runs.
-    pub fn ports(&self) -> FrontendPorts {
+    pub fn ports(&self) -> ProtocolPorts {
         let running = self.cluster.members.running();
         self.cluster.ports[running.first().copied().unwrap_or(0)]
     }

@@ -3,7 +3,7 @@
 //! Each crate below `crates/` has one line, which lists exactly its dependencies on other crates of the
 //! workspace. Development dependencies do not count. The block may have lines for crates that do not exist yet.
 
-mod frontends;
+mod adapters;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -30,7 +30,7 @@ pub(crate) fn check() -> Result<()> {
         "ARCHITECTURE.md and the workspace differ:\n  {}",
         differences.join("\n  ")
     );
-    frontends::check()?;
+    adapters::check()?;
     println!("the arrows of ARCHITECTURE.md are those of the workspace, and no front-end has a new import");
     Ok(())
 }

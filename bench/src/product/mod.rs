@@ -3,7 +3,7 @@
 //! The harness of the tests starts Java with a small heap and without its optimizing compiler, and Orana with
 //! short intervals. That would distort the figures, so these modules start each product as its users do.
 
-pub(crate) mod all_frontends;
+pub(crate) mod all_protocols;
 pub(crate) mod echo_provider;
 pub(crate) mod nacos_server;
 mod ports;

@@ -62,7 +62,7 @@ impl LocalPort {
 }
 
 /// Answers for the port at `address` until the process ends. Does nothing for a port without TLS.
-pub(crate) fn announce(frontend: &str, address: SocketAddr, mode: TlsMode, config: &ServerConfig) -> io::Result<()> {
+pub(crate) fn announce(protocol: &str, address: SocketAddr, mode: TlsMode, config: &ServerConfig) -> io::Result<()> {
     let Some(certificates) = &config.certificates else {
         return Ok(());
     };
@@ -75,7 +75,7 @@ pub(crate) fn announce(frontend: &str, address: SocketAddr, mode: TlsMode, confi
         certificates: std::path::absolute(certificates)?,
         needs_client_certificate,
         needs_tls: mode == TlsMode::Required || needs_client_certificate,
-        needs_tls_for_logins: config.needs_tls_for_logins(frontend) && is_valid_here(),
+        needs_tls_for_logins: config.needs_tls_for_logins(protocol) && is_valid_here(),
         data: Some(std::path::absolute(&config.data)?),
     })?;
     let listener = UnixListener::bind_addr(&socket_of(address)?)?;

@@ -4,8 +4,8 @@ use anyhow::{Result, ensure};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigPath, GetConfig, ListVersions, PutConfig};
 use orana_tests::admin_client::ensure_fields;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::{HOST, ProtocolClients};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::{TreeClient, run_scenario, tier};
@@ -17,7 +17,7 @@ const READ: i32 = 1;
 
 fn with_server(name: &str, test: impl FnOnce(&ProtocolClients) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         test(&ProtocolClients::new(cluster.ports[0])?)
     });
 }

@@ -8,9 +8,9 @@ use orana_api::changes::ListAudit;
 use orana_api::processes::{InstanceState, Process};
 use orana_api::services::{ChangeInstance, HealthCheck, ListConsumers, ListInstances, ListServices};
 use orana_tests::admin_client::ensure_fields;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
 use orana_wire::nacos::Instance;
@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-fn with_server(name: &str, test: impl FnOnce(&mut FrontendCluster, &ProtocolClients) -> Result<()>) {
+fn with_server(name: &str, test: impl FnOnce(&mut ProtocolCluster, &ProtocolClients) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let clients = ProtocolClients::new(cluster.ports[0])?;
         test(&mut cluster, &clients)
     });

@@ -3,13 +3,13 @@
 use anyhow::{Result, ensure};
 use orana_api::encode_segment;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
 fn with_api(name: &str, test: impl FnOnce(&AdminClient) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         test(&AdminClient::new(cluster.ports[0].http).set_up(&cluster.members.server(0).data())?)
     });
 }
@@ -17,7 +17,7 @@ fn with_api(name: &str, test: impl FnOnce(&AdminClient) -> Result<()>) {
 /// The server has no accounts, so commands and pages need no login.
 fn with_api_for_all(name: &str, test: impl FnOnce(&AdminClient) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         test(&AdminClient::new(cluster.ports[0].http))
     });
 }
@@ -128,7 +128,7 @@ fn an_account_sees_the_empty_namespace_that_it_is_granted_and_changes_none() {
 #[tier(basic)]
 fn the_command_line_takes_ids_and_names() {
     run_scenario("namespaces-commands", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         api.command("namespace create dev --name 开发")?;
         api.command("namespace update 开发 --name tries")?;

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use orana_api::encode_segment;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{TestScenario, http, paths, run_scenario, tier};
 use serde_json::json;
 
@@ -21,8 +21,8 @@ INSERT INTO config_tags_relation VALUES (2,'core',NULL,'shop','G','dev',1), (2,'
 ";
 const MALFORMED_LINE_7: &str = "INSERT INTO config_info VALUES (1, 'cut off";
 
-fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<(FrontendCluster, AdminClient)> {
-    let cluster = FrontendCluster::start(scenario, 1, settings)?;
+fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<(ProtocolCluster, AdminClient)> {
+    let cluster = ProtocolCluster::start(scenario, 1, settings)?;
     let api = AdminClient::new(cluster.ports[0].http);
     Ok((cluster, api))
 }

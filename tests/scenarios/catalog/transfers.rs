@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_api::encode_segment;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, http, run_scenario, tier};
 use serde_json::{Value, json};
@@ -16,8 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const RULE: &str = "key: shop\ntags:\n- name: gray\n  addresses: ['10.0.0.1:80']\n";
 
 /// `public` has `G/changed`, `G/new.yaml` and `G/same`. `dev` has another `G/changed`, and the same `G/same`.
-fn start(scenario: &TestScenario) -> Result<(FrontendCluster, AdminClient)> {
-    let cluster = FrontendCluster::start(scenario, 1, &[])?;
+fn start(scenario: &TestScenario) -> Result<(ProtocolCluster, AdminClient)> {
+    let cluster = ProtocolCluster::start(scenario, 1, &[])?;
     let api = AdminClient::new(cluster.ports[0].http);
     api.expect(201, "POST /v1/namespaces", json!({"id": "dev", "name": "tries"}))?;
     for (path, text) in [
@@ -273,12 +273,12 @@ fn the_command_line_moves_configurations_through_a_file_and_a_directory() {
     });
 }
 
-fn start_loading(scenario: &TestScenario, members: usize) -> Result<(FrontendCluster, AdminClient)> {
+fn start_loading(scenario: &TestScenario, members: usize) -> Result<(ProtocolCluster, AdminClient)> {
     let directory = scenario.dir().join("configs");
     for path in ["public/G/edited", "dev/G/deleted", "dev/G/a.yml"] {
         write(&directory, path, "first")?;
     }
-    let cluster = FrontendCluster::start(scenario, members, &[("load-configs", &directory.to_string_lossy())])?;
+    let cluster = ProtocolCluster::start(scenario, members, &[("load-configs", &directory.to_string_lossy())])?;
     let api = AdminClient::new(cluster.ports[0].http);
     Ok((cluster, api))
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
 use orana_tests::dubbo::{DubboApplication, DubboRelease};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, program, run_scenario, tier};
 use serde_json::json;
@@ -15,8 +15,8 @@ use serde_json::json;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts a server with the user `ann`, which has a hash for SASL.
-fn start(scenario: &TestScenario) -> Result<(FrontendCluster, AdminClient)> {
-    let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
+fn start(scenario: &TestScenario) -> Result<(ProtocolCluster, AdminClient)> {
+    let mut cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
     let root = AdminClient::set_up_with_user(cluster.members.server(0))?;
     Ok((cluster, root))
 }
@@ -105,7 +105,7 @@ fn remote_dubbo_applications_work_with_grants_and_as_guests() {
             ("anonymous", "zookeeper"),
             ("plain-logins", "zookeeper,nacos,http"),
         ];
-        let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let ports = cluster.ports[0];
         let data = cluster.members.server(0).data();
         let root = eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&data))?;

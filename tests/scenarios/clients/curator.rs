@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
 
 #[tier(quick, upstream)]
@@ -33,7 +33,7 @@ fn curator_without_spring_finds_the_instances_of_other_protocols() {
         with_sources_of: &["stage"],
     };
     run_scenario("curator-discovery", 1, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let clients = ProtocolClients::new(cluster.ports[0])?;
         let instance = r#"{"service":"search","address":"127.0.0.1:1","ttl":"1h","metadata":{"zone":"a"}}"#;
         clients.http("POST /v1/instances", instance)?;

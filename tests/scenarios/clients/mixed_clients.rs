@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::dubbo::{self, DubboApplication, DubboRelease, SERVICE};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{
     InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, TreeClient, http,
@@ -144,7 +144,7 @@ fn all_lines_of_dubbo_use_nacos_as_registry_configuration_centre_and_metadata_re
         let definitions = tree.children(&format!("/dubbo/metadata/{SERVICE}/provider"))?;
         ensure!(definitions.len() >= 2, "service definitions: {definitions:?}");
 
-        let route = |cluster: &mut FrontendCluster, consumers: &mut [dubbo::ConsumerProcess], port| {
+        let route = |cluster: &mut ProtocolCluster, consumers: &mut [dubbo::ConsumerProcess], port| {
             let rule = format!(
                 "configVersion: v3.0\nscope: service\nkey: {SERVICE}\nforce: true\nenabled: true\nruntime: true\n\
                  conditions: ['=> port = {port}']"
@@ -241,21 +241,21 @@ fn no_instance_of_any_client_disappears_while_members_are_killed() {
     });
 }
 
-fn with_cluster(name: &str, jvms: usize, test: fn(&TestScenario, &mut FrontendCluster) -> Result<()>) {
+fn with_cluster(name: &str, jvms: usize, test: fn(&TestScenario, &mut ProtocolCluster) -> Result<()>) {
     run_scenario(name, jvms, |scenario| {
         let members = std::env::var("MEMBERS").map_or(Ok(3), |text| text.parse())?;
         // Otherwise instances would stay although their clients do not return.
         test(
             scenario,
-            &mut FrontendCluster::start(scenario, members, &[("mass-expiry-hold", "0s")])?,
+            &mut ProtocolCluster::start(scenario, members, &[("mass-expiry-hold", "0s")])?,
         )
     });
 }
 
 /// Kills and restarts each member, and waits for longer than any lease. The running members must list the
 /// given number of instances all the time.
-fn kill_each_member(cluster: &mut FrontendCluster, services: &[(&str, usize)]) -> Result<()> {
-    let observe = |cluster: &FrontendCluster, seconds| {
+fn kill_each_member(cluster: &mut ProtocolCluster, services: &[(&str, usize)]) -> Result<()> {
+    let observe = |cluster: &ProtocolCluster, seconds| {
         let end = Instant::now() + Duration::from_secs(seconds);
         while Instant::now() < end {
             for member in cluster.members.running() {
@@ -277,7 +277,7 @@ fn kill_each_member(cluster: &mut FrontendCluster, services: &[(&str, usize)]) -
     observe(cluster, 33)
 }
 
-fn publish(cluster: &FrontendCluster, group: &str, key: &str, text: &str) -> Result<()> {
+fn publish(cluster: &ProtocolCluster, group: &str, key: &str, text: &str) -> Result<()> {
     let form = format!(
         "group={group}&dataId={key}&content={}",
         orana_core::percent::encode(text)
@@ -295,7 +295,7 @@ fn publish(cluster: &FrontendCluster, group: &str, key: &str, text: &str) -> Res
     Ok(())
 }
 
-fn eureka_urls(cluster: &FrontendCluster) -> String {
+fn eureka_urls(cluster: &ProtocolCluster) -> String {
     format!(
         "http://{}/eureka/",
         cluster.addresses(|ports| ports.eureka).replace(',', "/eureka/,http://")
@@ -304,7 +304,7 @@ fn eureka_urls(cluster: &FrontendCluster) -> String {
 
 fn start_spring(
     scenario: &TestScenario,
-    cluster: &FrontendCluster,
+    cluster: &ProtocolCluster,
     project: &'static str,
     name: &str,
 ) -> Result<InteropProcess> {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use orana_tests::admin_client::{AdminClient, PASSWORD, USER};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_sdk::{JAVA_1, JAVA_2, NacosSdk};
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 
@@ -18,7 +18,7 @@ fn java_clients_log_in_and_register_below_a_custom_context_path() {
     run_scenario("nacos-context-path-clients", 1, |scenario| {
         for (program, context_path) in [(JAVA_1, "/"), (JAVA_2, "/registry")] {
             let settings = [("nacos-context-path", context_path), ("anonymous", "none")];
-            let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+            let mut cluster = ProtocolCluster::start(scenario, 1, &settings)?;
             AdminClient::set_up_with_user(cluster.members.server(0))?;
             let arguments = [
                 cluster.addresses(|ports| ports.nacos),
@@ -37,7 +37,7 @@ fn java_clients_log_in_and_register_below_a_custom_context_path() {
 #[tier(interop)]
 fn clients_with_an_endpoint_move_to_a_member_that_joined_later() {
     run_scenario("nacos-endpoint", 2, |scenario| {
-        let FrontendCluster { mut members, ports } = FrontendCluster::start(scenario, 2, &[])?;
+        let ProtocolCluster { mut members, ports } = ProtocolCluster::start(scenario, 2, &[])?;
         // The HTTP port, because it stays open when the Nacos ports are closed below.
         let endpoint = AdminClient::new(ports[0].http);
         eventually(TIMEOUT, || {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, run_scenario, tier};
 use serde_json::json;
 
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 #[tier(interop)]
 fn the_maintainer_client_manages_namespaces_configurations_services_and_instances() {
     run_scenario("nacos-maintainer", 1, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
         let ports = cluster.ports[0];
         let root = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
         let address = format!("127.0.0.1:{}", ports.nacos);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{InteropProcess, JavaProgram, http, run_scenario, scenario::eventually, tier};
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ fn expect_events(watcher: &mut InteropProcess, expected: &[&str]) -> Result<()> 
 #[tier(interop)]
 fn a_pattern_reports_new_and_removed_names_also_after_a_restart() {
     run_scenario("nacos-watches", 1, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let (own, other) = (cluster.ports[0].nacos, cluster.ports[1].nacos);
         for name in ["shop-1", "watcher", "stock"] {
             change(own, "POST", name)?;

@@ -1,7 +1,7 @@
 //! The newest release of Dubbo Java. The other scenarios run 3.3.6.
 
 use orana_tests::dubbo::DubboApplication;
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, run_scenario, tier};
 
 const DUBBO_337: JavaProgram = JavaProgram {
@@ -14,7 +14,7 @@ const DUBBO_337: JavaProgram = JavaProgram {
 fn a_consumer_calls_providers_that_register_through_zookeeper_and_nacos() {
     for mode in ["interface", "instance"] {
         run_scenario(&format!("dubbo337-{mode}"), 3, |scenario| {
-            let cluster = FrontendCluster::start(scenario, 1, &[])?;
+            let cluster = ProtocolCluster::start(scenario, 1, &[])?;
             let zookeeper = format!("zookeeper://{}", cluster.addresses(|ports| ports.zookeeper));
             let nacos = format!("nacos://{}", cluster.addresses(|ports| ports.nacos));
             // Each protocol serves the consumer in one of the modes.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_config_client::{self, NacosConfigClient};
 use orana_tests::nacos_sdk::{self, NacosSdk};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{JavaProgram, run_scenario, tier};
 
@@ -22,7 +22,7 @@ const CONFIG: JavaProgram = JavaProgram {
 #[tier(interop)]
 fn the_client_logs_in_and_follows_instances_and_configs() {
     run_scenario("nacos32", 2, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let data = cluster.members.server(0).data();
         eventually(Duration::from_secs(60), || api.set_up(&data))?;

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::AdminClient;
 use orana_tests::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::protocol_clients::{HOST, ProtocolClients};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::sdk::programs::BuiltProgram;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, run_scenario, scenario_size, tier};
@@ -34,7 +34,7 @@ const NETFLIX: JavaProgram = JavaProgram {
 #[tier(interop, endurance)]
 fn spring_cloud_applications_start_and_are_called_without_a_majority() {
     run_scenario("outage-spring", 2, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let config = [
             ("group", "DEFAULT_GROUP"),
             ("dataId", "alibaba.properties"),
@@ -75,7 +75,7 @@ fn spring_cloud_applications_start_and_are_called_without_a_majority() {
 #[tier(interop, endurance)]
 fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_a_majority() {
     run_scenario("outage-dubbo-sdk", 2, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let dubbo = dubbo_on_nacos(scenario, &cluster);
         let program = sdk_program();
         let sdk = DubboApplication::from_program(scenario, &program, cluster.registry("orana", |ports| ports.http));
@@ -101,7 +101,7 @@ fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_a_majori
 #[tier(interop)]
 fn new_applications_of_dubbo_and_the_sdk_are_called_by_their_interface_without_a_majority() {
     run_scenario("outage-dubbo-new", 2, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let dubbo = dubbo_on_nacos(scenario, &cluster);
         let survivor = cluster.members.roles()?.1;
         let outage = Outage::begin(&mut cluster, survivor)?;
@@ -131,7 +131,7 @@ struct Outage {
 }
 
 impl Outage {
-    fn begin(cluster: &mut FrontendCluster, survivor: usize) -> Result<Outage> {
+    fn begin(cluster: &mut ProtocolCluster, survivor: usize) -> Result<Outage> {
         let lost = Vec::from_iter((0..3).filter(|member| *member != survivor));
         cluster.members.kill(&lost)?;
         Ok(Outage {
@@ -143,7 +143,7 @@ impl Outage {
 
     /// Repeats `call` until the outage has ended, and until the leases from its time would have expired. No instance
     /// may leave the lists meanwhile, and all members must have the same ones in the end.
-    fn pass(self, cluster: &mut FrontendCluster, mut call: impl FnMut() -> Result<()>) -> Result<()> {
+    fn pass(self, cluster: &mut ProtocolCluster, mut call: impl FnMut() -> Result<()>) -> Result<()> {
         let outage = Duration::from_secs(scenario_size("OUTAGE_SECONDS", 0, 300)? as u64);
         // The leases of Eureka last 90 s, the others at most 30 s.
         let aftermath = Duration::from_secs(scenario_size("AFTERMATH_SECONDS", 35, 130)? as u64);
@@ -180,7 +180,7 @@ impl Outage {
 }
 
 /// Each service with providers that are serving, and their number.
-fn taking_calls(ports: FrontendPorts) -> Result<Vec<(String, u64)>> {
+fn taking_calls(ports: ProtocolPorts) -> Result<Vec<(String, u64)>> {
     let list = AdminClient::new(ports.http).get("services")?;
     let mut services = Vec::new();
     for service in list["services"].as_array().context("a list")? {
@@ -197,7 +197,7 @@ fn sdk_program() -> BuiltProgram {
 }
 
 /// Dubbo 3 registers interfaces and the application by default.
-fn dubbo_on_nacos<'a>(scenario: &'a TestScenario, cluster: &FrontendCluster) -> DubboApplication<'a> {
+fn dubbo_on_nacos<'a>(scenario: &'a TestScenario, cluster: &ProtocolCluster) -> DubboApplication<'a> {
     let registry = cluster.registry("nacos", |ports| ports.nacos);
     let application = DubboApplication::new(scenario, DubboRelease::Java33, registry);
     application.argument("mode=all")
@@ -225,7 +225,7 @@ fn ensure_called(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -> 
     Ok(())
 }
 
-fn start_netflix(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<InteropProcess> {
+fn start_netflix(scenario: &TestScenario, cluster: &ProtocolCluster) -> Result<InteropProcess> {
     let members = cluster.ports.iter();
     let urls = Vec::from_iter(members.map(|ports| format!("http://{HOST}:{}/eureka/", ports.eureka)));
     let settings = [
@@ -236,7 +236,7 @@ fn start_netflix(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<I
     start_spring(scenario, &NETFLIX, "netflix", &settings)
 }
 
-fn start_alibaba(scenario: &TestScenario, cluster: &FrontendCluster) -> Result<InteropProcess> {
+fn start_alibaba(scenario: &TestScenario, cluster: &ProtocolCluster) -> Result<InteropProcess> {
     let members = cluster.addresses(|ports| ports.nacos);
     let settings = [
         format!("--spring.cloud.nacos.server-addr={members}"),

@@ -8,9 +8,9 @@ use orana_tests::{
     ServerProduct, TestCluster, TestScenario, TreeClient,
     cluster_drill::{self, SESSION_MS, finish},
     dubbo::{DubboApplication, DubboRelease, SERVICE},
-    frontends::FrontendCluster,
     nacos_connection::NacosConnection,
     node_writer::NodeWriter,
+    protocol_cluster::ProtocolCluster,
     raw_client::{ConnectOptions, RawClient, RawError},
     registry_client::DubboRegistryClient,
     requests::{self, NodeMode},
@@ -161,7 +161,7 @@ fn clients_are_not_sent_to_members_that_are_just_returning() {
     /// The time for which a client without a lease stays at a member whose peers may have quorum.
     const PATIENCE: Duration = Duration::from_secs(5);
     run_scenario("outage-return", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         cluster.members.terminate(1)?;
         cluster.members.terminate(2)?;
         let connection = NacosConnection::open(cluster.ports[0].nacos)?;

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use orana::Application;
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::nacos_config_client::{self, NacosConfigClient};
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::nacos_sdk::{self, NacosSdk};
 use orana_tests::peer_network::PeerNetwork;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::scenario::eventually;
@@ -50,7 +50,7 @@ impl CutKind {
 
 /// Says whether the member still serves a connection or a waiting request.
 type IsServed = Box<dyn FnMut() -> bool>;
-type Connect = fn(FrontendPorts) -> Result<IsServed>;
+type Connect = fn(ProtocolPorts) -> Result<IsServed>;
 
 /// Each way in which a client waits for changes.
 const SUBSCRIBERS: [(&str, Connect); 6] = [
@@ -93,7 +93,7 @@ fn waiting_request(port: u16, line: &str, headers: &str, body: &str) -> Result<I
     Ok(Box::new(move || stream.read_to_end(&mut Vec::new()).is_err()))
 }
 
-fn connect_all(ports: FrontendPorts) -> Result<Vec<(&'static str, IsServed)>> {
+fn connect_all(ports: ProtocolPorts) -> Result<Vec<(&'static str, IsServed)>> {
     let connect = |(name, connect): (&'static str, Connect)| Ok((name, connect(ports).context(name)?));
     SUBSCRIBERS.into_iter().map(connect).collect()
 }
@@ -107,14 +107,14 @@ fn served(subscribers: &mut [(&'static str, IsServed)]) -> Vec<&'static str> {
 }
 
 /// Gets the number of a member, and the function that cuts it off.
-type PartitionTest = fn(&TestScenario, &FrontendCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>;
+type PartitionTest = fn(&TestScenario, &ProtocolCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>;
 
 fn for_each_cut(name: &str, jvms: usize, test: PartitionTest) {
     thread::scope(|scope| {
         for kind in [CutKind::Drop, CutKind::Reject, CutKind::OneWay] {
             scope.spawn(move || {
                 run_scenario(&format!("{name}-{kind:?}"), jvms, |scenario| {
-                    let (cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+                    let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
                     let member = cluster.members.roles()?.0[0];
                     test(scenario, &cluster, member, &|| kind.cut_off(&network, member))
                 });
@@ -173,7 +173,7 @@ fn every_subscriber_and_every_renewal_is_sent_away_once() {
 #[tier(quick)]
 fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
     run_scenario("partition-late-write", 0, |scenario| {
-        let (cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+        let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
         let (followers, leader) = cluster.members.roles()?;
         let isolated = ProtocolClients::new(cluster.ports[followers[0]])?;
         let connected = ProtocolClients::new(cluster.ports[leader])?;
@@ -238,7 +238,7 @@ fn real_clients_follow_the_majority() {
         let ports = cluster.ports[member];
         let mut watches = Vec::new();
         // A client is sent away once, so its next address must be another member.
-        let others = |port_of: fn(&FrontendPorts) -> u16| {
+        let others = |port_of: fn(&ProtocolPorts) -> u16| {
             let others = cluster.ports.iter().filter(|other| other.http != ports.http);
             Vec::from_iter(others.map(|other| format!("{HOST}:{}", port_of(other)))).join(",")
         };

@@ -6,14 +6,14 @@ use anyhow::{Result, ensure};
 use orana::Application;
 use orana::instance::ServiceInstance;
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use tokio::runtime::Runtime;
 
 const CLIENTS: u16 = 30;
 
-fn connections(cluster: &FrontendCluster) -> Result<Vec<u64>> {
+fn connections(cluster: &ProtocolCluster) -> Result<Vec<u64>> {
     let report = AdminClient::new(cluster.ports[0].http).get("centre")?;
     let members = report["members"].as_array().into_iter().flatten();
     Ok(members
@@ -24,7 +24,7 @@ fn connections(cluster: &FrontendCluster) -> Result<Vec<u64>> {
 #[tier(interop)]
 fn clients_are_spread_again_after_a_rolling_restart_and_stay_listed() {
     run_scenario("rebalancing", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let runtime = Runtime::new()?;
         let registry = cluster.registry("nacos", |ports| ports.nacos);
         let mut clients = Vec::new();

@@ -8,8 +8,8 @@ use anyhow::{Result, ensure};
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
 use orana_core::ServiceUrl;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{ServerProduct, ServerSetup, TestCluster, TestScenario, TreeClient};
 use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
@@ -45,12 +45,12 @@ pub(super) struct SharedServer {
 impl BackgroundInstances {
     /// Starts one Orana and registers the residents.
     pub(super) fn with_server(scenario: &TestScenario) -> Result<(TestCluster, BackgroundInstances)> {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let background_instances = BackgroundInstances::register(cluster.ports[0])?;
         Ok((cluster.members, background_instances))
     }
 
-    pub(super) fn register(ports: FrontendPorts) -> Result<BackgroundInstances> {
+    pub(super) fn register(ports: ProtocolPorts) -> Result<BackgroundInstances> {
         let mut background_instances = BackgroundInstances {
             clients: ProtocolClients::new(ports)?,
             tree: TreeClient::new(format!("{HOST}:{}", ports.zookeeper))?,

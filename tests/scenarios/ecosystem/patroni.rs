@@ -57,7 +57,7 @@ fn a_primary_at_a_leader_that_is_cut_off_steps_down_first() {
 /// running without the others.
 fn cut_off_the_primary(name: &str, choose: fn(&[usize], usize) -> usize) {
     run_scenario(name, 0, |scenario| {
-        let (cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+        let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
         let (followers, leader) = cluster.members.roles()?;
         let background_instances = BackgroundInstances::register(cluster.ports[followers[1]])?;
         let cut = choose(&followers, leader);

@@ -1,8 +1,8 @@
 //! Starts a Spring application that has the discovery clients of all three registries, with one of them enabled.
 
 use anyhow::Result;
-use orana_tests::frontends::FrontendPorts;
 use orana_tests::protocol_clients::HOST;
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario};
 
 use super::PATIENCE;
@@ -23,7 +23,7 @@ pub(super) struct SpringApplication {
 
 impl DiscoveryClient {
     /// Where the registry and the application are, and that the client looks for changes each second.
-    pub(super) fn settings(self, ports: FrontendPorts) -> Vec<String> {
+    pub(super) fn settings(self, ports: ProtocolPorts) -> Vec<String> {
         let mut settings = match self {
             DiscoveryClient::Zookeeper => vec![
                 format!("spring.cloud.zookeeper.connect-string={HOST}:{}", ports.zookeeper),

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::PASSWORD;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::manual_page::PageCommand;
 use orana_tests::page_shell::PageShell;
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, process::LogFile};
 
@@ -20,7 +20,7 @@ const MEMBERS: [&str; 3] = ["a", "b", "c"];
 pub(super) struct GuideReader<'s> {
     pub(super) scenario: &'s TestScenario,
     pub(super) shell: PageShell,
-    pub(super) servers: FrontendCluster,
+    pub(super) servers: ProtocolCluster,
 }
 
 /// Runs a command that is on no page, and returns its output.
@@ -32,7 +32,7 @@ fn run_line(shell: &mut PageShell, line: &str) -> Result<String> {
     })
 }
 
-fn replace_ports(shell: &mut PageShell, host: &str, ports: FrontendPorts) {
+fn replace_ports(shell: &mut PageShell, host: &str, ports: ProtocolPorts) {
     for (on_page, port) in [
         (2181, ports.zookeeper),
         (7710, ports.http),
@@ -51,7 +51,7 @@ impl<'s> GuideReader<'s> {
 
     /// Like [`GuideReader::with_server`], with further settings of the server.
     pub(super) fn with_settings(scenario: &'s TestScenario, settings: &[(&str, &str)]) -> Result<GuideReader<'s>> {
-        let servers = FrontendCluster::start(scenario, 1, settings)?;
+        let servers = ProtocolCluster::start(scenario, 1, settings)?;
         let mut shell = PageShell::new(&scenario.dir().join("reader"))?;
         replace_ports(&mut shell, "127.0.0.1", servers.ports[0]);
         shell.set_variable("ORANA_SERVER", servers.addresses(|ports| ports.http));
@@ -81,7 +81,7 @@ impl<'s> GuideReader<'s> {
             ("anonymous", "none"),
             ("test-remote-clients", "true"),
         ];
-        let mut servers = FrontendCluster::start(scenario, MEMBERS.len(), &settings)?;
+        let mut servers = ProtocolCluster::start(scenario, MEMBERS.len(), &settings)?;
         for (member, ports) in MEMBERS.iter().zip(&servers.ports) {
             replace_ports(&mut shell, member, *ports);
         }

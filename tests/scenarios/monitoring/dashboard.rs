@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::FrontendPorts;
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
@@ -64,7 +64,7 @@ fn fill(query: &str, job: &str, instance: &str) -> String {
 }
 
 /// A write and the push that tells of it.
-fn cause_traffic(ports: FrontendPorts) -> Result<()> {
+fn cause_traffic(ports: ProtocolPorts) -> Result<()> {
     let mut session = RawClient::connect(ports.zookeeper, 60_000)?;
     session.call(&requests::create("/flag", b"", NodeMode::Persistent))?;
     session.call(&ClientRequest::Exists(requests::with_watch("/flag")))?;

@@ -5,9 +5,9 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
-use orana_tests::frontends::FrontendPorts;
 use orana_tests::manual_page::ManualPage;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::fixture::{PAGE, PrometheusServer, SecuredCluster, TIMEOUT};
 
 /// Registers an instance that needs no beats for an hour.
-fn register_in_nacos(ports: FrontendPorts, fields: &[(&str, &str)], mut metadata: Value) -> Result<()> {
+fn register_in_nacos(ports: ProtocolPorts, fields: &[(&str, &str)], mut metadata: Value) -> Result<()> {
     metadata["preserved.heart.beat.timeout"] = "3600000".into();
     metadata["preserved.ip.delete.timeout"] = "3600000".into();
     let metadata = metadata.to_string();

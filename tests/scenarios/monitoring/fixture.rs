@@ -8,10 +8,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::manual_page::ManualPage;
 use orana_tests::page_shell::PageShell;
 use orana_tests::process::LogFile;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, TestScenario, paths};
 use orana_tls::{CertificateRequest, create_certificates};
@@ -31,7 +31,7 @@ pub(super) fn shipped_file(name: &str) -> Result<String> {
 
 /// Members with TLS and scheduled backups. Their HTTP port needs a login; the other protocol adapters are open.
 pub(super) struct SecuredCluster {
-    pub(super) cluster: FrontendCluster,
+    pub(super) cluster: ProtocolCluster,
     /// The administrator, at the first member.
     pub(super) root: AdminClient,
     pub(super) authority: PathBuf,
@@ -58,7 +58,7 @@ impl SecuredCluster {
             ("max-session-timeout", "10m"),
             ("dubbo-session-timeout", "10m"),
         ];
-        let mut cluster = FrontendCluster::start(scenario, members, &settings)?;
+        let mut cluster = ProtocolCluster::start(scenario, members, &settings)?;
         let data = cluster.members.server(0).data();
         let anonymous = AdminClient::new(cluster.ports[0].http);
         let root = eventually(TIMEOUT, || anonymous.set_up(&data))?;

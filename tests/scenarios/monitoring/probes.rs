@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::eureka::EurekaServer;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::{ServerProduct, TestServer, run_scenario, tier};
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ fn parse(body: &str) -> Value {
 }
 
 /// Each probe on the port of its product and on the HTTP port, and the words of ZooKeeper.
-fn check_all_pass(ports: FrontendPorts, server: &TestServer) -> Result<()> {
+fn check_all_pass(ports: ProtocolPorts, server: &TestServer) -> Result<()> {
     for (own_port, probes) in [(ports.nacos, OF_NACOS), (ports.eureka, OF_EUREKA)] {
         for (path, expected) in probes {
             let with_old_token = AdminClient::new(own_port).with("Authorization: Bearer expired");
@@ -95,7 +95,7 @@ fn probes_pass_on_a_secured_server_and_tell_nothing_about_its_data() {
             ("anonymous", "none"),
             ("plain-logins", "nacos,http"),
         ];
-        let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let ports = cluster.ports[0];
         let server = cluster.members.server(0);
         let root = eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&server.data()))?;
@@ -150,7 +150,7 @@ fn a_eureka_server_answers_its_probes() {
 #[tier(interop)]
 fn probes_pass_without_a_majority_and_only_liveness_passes_after_a_removal() {
     run_scenario("probes-cluster", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let first = AdminClient::new(cluster.ports[0].http);
         let remove = format!("cluster remove-member 127.0.0.1:{}", cluster.members.peer_ports()[2]);
         eventually(TIMEOUT, || first.command(&remove))?;

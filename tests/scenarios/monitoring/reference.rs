@@ -38,7 +38,7 @@ impl MetricFamily {
             let values = self.labels.entry(label.to_owned()).or_default();
             let value = format!("`{}`", value.trim_matches('"'));
             // The page explains the protocol adapters once, and must not change with each release.
-            if !matches!(label, "frontend" | "version") && !values.contains(&value) {
+            if !matches!(label, "protocol" | "version") && !values.contains(&value) {
                 values.push(value);
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields, keep_alive, register_all, registration_path};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, TreeClient, requests, run_scenario, tier};
@@ -30,7 +30,7 @@ fn three_members_are_operated() {
 #[tier(interop)]
 fn a_drain_is_awaited_across_the_loss_of_the_leader() {
     run_scenario("admin-api-drain", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[("drain-apply-other", "3s")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[("drain-apply-other", "3s")])?;
         let (followers, leader) = cluster.members.roles()?;
         let api = AdminClient::new(cluster.ports[leader].http);
         api.expect(
@@ -57,7 +57,7 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
 #[tier(basic)]
 fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
     run_scenario("admin-api-methods", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
         let mut owner = RawClient::connect(ports.zookeeper, 20_000)?;
         let consumer = registration_path(STOCK, "10.0.1.1", "application=web&release=2.7.23");
@@ -88,7 +88,7 @@ fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
 #[tier(basic)]
 fn providers_that_register_by_application_count_once() {
     run_scenario("admin-api-mapping", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
         let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
         let mut owner = RawClient::connect(ports.zookeeper, 20_000)?;
@@ -135,7 +135,7 @@ fn operate(scenario: &TestScenario, members: usize) -> Result<()> {
         ("drain-apply-other", "500ms"),
         ("prometheus", "http://ada:private-password@127.0.0.1:1"),
     ];
-    let mut cluster = FrontendCluster::start(scenario, members, &settings)?;
+    let mut cluster = ProtocolCluster::start(scenario, members, &settings)?;
     let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[members - 1].http));
     let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
     let mut owner = RawClient::connect(ports.zookeeper, 20_000)?;
@@ -304,7 +304,7 @@ fn check_texts(api: &AdminClient, tree: &TreeClient) -> Result<()> {
     wait_for(api, path, json!({"text": "size=3\n"}))?;
     let conflict = editor.expect(412, put, "size=2\n")?;
     ensure!(conflict["diff"].to_string().contains("size=3"), "{conflict}");
-    let versions = json!({"versions": [{"version": 2, "frontend": "zookeeper"}, {"frontend": "http"}]});
+    let versions = json!({"versions": [{"version": 2, "protocol": "zookeeper"}, {"protocol": "http"}]});
     wait_for(api, &format!("{path}/versions"), versions)?;
     wait_for(api, &format!("{path}/versions/1"), json!({"text": "size=1\n"}))?;
     api.with("If-None-Match: *")
@@ -312,7 +312,7 @@ fn check_texts(api: &AdminClient, tree: &TreeClient) -> Result<()> {
         .map(drop)
 }
 
-fn check_drain(api: &AdminClient, tree: &TreeClient, ports: FrontendPorts) -> Result<()> {
+fn check_drain(api: &AdminClient, tree: &TreeClient, ports: ProtocolPorts) -> Result<()> {
     let mut subscriber = RawClient::connect(ports.zookeeper, 20_000)?;
     let read = ClientRequest::GetChildren(requests::with_watch(PROVIDERS));
     subscriber.call(&read)?;
@@ -335,7 +335,7 @@ fn check_drain(api: &AdminClient, tree: &TreeClient, ports: FrontendPorts) -> Re
     wait_for(api, &format!("services/{STOCK}::"), json!({"taking_calls": 2}))
 }
 
-fn check_drain_in_other_lists(api: &AdminClient, ports: FrontendPorts) -> Result<()> {
+fn check_drain_in_other_lists(api: &AdminClient, ports: ProtocolPorts) -> Result<()> {
     for address in ["10.0.2.1:80", "10.0.2.2:80"] {
         api.expect(
             201,
@@ -362,7 +362,7 @@ fn check_drain_in_other_lists(api: &AdminClient, ports: FrontendPorts) -> Result
     has_instances(2)
 }
 
-fn check_journal(api: &AdminClient, ports: FrontendPorts) -> Result<()> {
+fn check_journal(api: &AdminClient, ports: ProtocolPorts) -> Result<()> {
     let mut closing = RawClient::connect(ports.zookeeper, 20_000)?;
     register_all(&mut closing, &[provider(3), provider(4)])?;
     closing.call(&requests::delete(&provider(3)))?;

@@ -10,9 +10,9 @@ use orana_api::clients::{ClientKind, GetClient, ListClients};
 use orana_api::tree::{GetNode, ListNodes, NodeEncoding};
 use orana_core::percent;
 use orana_tests::admin_client::{AdminClient, register_all, registration_path};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::requests::{self, NodeMode};
@@ -73,7 +73,7 @@ fn describe_clients(operator: &ProtocolClients, namespace: Option<&str>) -> Resu
 #[tier(basic)]
 fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
     run_scenario("clients", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 3, &LONG_SESSIONS)?;
+        let cluster = ProtocolCluster::start(scenario, 3, &LONG_SESSIONS)?;
         let operator = ProtocolClients::new(cluster.ports[0])?;
         let second = cluster.ports[1];
         let third = cluster.ports[2];
@@ -180,7 +180,7 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
 #[tier(quick)]
 fn the_list_of_clients_names_a_silent_member_and_keeps_the_registrations_of_its_sessions() {
     run_scenario("clients-silent", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &LONG_SESSIONS)?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &LONG_SESSIONS)?;
         let operator = ProtocolClients::new(cluster.ports[0])?;
         let mut session = RawClient::connect(cluster.ports[2].zookeeper, 600_000)?;
         register_all(
@@ -211,7 +211,7 @@ fn the_list_of_clients_names_a_silent_member_and_keeps_the_registrations_of_its_
 #[tier(basic)]
 fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
     run_scenario("tree", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &LONG_SESSIONS)?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &LONG_SESSIONS)?;
         let ports = cluster.ports[0];
         let operator = ProtocolClients::new(ports)?;
         let node = |path: &str| {
@@ -296,7 +296,7 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
 #[tier(basic)]
 fn old_bookmarks_lead_to_the_console() {
     run_scenario("bookmarks", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let console = format!("http://localhost:{}/", ports.http);
         let cases = [

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Result, bail, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::{TestScenario, http, paths, requests, run_scenario, tier};
 use orana_wire::nacos::content_md5;
@@ -17,13 +17,13 @@ const GBK: &[u8] = b"size=1\r\nname=\xd6\xd0\xce\xc4\r\n";
 const LATIN_1: &[u8] = b"size=1\nname=caf\xe9";
 
 struct Operator {
-    cluster: FrontendCluster,
+    cluster: ProtocolCluster,
     api: AdminClient,
     directory: PathBuf,
 }
 
 /// Writes `GROUP/KEY` as a ZooKeeper client does.
-pub(super) fn write_bytes(ports: FrontendPorts, name: &str, content: &[u8]) -> Result<()> {
+pub(super) fn write_bytes(ports: ProtocolPorts, name: &str, content: &[u8]) -> Result<()> {
     AdminClient::new(ports.http).expect(204, &format!("PUT /v1/documents/dubbo/config/{name}"), "new")?;
     let path = format!("/dubbo/config/{name}");
     let mut session = RawClient::connect(ports.zookeeper, 20_000)?;
@@ -32,7 +32,7 @@ pub(super) fn write_bytes(ports: FrontendPorts, name: &str, content: &[u8]) -> R
 }
 
 /// Checks what a ZooKeeper client reads at `GROUP/KEY`.
-pub(super) fn ensure_bytes(ports: FrontendPorts, name: &str, expected: &[u8]) -> Result<()> {
+pub(super) fn ensure_bytes(ports: ProtocolPorts, name: &str, expected: &[u8]) -> Result<()> {
     let mut session = RawClient::connect(ports.zookeeper, 20_000)?;
     let reply = session.call(&requests::get_data(&format!("/dubbo/config/{name}")))?;
     let ServerReply::Data(Some(data), _) = reply.reply(OpCode::GetData)? else {
@@ -44,7 +44,7 @@ pub(super) fn ensure_bytes(ports: FrontendPorts, name: &str, expected: &[u8]) ->
 
 impl Operator {
     fn start(scenario: &TestScenario) -> Result<Operator> {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         Ok(Operator {
             api: AdminClient::new(cluster.ports[0].http),
             directory: scenario.dir().to_owned(),

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{paths, run_scenario, tier};
 use serde_json::json;
 
@@ -37,7 +37,7 @@ fn write(api: &AdminClient, text: &str) -> Result<String> {
 #[tier(basic)]
 fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
     run_scenario("safeguards-gray", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let release = || api.expect(200, &format!("PUT /v1/{CONFIG}/gray?addresses=10.1.0.1"), "a=gray");
         let created = write(&api, "a=1")?;
@@ -71,7 +71,7 @@ fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
 #[tier(basic)]
 fn a_masked_text_is_not_published_without_a_question() {
     run_scenario("safeguards-mask", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         write(&api, "a=1\npassword=sesame\n")?;
         let masked = api.get(CONFIG)?["masked_text"].clone();
@@ -91,7 +91,7 @@ fn a_masked_text_is_not_published_without_a_question() {
 #[tier(basic)]
 fn a_deletion_and_a_second_undo_are_called_by_their_names() {
     run_scenario("safeguards-words", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         write(&api, "a=1")?;
         let output = api.command("config delete G/pay.properties")?;
@@ -109,7 +109,7 @@ fn a_deletion_and_a_second_undo_are_called_by_their_names() {
 #[tier(basic)]
 fn an_operator_can_publish_despite_any_syntax_error() {
     run_scenario("safeguards-syntax", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         for (key, invalid, valid) in [
             ("a.json", "{", "{\n// a comment\n}"),

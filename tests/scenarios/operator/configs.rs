@@ -5,8 +5,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_connection::NacosConnection;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{paths, run_scenario, tier};
 use orana_wire::nacos::config::{
     ConfigBatchListenRequest, ConfigListenContext, ConfigQueryRequest, NacosConfigKey, content_md5,
@@ -62,7 +62,7 @@ fn ensure_text(nacos: &AdminClient, name: &str, expected: &str) -> Result<()> {
 #[tier(basic)]
 fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
     run_scenario("configs-gray", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let api = AdminClient::new(ports.http);
         api.expect(201, &format!("PUT /v1/{CONFIG}?if_none_match=*"), "a: 1")?;
@@ -123,7 +123,7 @@ fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
 #[tier(basic)]
 fn configurations_are_filtered_deleted_together_and_restored() {
     run_scenario("configs-list", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let attributes = "format=yaml&tags=core,pci&application=pay";
         api.expect(
@@ -190,7 +190,7 @@ fn configurations_are_filtered_deleted_together_and_restored() {
 #[tier(basic)]
 fn listeners_and_old_versions_need_the_role_and_the_pattern() {
     run_scenario("configs-rights", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let root = AdminClient::new(cluster.ports[0].http).set_up(&cluster.members.server(0).data())?;
         root.expect(201, &format!("PUT /v1/{CONFIG}?if_none_match=*"), "password: first")?;
         root.expect(200, &format!("DELETE /v1/{CONFIG}"), "")?;
@@ -212,7 +212,7 @@ fn listeners_and_old_versions_need_the_role_and_the_pattern() {
 #[tier(basic)]
 fn commands_write_read_compare_and_roll_back() {
     run_scenario("configs-commands", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let api = AdminClient::new(ports.http);
         let nacos = AdminClient::new(ports.nacos);

@@ -6,7 +6,7 @@ mod configs;
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, keep_alive, register_all, registration_path};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::{http, run_scenario, tier};
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ struct Browser {
 #[tier(basic)]
 fn an_operator_logs_in_and_makes_changes_with_forms() {
     run_scenario("console-forms", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         register_stock(&cluster, &[])?;
         let secret = std::fs::read_to_string(cluster.members.server(0).data().join("setup-secret"))?;
         let mut browser = Browser::new(cluster.ports[0].http);
@@ -135,7 +135,7 @@ fn check_intents(browser: &mut Browser) -> Result<()> {
 #[tier(basic)]
 fn pages_and_commands_show_the_numbers_of_the_api() {
     run_scenario("console-numbers", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let mut entries = vec![
             format!("/dubbo/{STOCK}/providers/%9d%b"),
             registration_path(STOCK, "10.0.0.4:20880", "application=warehouse&enabled=false"),
@@ -169,7 +169,7 @@ fn pages_and_commands_show_the_numbers_of_the_api() {
 #[tier(basic)]
 fn an_empty_service_is_removed_by_a_command_or_a_form() {
     run_scenario("console-removal", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         for service in ["cart", "mail"] {
             api.request(
@@ -188,7 +188,7 @@ fn an_empty_service_is_removed_by_a_command_or_a_form() {
 }
 
 /// Registers two providers, one consumer, and the further nodes.
-fn register_stock(cluster: &FrontendCluster, further: &[String]) -> Result<()> {
+fn register_stock(cluster: &ProtocolCluster, further: &[String]) -> Result<()> {
     let mut application = RawClient::connect(cluster.ports[0].zookeeper, 20_000)?;
     let nodes = [
         registration_path(STOCK, "10.0.0.1:20880", "application=warehouse&release=3.3.6"),

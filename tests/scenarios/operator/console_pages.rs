@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, keep_alive, register_all, registration_path};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::{http, run_scenario, tier};
 
@@ -18,7 +18,7 @@ const MAX_VARIANTS: usize = 4;
 #[tier(basic)]
 fn each_linked_page_is_rendered_and_escapes_the_texts_of_clients() {
     run_scenario("console-pages", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let (_, first_page) = http::request(ports.http, "GET", "/", "", "")?;
         let nacos_setting = format!("server-addr: 127.0.0.1:{}", ports.nacos);

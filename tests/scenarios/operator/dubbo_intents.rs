@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::sdk::programs::BuiltProgram;
 use orana_tests::{network, paths, run_scenario, scenario_size, tier};
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ fn both_lines_obey_intents_and_drains() -> Result<()> {
 
     run_scenario("dubbo-intents", 4, |scenario| {
         let members = scenario_size("MEMBERS", 1, 3)?;
-        let cluster = FrontendCluster::start(scenario, members, &[])?;
+        let cluster = ProtocolCluster::start(scenario, members, &[])?;
         let application = |release| {
             DubboApplication::new(
                 scenario,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use orana_tests::admin_client::AdminClient;
 use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::process::LogFile;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, JavaProgram, run_scenario, tier};
 
@@ -38,7 +38,7 @@ fn wait_for_calls(api: &AdminClient, query: &str, name: &str) -> Result<()> {
 #[tier(interop)]
 fn applications_find_the_monitor_in_the_registry() {
     run_scenario("dubbo-monitor", 3, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 3, &[("monitor", "127.0.0.1:0")])?;
+        let cluster = ProtocolCluster::start(scenario, 3, &[("monitor", "127.0.0.1:0")])?;
         let (api, setting) = (
             AdminClient::new(cluster.ports[2].http),
             "dubbo.monitor.protocol=registry",
@@ -73,7 +73,7 @@ fn applications_find_the_monitor_in_the_registry() {
 #[tier(releases)]
 fn dubbo_30_and_32_report_to_the_monitor() {
     run_scenario("dubbo-monitor-3", 2, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[("monitor", "127.0.0.1:0")])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("monitor", "127.0.0.1:0")])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let programs = ["dubbo30", "dubbo32"].map(|project| JavaProgram {
             project,
@@ -97,7 +97,7 @@ fn prometheus_finds_dubbo_3_and_answers_for_the_charts() {
             format!("127.0.0.1:{}", scenario.reserve_port()?),
             scenario.reserve_port()?,
         );
-        let cluster = FrontendCluster::start(scenario, 1, &[("prometheus", &format!("http://{address}"))])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("prometheus", &format!("http://{address}"))])?;
         let (api, registry) = (
             AdminClient::new(cluster.ports[0].http),
             cluster.addresses(|ports| ports.zookeeper),

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
@@ -28,7 +28,7 @@ fn with_shops(name: &str, test: impl FnOnce(&TwinShops) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
         let monitor = scenario.reserve_port()?;
         let address = format!("127.0.0.1:{monitor}");
-        let mut cluster = FrontendCluster::start(scenario, 1, &[("drain-apply-other", "1ms"), ("monitor", &address)])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[("drain-apply-other", "1ms"), ("monitor", &address)])?;
         let shops = TwinShops {
             clients: ProtocolClients::new(cluster.ports[0])?,
             api: AdminClient::new(cluster.ports[0].http),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use orana_core::percent;
 use orana_tests::admin_client::{AdminClient, ensure_fields, keep_alive, register_all, registration_path};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, http, requests, run_scenario, tier};
@@ -18,15 +18,15 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One member with a client of its API and one of its Nacos port.
 struct Registry {
-    cluster: FrontendCluster,
-    ports: FrontendPorts,
+    cluster: ProtocolCluster,
+    ports: ProtocolPorts,
     api: AdminClient,
     nacos: AdminClient,
 }
 
 impl Registry {
     fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<Registry> {
-        let cluster = FrontendCluster::start(scenario, 1, settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, settings)?;
         let ports = cluster.ports[0];
         Ok(Registry {
             cluster,
@@ -114,7 +114,7 @@ fn nacos_and_the_api_share_one_configuration_and_one_history() {
             .nacos
             .expect(200, "POST /nacos/v1/cs/configs", "group=G&dataId=a___b&content=one")?;
         let config = registry.api.get("configs/public/G/a___b")?;
-        ensure_fields(&config, json!({"key": "a___b", "text": "one", "frontend": "nacos"}))?;
+        ensure_fields(&config, json!({"key": "a___b", "text": "one", "protocol": "nacos"}))?;
         registry
             .api
             .with("If-Match: *")
@@ -330,7 +330,7 @@ fn subscribers_and_listeners_of_all_protocols_count() {
         std::thread::scope(|scope| {
             let form = format!("Listening-Configs=shop%02G%02{md5_of_a}%01");
             scope.spawn(|| listener.request("POST /nacos/v1/cs/configs/listener", form));
-            let listeners = json!({"listeners": [{"frontend": "nacos", "application": "web", "current": true}]});
+            let listeners = json!({"listeners": [{"protocol": "nacos", "application": "web", "current": true}]});
             registry.wait_for("configs/public/G/shop", listeners)?;
             api.expect(200, "DELETE /v1/configs/public/G/shop", "").map(drop)
         })

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use orana_tests::admin_client::{AdminClient, keep_alive, register_all, registration_path};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::{PythonProgram, TestScenario, paths, run_scenario, tier};
 use serde_json::json;
@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(900);
 #[tier(basic)]
 fn the_document_equals_its_snapshot() {
     run_scenario("openapi-snapshot", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let document = AdminClient::new(cluster.ports[0].http).get("openapi.json")?;
         let served = serde_json::to_string_pretty(&document)? + "\n";
         let file = paths::repository().join(SNAPSHOT);
@@ -46,7 +46,7 @@ fn schemathesis_finds_no_failure_and_no_answer_outside_its_schema() {
 /// Fills a server with something of each kind, and runs a script with its URL and the session token of an
 /// administrator.
 fn run_script(scenario: &TestScenario, script: &'static str) -> Result<()> {
-    let mut cluster = FrontendCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
+    let mut cluster = ProtocolCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
     let ports = cluster.ports[0];
     let root = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
     for address in ["127.0.0.2:80", "127.0.0.3:80"] {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{http, run_scenario, tier};
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ const CHINESE: &str = "Accept-Language: zh-CN\r\n";
 #[tier(basic)]
 fn operators_see_what_is_provisional_until_the_majority_returns() {
     run_scenario("operator-provisional", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let anonymous = AdminClient::new(cluster.ports[0].http);
         // The page of the export needs one.
         let config = "/nacos/v1/cs/configs?dataId=shop.yaml&group=shop&content=a";
@@ -74,7 +74,7 @@ fn operators_see_what_is_provisional_until_the_majority_returns() {
 #[tier(basic)]
 fn the_suspects_of_a_minority_are_listed_and_cannot_be_released() {
     run_scenario("operator-minority-suspects", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         register(&AdminClient::new(cluster.ports[1].http), "stock", 1, "15s")?;
         eventually(PATIENCE, || api.get("services/stock"))?;
@@ -93,7 +93,7 @@ fn the_suspects_of_a_minority_are_listed_and_cannot_be_released() {
 #[tier(basic)]
 fn the_console_says_that_nothing_registers_if_provisional_registrations_are_off() {
     run_scenario("operator-provisional-off", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[("provisional-registrations", "off")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[("provisional-registrations", "off")])?;
         let api = AdminClient::new(cluster.ports[0].http);
         stop_majority(&mut cluster)?;
         eventually(PATIENCE, || {
@@ -108,7 +108,7 @@ fn the_console_says_that_nothing_registers_if_provisional_registrations_are_off(
     });
 }
 
-fn stop_majority(cluster: &mut FrontendCluster) -> Result<()> {
+fn stop_majority(cluster: &mut ProtocolCluster) -> Result<()> {
     cluster.members.terminate(1)?;
     cluster.members.terminate(2)
 }

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use orana::{Application, Reference};
 use orana_core::percent;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::{http, run_scenario, tier};
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ const NAMESPACES: [&str; 3] = ["public", "staging", "dev"];
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Registers `127.0.0.1:1` in the east and `127.0.0.1:2` in the west, for an hour.
-fn register_providers(ports: FrontendPorts, namespace: &str) -> Result<()> {
+fn register_providers(ports: ProtocolPorts, namespace: &str) -> Result<()> {
     let nacos = AdminClient::new(ports.nacos).with(http::FORM.trim());
     for (port, region) in [(1, "east"), (2, "west")] {
         let metadata = json!({
@@ -36,7 +36,7 @@ fn register_providers(ports: FrontendPorts, namespace: &str) -> Result<()> {
     Ok(())
 }
 
-async fn start_consumer(ports: FrontendPorts, namespace: &str) -> Result<(Application, Reference)> {
+async fn start_consumer(ports: ProtocolPorts, namespace: &str) -> Result<(Application, Reference)> {
     let registry = format!(
         "nacos://127.0.0.1:{}?namespace={namespace}&app-name=web&file-cache=false",
         ports.nacos
@@ -71,7 +71,7 @@ fn in_namespace(namespace: &str, mut intent: Value) -> Value {
 #[tier(basic)]
 fn a_rule_reaches_the_consumers_of_its_namespace_only() {
     run_scenario("rule-namespaces", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let api = &AdminClient::new(ports.http);
         let runtime = Runtime::new()?;
@@ -133,7 +133,7 @@ fn check_blocked(api: &AdminClient, change: &Value) -> Result<()> {
 #[tier(basic)]
 fn a_share_changes_the_effective_weights_and_an_unknown_method_is_found() {
     run_scenario("rule-findings", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         register_providers(cluster.ports[0], "dev")?;
 

@@ -14,7 +14,7 @@ use orana_discovery::backend::{BACKENDS, BackendEntry, RegistryBackend};
 use orana_discovery::config_center::suite::{ConfigCenterUnderTest, ConfigTestClient, SCENARIOS};
 use orana_discovery::config_center::{CONFIG_BACKENDS, ConfigBackend};
 use orana_discovery::suite::{self, RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::shared_server::{self, RestartableServer, SESSION_TIMEOUT, SharedServer, TICK};
@@ -49,7 +49,7 @@ fn the_configuration_centre_passes_the_contract_suite() {
 #[tier(interop)]
 fn a_new_client_of_a_busy_member_is_told_when_to_return() {
     run_scenario("orana-admission", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(
+        let mut cluster = ProtocolCluster::start(
             scenario,
             3,
             &[("max-outstanding-bytes", "2048"), ("max-request-bytes", "2048")],
@@ -90,7 +90,7 @@ fn a_new_client_of_a_busy_member_is_told_when_to_return() {
 #[tier(interop)]
 fn a_plain_instance_is_seen_through_all_protocols_and_returns_after_a_loss_of_data() {
     run_scenario("plain-instances", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let registries = [
             cluster.registry("orana", |ports| ports.http),
             cluster.registry("zookeeper", |ports| ports.zookeeper) + "?session=4000",
@@ -127,7 +127,7 @@ fn a_plain_instance_is_seen_through_all_protocols_and_returns_after_a_loss_of_da
 #[tier(interop)]
 fn a_client_that_knows_one_member_continues_at_the_others() {
     run_scenario("orana-members", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         eventually(TIMEOUT, || {
             let members = cluster.members.server(0).http_request("GET", "/v1/members", "")?;
             ensure!(members.matches("127.0.0.1").count() == 3, "{members}");

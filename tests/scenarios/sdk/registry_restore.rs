@@ -9,8 +9,8 @@ use orana_core::ServiceUrl;
 use orana_discovery::discovery::{InstanceRegistration, PlainServices, ServiceInstance, application_registry};
 use orana_discovery::{Registration, Registry};
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::process::LogFile;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, TreeClient, requests, run_scenario, tier};
@@ -298,7 +298,7 @@ fn a_drained_provider_stays_drained_and_a_disabled_one_keeps_its_rule() {
 #[tier(basic)]
 fn records_of_the_http_api_return_after_their_removal_and_stay_drained() {
     run_scenario("restore-http", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let tree = TreeClient::new(cluster.members.server(0).address())?;
         let operator = AdminClient::new(cluster.ports[0].http);
         let registry = registry_url("orana", &cluster.addresses(|ports| ports.http), "&session=6000")?;
@@ -327,7 +327,7 @@ fn records_of_the_http_api_return_after_their_removal_and_stay_drained() {
 #[tier(basic)]
 fn a_plain_instance_outlasts_its_removal_with_each_protocol() {
     run_scenario("restore-plain", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let mut program = RunningProgram::start(scenario, "program")?;
         let nacos = "/nacos/v1/ns/instance?serviceName=web&ip=10.0.0.2&port=8080";

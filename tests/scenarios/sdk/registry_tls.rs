@@ -15,9 +15,9 @@ use orana_discovery::config_center::{CONFIG_BACKENDS, ConfigKey};
 use orana_discovery::{RegistryErrorKind, ServiceQuery};
 use orana_tests::admin_client::{AdminClient, PASSWORD};
 use orana_tests::eureka::{CREDENTIALS, EurekaServer};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_server::{GRPC_PORT_OFFSET, NacosServer};
 use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{ServerProduct, ServerSetup, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
@@ -123,7 +123,7 @@ fn clients_log_in_over_tls_and_learn_what_their_address_lacks() {
         let certificates = Certificates::create(scenario, "certificates")?;
         let stranger = Certificates::create(scenario, "stranger")?;
         let trust = certificates.trust();
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let registries = [
             format!("nacos://127.0.0.1:{}", ports.nacos),
@@ -170,7 +170,7 @@ fn a_dubbo_registry_pushes_its_lists_over_mutual_tls() {
             ("dubbo-tls", "required"),
             ("client-certificates", "required"),
         ];
-        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let registry = format!("dubbo://127.0.0.1:{}", cluster.ports[0].dubbo);
         Runtime::new()?.block_on(async {
             let anonymous = format!("{registry}?{}", certificates.trust());
@@ -191,7 +191,7 @@ fn clients_show_their_certificates_and_read_renewed_files() {
             ("http-tls", "required"),
             ("client-certificates", "required"),
         ];
-        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let ports = cluster.ports[0];
         let registries = [
             format!("nacos://127.0.0.1:{}", ports.nacos),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, register_all, registration_path};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::{RawClient, ReceivedFrame};
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::scenario::eventually;
@@ -30,10 +30,10 @@ const FORGED_HEADERS: [&str; 5] = [
 ];
 
 /// Returns the last member and an administrator there. The administrator was created at the first member.
-fn start(scenario: &TestScenario, members: usize) -> Result<(FrontendCluster, FrontendPorts, AdminClient)> {
+fn start(scenario: &TestScenario, members: usize) -> Result<(ProtocolCluster, ProtocolPorts, AdminClient)> {
     // The start of a cluster reads the status of its members.
     let anonymous = if members == 1 { "none" } else { "http" };
-    let mut cluster = FrontendCluster::start(scenario, members, &[("anonymous", anonymous)])?;
+    let mut cluster = ProtocolCluster::start(scenario, members, &[("anonymous", anonymous)])?;
     let (first, data) = (
         AdminClient::new(cluster.ports[0].http),
         cluster.members.server(0).data(),

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::nacos_connection::{self, NacosConnection};
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
 use orana_tests::port_client::{HTTP2_START, PortClient, TestedPort, http2_call, http2_data, http2_get};
 use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::raw_connection::{RawConnector, allow_many_descriptors};
 use orana_tests::requests::{self, NodeMode};
@@ -26,13 +26,13 @@ use orana_wire::zookeeper::{ClientRequest, MultiOp};
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Server {
-    cluster: FrontendCluster,
-    ports: FrontendPorts,
+    cluster: ProtocolCluster,
+    ports: ProtocolPorts,
 }
 
 impl Server {
     fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<Server> {
-        let cluster = FrontendCluster::start(scenario, 1, settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, settings)?;
         let ports = cluster.ports[0];
         Ok(Server { cluster, ports })
     }
@@ -377,7 +377,7 @@ fn the_log_names_a_wrong_protocol() {
 #[tier(quick)]
 fn clients_cannot_take_the_files_of_the_store() {
     run_scenario("admission-files", 0, |scenario| {
-        let ports = FrontendPorts {
+        let ports = ProtocolPorts {
             zookeeper: scenario.reserve_port()?,
             dubbo: scenario.reserve_port()?,
             http: scenario.reserve_port()?,
@@ -390,7 +390,7 @@ fn clients_cannot_take_the_files_of_the_store() {
             .args(["-c", "ulimit -n 256 && exec \"$@\"", "sh"])
             .arg(paths::orana_binary()?);
         command.args(["server", "--snapshot-log-entries", "20"]);
-        let FrontendPorts {
+        let ProtocolPorts {
             zookeeper,
             dubbo,
             http,
@@ -436,7 +436,7 @@ fn clients_cannot_take_the_files_of_the_store() {
 fn silent_connections_to_the_peer_ports_keep_no_member_out() {
     run_scenario("admission-peers", 0, |scenario| {
         allow_many_descriptors(4000)?;
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         cluster.members.terminate(2)?;
         let connectors = cluster.members.peer_ports()[..2]
             .iter()

@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{http, run_scenario, tier};
 use serde_json::json;
 
@@ -13,7 +13,7 @@ const CONFIG: &str = "/nacos/v1/cs/configs?dataId=app.yaml&group=G";
 #[tier(basic)]
 fn anyone_can_change_everything_but_accounts() {
     run_scenario("development-access", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &SETTINGS)?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &SETTINGS)?;
         let ports = cluster.ports[0];
         let server = cluster.members.server(0);
         ensure!(
@@ -61,7 +61,7 @@ fn anyone_can_change_everything_but_accounts() {
 #[tier(basic)]
 fn data_survives_restarts_and_is_refused_once_it_has_accounts() {
     run_scenario("development-data", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[("dev", "true")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[("dev", "true")])?;
         let ports = cluster.ports[0];
         let server = cluster.members.server(0);
         http::request(ports.nacos, "POST", CONFIG, http::FORM, "content=kept")?;
@@ -90,7 +90,7 @@ fn data_survives_restarts_and_is_refused_once_it_has_accounts() {
 #[tier(basic)]
 fn every_listener_rejects_foreign_pages_but_applications_may_use_any_host_name() {
     run_scenario("development-browsers", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &SETTINGS)?;
+        let cluster = ProtocolCluster::start(scenario, 1, &SETTINGS)?;
         let ports = cluster.ports[0];
         let get = |port: u16, path: &str, host: &str, headers: &str| {
             http::exchange(

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::encode_segment;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::http::{self, FORM, JSON};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{TestServer, health, run_scenario, tier};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
@@ -211,9 +211,9 @@ fn ten_thousand_long_polls_and_slow_senders_delay_no_other_client() {
     });
 }
 
-fn with_server(name: &str, test: fn(&mut TestServer, FrontendPorts) -> Result<()>) {
+fn with_server(name: &str, test: fn(&mut TestServer, ProtocolPorts) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let server = cluster.members.server(0);
         test(server, cluster.ports[0])?;
         health::ensure_healthy(server)

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::requests::{self, NodeMode};
@@ -28,10 +28,10 @@ const SESSION_MS: i32 = 20_000;
 fn with_server(
     name: &str,
     settings: &[(&str, &str)],
-    test: impl FnOnce(&mut FrontendCluster, &ProtocolClients) -> Result<()>,
+    test: impl FnOnce(&mut ProtocolCluster, &ProtocolClients) -> Result<()>,
 ) {
     run_scenario(name, 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, settings)?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, settings)?;
         let clients = ProtocolClients::new(cluster.ports[0])?;
         test(&mut cluster, &clients)
     });
@@ -248,7 +248,7 @@ fn a_small_request_does_not_multiply_a_large_instance() {
 #[tier(interop)]
 fn a_command_that_is_too_large_for_the_members_is_refused() {
     run_scenario("large-command", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 3, &[("max-request-bytes", "40MiB")])?;
+        let cluster = ProtocolCluster::start(scenario, 3, &[("max-request-bytes", "40MiB")])?;
         let mut client = RawClient::connect(cluster.ports[0].zookeeper, SESSION_MS)?;
         let reply = client.call(&requests::create("/large", &vec![0; 33 << 20], NodeMode::Persistent))?;
         ensure!(reply.header.err == ErrorCode::BadArguments.as_i32());
@@ -258,7 +258,7 @@ fn a_command_that_is_too_large_for_the_members_is_refused() {
 
 /// Keeps subscriptions alive.
 type Subscriptions = Box<dyn std::any::Any>;
-type Subscribe = fn(FrontendPorts, &[String]) -> Result<Subscriptions>;
+type Subscribe = fn(ProtocolPorts, &[String]) -> Result<Subscriptions>;
 
 /// Each way in which one connection follows many names.
 const SUBSCRIBERS: [(&str, &str, Subscribe); 6] = [
@@ -315,7 +315,7 @@ const SUBSCRIBERS: [(&str, &str, Subscribe); 6] = [
 ];
 const SHARE_SETTING: &str = "max-subscription-bytes";
 
-fn open_stream(ports: FrontendPorts, topics: &Value) -> Result<BufReader<TcpStream>> {
+fn open_stream(ports: ProtocolPorts, topics: &Value) -> Result<BufReader<TcpStream>> {
     let body = topics.to_string();
     let mut stream = TcpStream::connect((HOST, ports.http))?;
     stream.set_read_timeout(Some(TIMEOUT))?;

@@ -9,9 +9,9 @@ use anyhow::{Context, Result, ensure};
 use orana_api::cluster::{GetCentre, GetMetricHistory};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind};
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::requests::{self, NodeMode};
@@ -25,13 +25,13 @@ use orana_wire::nacos::naming::{NacosServiceKey, SubscribeServiceRequest};
 use orana_wire::zookeeper::ClientRequest;
 
 const TIMEOUT: Duration = Duration::from_secs(40);
-const FRONTENDS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
+const PROTOCOLS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
 
 /// The samples of one scrape, by name with labels.
 struct Scrape(BTreeMap<String, f64>);
 
 impl Scrape {
-    fn of(ports: FrontendPorts) -> Result<Scrape> {
+    fn of(ports: ProtocolPorts) -> Result<Scrape> {
         let (status, text) = http::request(ports.http, "GET", "/metrics", "", "")?;
         ensure!(status == 200 && text.ends_with("# EOF\n"), "{status} {text}");
         let mut samples = BTreeMap::new();
@@ -49,8 +49,8 @@ impl Scrape {
         self.0.get(name).copied().with_context(|| format!("no sample {name}"))
     }
 
-    fn of_frontend(&self, name: &str, frontend: &str) -> Result<f64> {
-        self.get(&format!("orana_{name}{{frontend=\"{frontend}\"}}"))
+    fn of_protocol(&self, name: &str, protocol: &str) -> Result<f64> {
+        self.get(&format!("orana_{name}{{protocol=\"{protocol}\"}}"))
     }
 }
 
@@ -60,7 +60,7 @@ fn problem(clients: &ProtocolClients, kind: OpenProblemKind) -> Result<OpenProbl
     found.cloned().with_context(|| format!("no {kind} in {problems:?}"))
 }
 
-fn page_shows(ports: FrontendPorts, path: &str, text: &str) -> Result<()> {
+fn page_shows(ports: ProtocolPorts, path: &str, text: &str) -> Result<()> {
     let (_, html) = http::request(ports.http, "GET", path, "", "")?;
     ensure!(html.contains(text), "{path} lacks `{text}`: {html}");
     Ok(())
@@ -75,15 +75,15 @@ fn config_key(data_id: &str) -> NacosConfigKey {
 }
 
 #[tier(basic)]
-fn each_front_end_counts_its_connections_requests_errors_and_pushes() {
-    run_scenario("metrics-frontends", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[("max-session-timeout", "10m")])?;
+fn each_protocol_counts_its_connections_requests_errors_and_pushes() {
+    run_scenario("metrics-protocols", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[("max-session-timeout", "10m")])?;
         let ports = cluster.ports[0];
         let clients = ProtocolClients::new(ports)?;
         let grpc = NacosConnection::open(ports.nacos)?;
         let before = Scrape::of(ports)?;
-        let errors_in = |scrape: &Scrape, frontend: &str| {
-            let total = |scrape: &Scrape| scrape.of_frontend("frontend_errors_total", frontend);
+        let errors_in = |scrape: &Scrape, protocol: &str| {
+            let total = |scrape: &Scrape| scrape.of_protocol("protocol_errors_total", protocol);
             anyhow::Ok(total(scrape)? - total(&before)?)
         };
 
@@ -108,10 +108,10 @@ fn each_front_end_counts_its_connections_requests_errors_and_pushes() {
         clients.eureka("GET apps", "")?;
         let _idle = TcpStream::connect((Ipv4Addr::LOCALHOST, ports.eureka))?;
         let quiet = Scrape::of(ports)?;
-        for frontend in FRONTENDS {
-            ensure!(errors_in(&quiet, frontend)? == 0.0, "{frontend}");
-            for name in ["frontend_clients", "subscribers", "subscriptions"] {
-                ensure!(quiet.of_frontend(name, frontend)? == 1.0, "{name} of {frontend}");
+        for protocol in PROTOCOLS {
+            ensure!(errors_in(&quiet, protocol)? == 0.0, "{protocol}");
+            for name in ["protocol_clients", "subscribers", "subscriptions"] {
+                ensure!(quiet.of_protocol(name, protocol)? == 1.0, "{name} of {protocol}");
             }
         }
 
@@ -136,26 +136,26 @@ fn each_front_end_counts_its_connections_requests_errors_and_pushes() {
 
         eventually(TIMEOUT, || {
             let after = Scrape::of(ports)?;
-            for frontend in FRONTENDS {
-                let errors = errors_in(&after, frontend)?;
+            for protocol in PROTOCOLS {
+                let errors = errors_in(&after, protocol)?;
                 ensure!(
-                    errors == if frontend == "nacos" { 2.0 } else { 1.0 },
-                    "{errors} errors of {frontend}"
+                    errors == if protocol == "nacos" { 2.0 } else { 1.0 },
+                    "{errors} errors of {protocol}"
                 );
                 ensure!(
-                    after.of_frontend("frontend_requests_total", frontend)? > errors,
-                    "{frontend}"
+                    after.of_protocol("protocol_requests_total", protocol)? > errors,
+                    "{protocol}"
                 );
                 ensure!(
-                    after.of_frontend("frontend_connections", frontend)? >= 1.0,
-                    "{frontend}"
+                    after.of_protocol("protocol_connections", protocol)? >= 1.0,
+                    "{protocol}"
                 );
-                for name in ["frontend_pushes_total", "frontend_push_delay_seconds_count"] {
-                    let has_pushed = after.of_frontend(name, frontend)? > 0.0;
-                    ensure!(has_pushed == (frontend != "eureka"), "{name} of {frontend}");
+                for name in ["protocol_pushes_total", "protocol_push_delay_seconds_count"] {
+                    let has_pushed = after.of_protocol(name, protocol)? > 0.0;
+                    ensure!(has_pushed == (protocol != "eureka"), "{name} of {protocol}");
                 }
             }
-            ensure!(after.of_frontend("logins_failed_total", "http")? == 1.0);
+            ensure!(after.of_protocol("logins_failed_total", "http")? == 1.0);
             ensure!(after.get("orana_instances{health=\"up\"}")? == 1.0);
             ensure!(after.get("orana_instances{health=\"switched_off\"}")? == 1.0);
             let services = clients.operate(&GetOverview::default())?.services;
@@ -190,7 +190,7 @@ fn certificates_backups_and_a_nearly_full_state_are_reported() {
             ("zookeeper-tls", "optional"),
             ("max-state-bytes", "16MiB"),
         ];
-        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let ports = cluster.ports[0];
         let clients = ProtocolClients::new(ports)?;
         let scrape = Scrape::of(ports)?;
@@ -225,7 +225,7 @@ fn certificates_backups_and_a_nearly_full_state_are_reported() {
 #[tier(quick)]
 fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_member() {
     run_scenario("metrics-cluster", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let ports = cluster.ports[0];
         let clients = ProtocolClients::new(ports)?;
         eventually(TIMEOUT, || {
@@ -279,7 +279,7 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
 #[tier(interop)]
 fn a_slow_disk_is_a_problem_until_it_is_fast_again() {
     run_scenario("metrics-slow-disk", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let clients = ProtocolClients::new(ports)?;
         let mut session = RawClient::connect(ports.zookeeper, 20_000)?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{http, run_scenario, tier};
 use serde_json::json;
@@ -17,7 +17,7 @@ fn a_custom_context_path_has_the_same_routes_probes_and_permissions() {
     run_scenario("nacos-context-path", 0, |scenario| {
         for (setting, prefix) in [("/", ""), ("/tools/registry", "/tools/registry")] {
             let settings = [("nacos-context-path", setting), ("anonymous", "none")];
-            let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+            let mut cluster = ProtocolCluster::start(scenario, 1, &settings)?;
             let root = AdminClient::set_up_with_user(cluster.members.server(0))?;
             let nacos = AdminClient::new(cluster.ports[0].nacos);
             let login = format!("username={USER}&password={PASSWORD}");
@@ -36,7 +36,7 @@ fn a_custom_context_path_has_the_same_routes_probes_and_permissions() {
 #[tier(basic)]
 fn a_single_server_lists_the_address_that_the_client_used_without_a_login() {
     run_scenario("nacos-server-list", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "none")])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
         let request = "GET /nacos/serverlist?namespace=dev HTTP/1.0\r\nHost: nacos:18848\r\n\r\n";
         let response = http::exchange(cluster.ports[0].nacos, request)?;
         ensure!(response.ends_with("\r\n\r\nnacos:18848\n"), "{response}");
@@ -47,7 +47,7 @@ fn a_single_server_lists_the_address_that_the_client_used_without_a_login() {
 #[tier(basic)]
 fn a_cluster_lists_the_nacos_ports_of_all_members_even_if_one_is_down() {
     run_scenario("nacos-members", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let nacos = AdminClient::new(cluster.ports[0].nacos);
         let addresses = cluster.addresses(|ports| ports.nacos);
         let lists_all = || {
@@ -83,7 +83,7 @@ fn a_remote_script_creates_namespaces_only_on_an_open_nacos_port() {
                 ("plain-logins", "nacos,http"),
                 ("anonymous", anonymous),
             ];
-            let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+            let mut cluster = ProtocolCluster::start(scenario, 1, &settings)?;
             let root = AdminClient::set_up_with_user(cluster.members.server(0))?;
             let nacos = AdminClient::new(cluster.ports[0].nacos);
             for (id, path) in [
@@ -110,7 +110,7 @@ fn a_remote_script_creates_namespaces_only_on_an_open_nacos_port() {
 #[tier(basic)]
 fn version_2_describes_services_and_instances_with_its_own_fields() {
     run_scenario("nacos-v2-fields", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let nacos = AdminClient::new(cluster.ports[0].nacos);
         let shop = "namespaceId=dev&groupName=G&serviceName=shop";
         let service = format!("/nacos/v2/ns/service?{shop}");

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{TreeClient, http, run_scenario, tier};
 use orana_wire::nacos::archive;
 use serde_json::{Value, json};
@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 const CONFIGS: &str = "/nacos/v1/cs/configs";
 
 /// `public` has `G/a.yaml` and `G/b`, and `dev` is empty.
-fn with_server(name: &str, test: impl FnOnce(&AdminClient, FrontendPorts) -> Result<()>) {
+fn with_server(name: &str, test: impl FnOnce(&AdminClient, ProtocolPorts) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let nacos = AdminClient::new(cluster.ports[0].nacos);
         for line in [
             "POST /nacos/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev",

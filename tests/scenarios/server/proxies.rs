@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
 use orana_tests::port_client::{PortClient, TestedPort};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::registry_client::DubboRegistryClient;
 use orana_tests::requests::{self, NodeMode};
@@ -110,7 +110,7 @@ fn a_forwarded_request_never_has_the_rights_of_a_local_one() {
             "Via: 1.1 proxy",
         ];
         for settings in [&[][..], &[TRUSTED]] {
-            let cluster = FrontendCluster::start(scenario, 1, settings)?;
+            let cluster = ProtocolCluster::start(scenario, 1, settings)?;
             let ports = cluster.ports[0];
             for port in TestedPort::ALL {
                 let number = port.number(ports);
@@ -128,7 +128,7 @@ fn a_forwarded_request_never_has_the_rights_of_a_local_one() {
             }
         }
         // A port that is open to all still keeps its backup.
-        let cluster = FrontendCluster::start(scenario, 1, &[OPEN_TO_ALL, TRUSTED])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[OPEN_TO_ALL, TRUSTED])?;
         let api = AdminClient::new(cluster.ports[0].http);
         api.expect(200, "GET /v1/backup", "")?;
         for mark in marks {
@@ -143,7 +143,7 @@ fn a_forwarded_request_never_has_the_rights_of_a_local_one() {
 fn the_proxy_protocol_names_the_client_on_all_ports() {
     run_scenario("proxies-protocol", 0, |scenario| {
         let settings = [OPEN_TO_ALL, TRUSTED, ("max-connections-per-address", "1")];
-        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let ports = cluster.ports[0];
         let api = AdminClient::new(ports.http);
         for (host, port) in (1..).zip(TestedPort::ALL) {
@@ -173,7 +173,7 @@ fn the_proxy_protocol_names_the_client_on_all_ports() {
 #[tier(basic)]
 fn forwarded_headers_count_for_subscribers_and_logins() {
     run_scenario("proxies-headers", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[("anonymous", "nacos,http"), TRUSTED])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "nacos,http"), TRUSTED])?;
         let ports = cluster.ports[0];
         let from = |port, client: &str| AdminClient::new(port).with(&format!("X-Forwarded-For: 10.6.6.6, {client}"));
         let api = AdminClient::new(ports.http);
@@ -206,7 +206,7 @@ fn forwarded_headers_count_for_subscribers_and_logins() {
 fn console_and_api_work_below_a_prefix() {
     run_scenario("proxies-prefix", 0, |scenario| {
         let settings = [("http-prefix", "/tools/orana"), ("anonymous", "none"), TRUSTED];
-        let mut cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let port = cluster.ports[0].http;
         let root = AdminClient::new(port).set_up(&cluster.members.server(0).data())?;
         root.expect(
@@ -274,7 +274,7 @@ fn applications_may_use_an_alias_and_browsers_the_names_in_the_certificate() {
         };
         let created = create_certificates(&scenario.dir().join("certificates"), &request)?;
         let directory = created.members[0].display().to_string();
-        let cluster = FrontendCluster::start(scenario, 1, &[("certificates", &directory)])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("certificates", &directory)])?;
         for port in TestedPort::ALL {
             let Some(path) = port.path() else { continue };
             for (host, agent, status) in [
@@ -299,8 +299,8 @@ fn grpc_works_on_the_nacos_port_and_on_a_port_of_choice() {
     run_scenario("proxies-grpc", 0, |scenario| {
         let chosen = scenario.reserve_port()?;
         for setting in [format!("127.0.0.1:{chosen}"), "off".to_owned()] {
-            let cluster = FrontendCluster::start(scenario, 1, &[("nacos-grpc", &setting)])?;
-            let FrontendPorts { nacos, .. } = cluster.ports[0];
+            let cluster = ProtocolCluster::start(scenario, 1, &[("nacos-grpc", &setting)])?;
+            let ProtocolPorts { nacos, .. } = cluster.ports[0];
             ensure!(TcpStream::connect(("127.0.0.1", nacos + GRPC_PORT_OFFSET)).is_err());
             if setting != "off" {
                 use_port(TestedPort::NacosGrpc, chosen, "chosen")?;

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::port_client::TestedPort;
 use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{NodeProgram, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
@@ -72,7 +72,7 @@ fn nginx_ends_tls_and_mounts_the_console_below_a_path() {
         };
         let certificates = create_certificates(&scenario.dir().join("certificates"), &request)?;
         let mut cluster =
-            FrontendCluster::start(scenario, 1, &[("trusted-proxies", PROXY), ("http-prefix", "/orana")])?;
+            ProtocolCluster::start(scenario, 1, &[("trusted-proxies", PROXY), ("http-prefix", "/orana")])?;
         let upstream = cluster.ports[0].http;
         let secure = scenario.reserve_port()?;
         let plain = scenario.reserve_port()?;
@@ -138,7 +138,7 @@ fn nginx_ends_tls_and_mounts_the_console_below_a_path() {
 #[tier(quick)]
 fn haproxy_names_its_clients_on_all_ports() {
     run_scenario("proxies-haproxy", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[OPEN_TO_ALL, ("trusted-proxies", PROXY)])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[OPEN_TO_ALL, ("trusted-proxies", PROXY)])?;
         let ports = cluster.ports[0];
         let mut config = "defaults\n timeout connect 20s\n timeout client 1m\n timeout server 1m\n".to_owned();
         let mut routes = Vec::new();

@@ -13,8 +13,8 @@ use orana::instance::ServiceInstance;
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
 use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::http::{self, FORM, JSON};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::{ConnectOptions, RawClient};
 use orana_tests::requests::{NodeMode, create, exists};
 use orana_tests::scenario::eventually;
@@ -192,7 +192,7 @@ fn a_hold_needs_more_than_half_of_a_service_and_ends_with_new_instances_or_a_rel
 #[tier(basic)]
 fn an_operator_releases_only_the_suspects_that_it_may_change() {
     run_scenario("release-rights", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[("lost-connection-grace", "200ms")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[("lost-connection-grace", "200ms")])?;
         let at = cluster.ports[0];
         let admin = AdminClient::new(at.http).set_up(&cluster.members.server(0).data())?;
         let token = json!({"name": "reader", "role": "operator", "patterns": ["cart", "read:shop"]});
@@ -300,7 +300,7 @@ fn a_batch_of_a_eureka_server_keeps_the_order_for_each_instance() {
 #[tier(basic)]
 fn a_lock_that_contains_an_address_stays_with_its_disconnected_session() {
     run_scenario("lock-with-address", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let tree = TreeClient::new(format!("127.0.0.1:{}", ports.zookeeper))?;
         let mut holder = register_session(ports, 1, 40_000)?;
@@ -367,7 +367,7 @@ fn a_resumed_stream_reports_a_service_whose_directory_was_removed() {
 #[tier(interop)]
 fn a_member_that_has_not_caught_up_gives_no_short_list() {
     run_scenario("not-ready", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let (other, returning) = (cluster.ports[0], cluster.ports[2]);
         for (count, is_wiped) in [(100, false), (200, true)] {
             cluster.members.kill(&[2])?;
@@ -377,9 +377,9 @@ fn a_member_that_has_not_caught_up_gives_no_short_list() {
             (count - 99..=count).try_for_each(|port| register(other, "shop", port, "1h"))?;
             thread::scope(|scope| {
                 let readers = [
-                    FrontendPorts::http_list,
-                    FrontendPorts::nacos_list,
-                    FrontendPorts::eureka_list,
+                    ProtocolPorts::http_list,
+                    ProtocolPorts::nacos_list,
+                    ProtocolPorts::eureka_list,
                 ]
                 .map(|list| {
                     scope.spawn(move || {
@@ -403,7 +403,7 @@ fn a_member_that_has_not_caught_up_gives_no_short_list() {
 #[tier(interop)]
 fn the_members_share_the_health_checks_and_take_over_those_of_a_lost_member() {
     run_scenario("shared-health-checks", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let (followers, leader) = cluster.members.roles()?;
         let at = cluster.ports[leader];
         // No program listens on these ports.
@@ -441,13 +441,13 @@ fn the_members_share_the_health_checks_and_take_over_those_of_a_lost_member() {
 fn on_one_and_three(
     name: &str,
     settings: &[(&str, &str)],
-    test: fn(&mut FrontendCluster, FrontendPorts, FrontendPorts) -> Result<()>,
+    test: fn(&mut ProtocolCluster, ProtocolPorts, ProtocolPorts) -> Result<()>,
 ) {
     thread::scope(|scope| {
         for count in [1, 3] {
             scope.spawn(move || {
                 run_scenario(&format!("{name}-{count}"), 0, |scenario| {
-                    let mut cluster = FrontendCluster::start(scenario, count, settings)?;
+                    let mut cluster = ProtocolCluster::start(scenario, count, settings)?;
                     let (followers, leader) = cluster.members.roles()?;
                     let [near, far] = [0, 1].map(|index| cluster.ports[*followers.get(index).unwrap_or(&leader)]);
                     test(&mut cluster, near, far)
@@ -457,18 +457,18 @@ fn on_one_and_three(
     });
 }
 
-fn register(at: FrontendPorts, service: &str, port: u16, ttl: &str) -> Result<()> {
+fn register(at: ProtocolPorts, service: &str, port: u16, ttl: &str) -> Result<()> {
     let body = format!(r#"{{"service":"{service}","id":"{port}","address":"127.0.0.1:{port}","ttl":"{ttl}"}}"#);
     ensure!(http::request(at.http, "POST", "/v1/instances", JSON, &body)?.0 == 201);
     Ok(())
 }
 
-fn renew(at: FrontendPorts, port: u16) -> Result<()> {
+fn renew(at: ProtocolPorts, port: u16) -> Result<()> {
     ensure!(http::request(at.http, "PUT", &format!("/v1/instances/shop/{port}/lease"), "", "")?.0 == 204);
     Ok(())
 }
 
-fn register_session(at: FrontendPorts, port: u16, timeout_ms: i32) -> Result<RawClient> {
+fn register_session(at: ProtocolPorts, port: u16, timeout_ms: i32) -> Result<RawClient> {
     let mut client = RawClient::connect(at.zookeeper, timeout_ms)?;
     let data =
         orana_wire::discovery::ServiceInstance::new("shop", "127.0.0.1", port).to_plain_json(&port.to_string(), 1);
@@ -485,7 +485,7 @@ fn register_session(at: FrontendPorts, port: u16, timeout_ms: i32) -> Result<Raw
 }
 
 /// Waits until the clients of each protocol get as many instances of `shop`, and HTTP clients exactly these.
-fn wait_for_ports(at: FrontendPorts, ports: &[u16]) -> Result<()> {
+fn wait_for_ports(at: ProtocolPorts, ports: &[u16]) -> Result<()> {
     let tree = TreeClient::new(format!("127.0.0.1:{}", at.zookeeper))?;
     eventually(TIMEOUT, || {
         let list = at.http_list("shop")?;
@@ -504,7 +504,7 @@ fn wait_for_ports(at: FrontendPorts, ports: &[u16]) -> Result<()> {
     })
 }
 
-fn wait_for(at: FrontendPorts, service: &str, listed: usize, suspects: usize) -> Result<()> {
+fn wait_for(at: ProtocolPorts, service: &str, listed: usize, suspects: usize) -> Result<()> {
     eventually(TIMEOUT, || {
         let list = at.http_list(service)?;
         let found = (

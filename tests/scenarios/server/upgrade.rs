@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use anyhow::{Context, Result, ensure};
 use flate2::read::GzDecoder;
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::{TreeClient, http, paths, requests, run_scenario, tier};
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ struct GoldenData {
     name: &'static str,
     /// The first three numbers of its addresses.
     network: &'static str,
-    ports: FrontendPorts,
+    ports: ProtocolPorts,
     api: AdminClient,
     tree: TreeClient,
 }
@@ -29,7 +29,7 @@ struct GoldenData {
 #[tier(basic)]
 fn a_directory_of_c540cde0_opens_with_everything_in_it() {
     run_scenario("upgrade", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let server = cluster.members.server(0);
         server.terminate()?;
         let archive = File::open(paths::repository().join(ARCHIVE))?;

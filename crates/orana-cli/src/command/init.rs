@@ -168,7 +168,7 @@ fn arrange_machine(directory: &Path, settings: &str) -> io::Result<()> {
 fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&ClusterPlan>) -> String {
     let out = out.display();
     let mut lines = Vec::new();
-    if earlier.is_none() && plan.anonymous.iter().any(|frontend| frontend == "zookeeper") {
+    if earlier.is_none() && plan.anonymous.iter().any(|protocol| protocol == "zookeeper") {
         lines.push(
             "\nTo take over the data directory of a ZooKeeper, leave out `systemctl` below, and start the servers \
              after\n`orana import`. Servers that start before it form an empty cluster."

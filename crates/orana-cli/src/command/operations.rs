@@ -278,7 +278,7 @@ fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), Command
             &entry.service,
             &entry.side.to_string(),
             &entry.user,
-            &entry.frontend,
+            &entry.protocol,
             &entry.client,
             &entry.namespace,
         ])
@@ -343,7 +343,7 @@ fn audit(
             &entry.id,
             &Time(entry.at),
             &entry.user,
-            &entry.frontend,
+            &entry.protocol,
             &entry.client,
             &entry.namespaces,
             &entry.action,

@@ -89,18 +89,18 @@ impl ServerCommand {
 }
 
 /// The address of a protocol in the line `ready …`, if it is enabled.
-pub(super) fn ready_address(line: &str, frontend: &str) -> Option<SocketAddr> {
+pub(super) fn ready_address(line: &str, protocol: &str) -> Option<SocketAddr> {
     let mut ports = line.split(' ').filter_map(|word| word.split_once('='));
-    let (_, address) = ports.find(|(name, _)| *name == frontend)?;
+    let (_, address) = ports.find(|(name, _)| *name == protocol)?;
     address.parse().ok()
 }
 
 fn announce_ports(ready_line: &str, config: &ServerConfig) {
-    for (frontend, mode) in [("http", config.http_tls), ("zookeeper", config.zookeeper_tls)] {
-        if let Some(address) = ready_address(ready_line, frontend)
-            && let Err(error) = local_member::announce(frontend, address, mode, config)
+    for (protocol, mode) in [("http", config.http_tls), ("zookeeper", config.zookeeper_tls)] {
+        if let Some(address) = ready_address(ready_line, protocol)
+            && let Err(error) = local_member::announce(protocol, address, mode, config)
         {
-            tracing::warn!(%error, frontend, "commands on this host need `--ca` for this port");
+            tracing::warn!(%error, protocol, "commands on this host need `--ca` for this port");
         }
     }
 }

@@ -114,9 +114,9 @@ impl Server {
     }
 
     /// The address of a protocol from the `ready` line.
-    pub(crate) fn address(&self, frontend: &str) -> &str {
-        let is_frontend = |word: &&str| word.split_once('=').is_some_and(|(name, _)| name == frontend);
-        let word = self.ready.split(' ').find(is_frontend).expect("an enabled front-end");
+    pub(crate) fn address(&self, protocol: &str) -> &str {
+        let is_protocol = |word: &&str| word.split_once('=').is_some_and(|(name, _)| name == protocol);
+        let word = self.ready.split(' ').find(is_protocol).expect("an enabled front-end");
         word.split_once('=').map_or("", |(_, address)| address)
     }
 

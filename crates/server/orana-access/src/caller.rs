@@ -17,7 +17,7 @@ use crate::places::{self, DirectoryEntry};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "each variant has the name of its protocol")]
-pub enum Frontend {
+pub enum ProtocolKind {
     ZooKeeper,
     Nacos,
     Eureka,
@@ -25,24 +25,24 @@ pub enum Frontend {
     Http,
 }
 
-impl Frontend {
+impl ProtocolKind {
     /// All protocol adapters.
-    pub const ALL: [Frontend; 5] = [
-        Frontend::ZooKeeper,
-        Frontend::Nacos,
-        Frontend::Eureka,
-        Frontend::Dubbo,
-        Frontend::Http,
+    pub const ALL: [ProtocolKind; 5] = [
+        ProtocolKind::ZooKeeper,
+        ProtocolKind::Nacos,
+        ProtocolKind::Eureka,
+        ProtocolKind::Dubbo,
+        ProtocolKind::Http,
     ];
 
     /// The name in settings and in the API.
     pub fn name(self) -> &'static str {
         match self {
-            Frontend::ZooKeeper => "zookeeper",
-            Frontend::Nacos => "nacos",
-            Frontend::Eureka => "eureka",
-            Frontend::Dubbo => "dubbo",
-            Frontend::Http => "http",
+            ProtocolKind::ZooKeeper => "zookeeper",
+            ProtocolKind::Nacos => "nacos",
+            ProtocolKind::Eureka => "eureka",
+            ProtocolKind::Dubbo => "dubbo",
+            ProtocolKind::Http => "http",
         }
     }
 }
@@ -51,7 +51,7 @@ impl Frontend {
 #[derive(Clone, Copy, Debug)]
 pub struct ClientOrigin {
     /// Its protocol.
-    pub frontend: Frontend,
+    pub protocol: ProtocolKind,
     /// Its address.
     pub address: IpAddr,
     /// Whether the port listens on loopback only, and no proxy says that it has forwarded the client. The address of
@@ -78,7 +78,7 @@ pub enum AccessDenied {
          to the setting `plain-logins`",
         .0.name()
     )]
-    PlainText(Frontend),
+    PlainText(ProtocolKind),
     /// There were too many failures from this address or for this account.
     #[error("too many failed logins from this address or for this user; try again in a minute")]
     TooManyAttempts,
@@ -110,7 +110,7 @@ impl Caller {
         role: Option<Role>,
         account: Option<Account>,
     ) -> Caller {
-        let address = (origin.frontend.name(), origin.address.to_canonical().to_string());
+        let address = (origin.protocol.name(), origin.address.to_canonical().to_string());
         let user = account.as_ref().map(|account| match account.kind {
             AccountKind::User => (USER_SCHEME, account.name.clone()),
             AccountKind::Token => (USER_SCHEME, format!("token:{}", account.name)),
@@ -183,7 +183,7 @@ impl Caller {
         if self.account().is_none() {
             // Only the API tells an anonymous operator from an application.
             let origin = self.origin();
-            return origin.frontend != Frontend::Http || self.role() == self.0.control.anonymous_role(origin);
+            return origin.protocol != ProtocolKind::Http || self.role() == self.0.control.anonymous_role(origin);
         }
         self.standing() == Some(AccountStanding::Current)
     }
@@ -339,7 +339,7 @@ impl Caller {
 
     /// Whether the ACLs of ZooKeeper clients are void for this client: an administrator who uses the API.
     pub fn overrides_access_lists(&self) -> bool {
-        self.role() == Some(Role::Admin) && self.origin().frontend == Frontend::Http
+        self.role() == Some(Role::Admin) && self.origin().protocol == ProtocolKind::Http
     }
 
     /// The user or token, or else the address of the client.

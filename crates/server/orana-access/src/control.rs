@@ -14,7 +14,7 @@ use orana_state::audit::{AuditNote, AuditedChange, LOG_IN};
 use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, Role};
-use crate::caller::{AccessDenied, Caller, ClientOrigin, Frontend};
+use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
 use crate::hash_queue::HashQueue;
 use crate::login::ConfirmedPassword;
 use crate::login_limiter::LoginLimiter;
@@ -34,7 +34,7 @@ pub struct AccessControl {
     pub(crate) verified_tickets: Mutex<HashSet<String>>,
     pub(crate) hashes: HashQueue,
     pub(crate) limiter: Mutex<LoginLimiter>,
-    pub(crate) failed_logins: Mutex<HashMap<Frontend, u64>>,
+    pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
     refusals: Mutex<LogThrottle<IpAddr>>,
     logins: Mutex<LogThrottle<IpAddr>>,
     /// Never cleared, because the last administrator cannot be removed.
@@ -90,8 +90,8 @@ impl AccessControl {
     }
 
     /// The number of passwords, API tokens and session tokens that a protocol adapter has rejected since the start.
-    pub fn failed_logins(&self, frontend: Frontend) -> u64 {
-        self.failed_logins.lock().get(&frontend).copied().unwrap_or_default()
+    pub fn failed_logins(&self, protocol: ProtocolKind) -> u64 {
+        self.failed_logins.lock().get(&protocol).copied().unwrap_or_default()
     }
 
     /// All users.
@@ -112,7 +112,7 @@ impl AccessControl {
         let role = self
             .policy
             .anonymous
-            .role(origin.frontend, self.policy.is_local(origin))?;
+            .role(origin.protocol, self.policy.is_local(origin))?;
         if role > Role::Client && self.has_administrator() {
             return Some(Role::Client);
         }

@@ -22,7 +22,7 @@ mod site_key;
 mod ticket;
 
 pub use account::{Account, AccountKind, Role, random_text};
-pub use caller::{AccessDenied, Caller, ClientOrigin, Frontend};
+pub use caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
 pub use control::AccessControl;
 pub use digest_md5::DigestChallenge;
 pub use login::Credentials;

@@ -10,7 +10,7 @@ use orana_state::audit::{LOG_IN, WITHOUT_TLS};
 use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
-use crate::caller::{AccessDenied, Caller, ClientOrigin, Frontend};
+use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
 use crate::control::AccessControl;
 use crate::digest_md5::{DigestChallenge, DigestResponse};
 use crate::hash_queue::HashLane;
@@ -50,7 +50,7 @@ impl AccessControl {
         if self.is_development() {
             return true;
         }
-        origin.frontend != Frontend::Http
+        origin.protocol != ProtocolKind::Http
             && self.anonymous_role(origin).is_some()
             && match credentials {
                 Credentials::Password(name, password) => {
@@ -84,7 +84,7 @@ impl AccessControl {
         password: &str,
     ) -> Result<(Caller, Option<String>), AccessDenied> {
         let credentials = Credentials::Password(name.to_owned(), password.to_owned());
-        let is_person = origin.frontend == Frontend::Http;
+        let is_person = origin.protocol == ProtocolKind::Http;
         let caller = self.check_credentials(origin, credentials, is_person).await?;
         let Some(account) = caller.account() else {
             return Ok((caller, None));
@@ -176,7 +176,7 @@ impl AccessControl {
         };
         let refuse = |denial| self.refuse_login(origin, name.unwrap_or_default(), denial);
         if !self.policy.accepts_secrets(origin) {
-            return Err(refuse(AccessDenied::PlainText(origin.frontend)));
+            return Err(refuse(AccessDenied::PlainText(origin.protocol)));
         }
         let is_private = origin.is_encrypted || self.policy.is_local(origin);
         let transport = if is_private { "" } else { WITHOUT_TLS };
@@ -206,7 +206,7 @@ impl AccessControl {
         name: &str,
         denial: AccessDenied,
     ) -> AccessDenied {
-        *self.failed_logins.lock().entry(origin.frontend).or_default() += 1;
+        *self.failed_logins.lock().entry(origin.protocol).or_default() += 1;
         // An unknown name may be a password in the wrong field.
         let subject = if self.user(name).is_some() { name } else { "" };
         self.anonymous(origin).refuse(LOG_IN, subject, denial)

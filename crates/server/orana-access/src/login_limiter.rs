@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use crate::account::sha256;
-use crate::caller::{ClientOrigin, Frontend};
+use crate::caller::{ClientOrigin, ProtocolKind};
 
 const ADDRESS_WINDOW: Duration = Duration::from_secs(60);
 const MAX_FAILURES_PER_ADDRESS_AND_NAME: usize = 10;
@@ -50,7 +50,7 @@ struct AccountFailures {
 
 struct KnownAddress {
     last_login: Instant,
-    audited_at: [Option<Instant>; Frontend::ALL.len()],
+    audited_at: [Option<Instant>; ProtocolKind::ALL.len()],
 }
 
 impl LoginLimiter {
@@ -108,7 +108,7 @@ impl LoginLimiter {
             audited_at: Default::default(),
         });
         known.last_login = now;
-        let Some(audited_at) = known.audited_at.get_mut(origin.frontend as usize) else {
+        let Some(audited_at) = known.audited_at.get_mut(origin.protocol as usize) else {
             return true;
         };
         let is_news = audited_at.is_none_or(|at| now >= at + AUDIT_INTERVAL);
@@ -144,9 +144,9 @@ mod tests {
         IpAddr::from((0x0a00_0000 + number).to_be_bytes())
     }
 
-    fn origin(frontend: Frontend, number: u32) -> ClientOrigin {
+    fn origin(protocol: ProtocolKind, number: u32) -> ClientOrigin {
         ClientOrigin {
-            frontend,
+            protocol,
             address: address(number),
             is_loopback_port: false,
             is_encrypted: true,
@@ -171,7 +171,7 @@ mod tests {
     fn many_addresses_share_the_delay_of_an_account_but_its_owner_is_exempt() {
         let mut limiter = LoginLimiter::default();
         let start = Instant::now();
-        limiter.record_login(origin(Frontend::Nacos, 0), "ada", start);
+        limiter.record_login(origin(ProtocolKind::Nacos, 0), "ada", start);
         // Invented names do not take the place of a real one.
         for number in 0..2 * MAX_FAILING_ENTRIES as u32 {
             limiter.record_failure(address(1000 + number), &number.to_string(), false, start);
@@ -193,15 +193,15 @@ mod tests {
     fn a_repeated_login_is_news_once_an_hour() {
         let mut limiter = LoginLimiter::default();
         let now = Instant::now();
-        for (frontend, number, later, is_news) in [
-            (Frontend::Eureka, 1, Duration::ZERO, true),
-            (Frontend::Eureka, 1, AUDIT_INTERVAL / 2, false),
-            (Frontend::Eureka, 2, AUDIT_INTERVAL / 2, true),
-            (Frontend::Http, 1, AUDIT_INTERVAL / 2, true),
-            (Frontend::Eureka, 1, AUDIT_INTERVAL, true),
+        for (protocol, number, later, is_news) in [
+            (ProtocolKind::Eureka, 1, Duration::ZERO, true),
+            (ProtocolKind::Eureka, 1, AUDIT_INTERVAL / 2, false),
+            (ProtocolKind::Eureka, 2, AUDIT_INTERVAL / 2, true),
+            (ProtocolKind::Http, 1, AUDIT_INTERVAL / 2, true),
+            (ProtocolKind::Eureka, 1, AUDIT_INTERVAL, true),
         ] {
             assert_eq!(
-                limiter.record_login(origin(frontend, number), "ada", now + later),
+                limiter.record_login(origin(protocol, number), "ada", now + later),
                 is_news
             );
         }

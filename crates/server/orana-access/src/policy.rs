@@ -1,7 +1,7 @@
 //! The settings that decide what a client may do before it has an account.
 
 use crate::account::Role;
-use crate::caller::{ClientOrigin, Frontend};
+use crate::caller::{ClientOrigin, ProtocolKind};
 
 /// The settings of the access control.
 #[derive(Clone, Debug, Default)]
@@ -9,7 +9,7 @@ pub struct AccessPolicy {
     /// The protocol adapters that serve clients without an account.
     pub anonymous: AnonymousPolicy,
     /// The protocol adapters that accept passwords and tokens from other hosts without TLS.
-    pub plain_logins: Vec<Frontend>,
+    pub plain_logins: Vec<ProtocolKind>,
     /// For tests, which have only loopback: no client is local.
     pub has_only_remote_clients: bool,
 }
@@ -18,28 +18,28 @@ pub struct AccessPolicy {
 #[derive(Clone, Debug, Default)]
 pub struct AnonymousPolicy {
     /// On loopback ports, where such a client is an operator until there is an administrator.
-    pub on_loopback: Vec<Frontend>,
+    pub on_loopback: Vec<ProtocolKind>,
     /// On other ports, where it has the role `client`.
-    pub elsewhere: Vec<Frontend>,
+    pub elsewhere: Vec<ProtocolKind>,
     /// Development mode: there are no accounts, and every client is an administrator on every port.
     pub is_development: bool,
 }
 
 impl AnonymousPolicy {
     /// The role of a client without an account, while there is no administrator.
-    pub fn role(&self, frontend: Frontend, is_loopback_port: bool) -> Option<Role> {
+    pub fn role(&self, protocol: ProtocolKind, is_loopback_port: bool) -> Option<Role> {
         if self.is_development {
             Some(Role::Admin)
         } else if is_loopback_port {
-            self.on_loopback.contains(&frontend).then_some(Role::Operator)
+            self.on_loopback.contains(&protocol).then_some(Role::Operator)
         } else {
-            self.elsewhere.contains(&frontend).then_some(Role::Client)
+            self.elsewhere.contains(&protocol).then_some(Role::Client)
         }
     }
 
     /// Whether Nacos clients of other hosts need a login. The other ports must not give away what it protects.
     pub fn protects_configurations(&self) -> bool {
-        self.role(Frontend::Nacos, false).is_none()
+        self.role(ProtocolKind::Nacos, false).is_none()
     }
 }
 
@@ -51,6 +51,6 @@ impl AccessPolicy {
 
     /// Whether the client may send a password, a token or the setup secret on this connection.
     pub fn accepts_secrets(&self, origin: ClientOrigin) -> bool {
-        self.is_local(origin) || origin.is_encrypted || self.plain_logins.contains(&origin.frontend)
+        self.is_local(origin) || origin.is_encrypted || self.plain_logins.contains(&origin.protocol)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_access::{Caller, Frontend, Role};
+use orana_access::{Caller, ProtocolKind, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::history::CONFIG_AREA;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -109,7 +109,7 @@ impl Catalog {
         if id == PUBLIC_NAMESPACE {
             return Err(exists());
         }
-        let is_on_open_port = caller.account().is_none() && caller.origin().frontend == Frontend::Nacos;
+        let is_on_open_port = caller.account().is_none() && caller.origin().protocol == ProtocolKind::Nacos;
         let role = if is_on_open_port { Role::Client } else { Role::Operator };
         let write = label.to_creation(id);
         match self.write_namespace(caller, role, "create namespace", id, write).await {

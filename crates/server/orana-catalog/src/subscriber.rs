@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
-use orana_access::{Caller, Frontend};
+use orana_access::{Caller, ProtocolKind};
 use orana_core::registry::tree;
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
@@ -42,7 +42,7 @@ pub struct ClientLabel {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscriber {
     /// Its protocol.
-    pub frontend: Frontend,
+    pub protocol: ProtocolKind,
     /// Its connection. A client that polls uses many connections; it has its port for pushes, or 0.
     pub address: SocketAddr,
     /// What it has said about itself.
@@ -77,7 +77,7 @@ pub struct SubscriberReport {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConfigListener {
     /// Its protocol.
-    pub frontend: Frontend,
+    pub protocol: ProtocolKind,
     /// Its connection.
     pub address: SocketAddr,
     /// What it has said about itself.
@@ -132,8 +132,8 @@ impl ClientLabel {
 
 impl Subscriber {
     /// Equal for all subscriptions of one client.
-    pub fn client(&self) -> (Frontend, SocketAddr) {
-        (self.frontend, self.address)
+    pub fn client(&self) -> (ProtocolKind, SocketAddr) {
+        (self.protocol, self.address)
     }
 
     /// Whether a subscriber of the directory of `service` follows this service.
@@ -146,7 +146,7 @@ impl Subscriber {
 pub(crate) struct ByClient<'s> {
     by_lease: BTreeMap<LeaseId, &'s Subscriber>,
     /// A client that polls has no lease in common with its registration.
-    by_host: BTreeMap<(IpAddr, Frontend), &'s Subscriber>,
+    by_host: BTreeMap<(IpAddr, ProtocolKind), &'s Subscriber>,
 }
 
 impl<'s> ByClient<'s> {
@@ -157,7 +157,7 @@ impl<'s> ByClient<'s> {
             match subscriber.lease {
                 Some(lease) => by_lease.insert(lease, subscriber),
                 None => by_host.insert(
-                    (subscriber.address.ip().to_canonical(), subscriber.frontend),
+                    (subscriber.address.ip().to_canonical(), subscriber.protocol),
                     subscriber,
                 ),
             };
@@ -171,11 +171,11 @@ impl<'s> ByClient<'s> {
             .iter()
             .filter_map(|registration| registration.lease);
         let host = consumer.address.host.parse::<IpAddr>().ok();
-        let frontends = consumer
+        let protocols = consumer
             .registrations
             .iter()
-            .flat_map(|registration| frontends_of(registration.protocol));
-        let of_host = frontends.filter_map(move |frontend| self.by_host.get(&(host?, *frontend)));
+            .flat_map(|registration| protocols_of(registration.protocol));
+        let of_host = protocols.filter_map(move |protocol| self.by_host.get(&(host?, *protocol)));
         leases
             .filter_map(|lease| self.by_lease.get(&lease))
             .chain(of_host)
@@ -185,14 +185,14 @@ impl<'s> ByClient<'s> {
 
 /// The protocol adapters at which the client of a registration subscribes. A subscriber of another one is another
 /// process, even on the same host.
-fn frontends_of(protocol: Option<ClientProtocol>) -> &'static [Frontend] {
+fn protocols_of(protocol: Option<ClientProtocol>) -> &'static [ProtocolKind] {
     match protocol {
-        None => &[Frontend::ZooKeeper, Frontend::Dubbo],
-        Some(ClientProtocol::Nacos) => &[Frontend::Nacos],
-        Some(ClientProtocol::Eureka) => &[Frontend::Eureka],
-        Some(ClientProtocol::Http) => &[Frontend::Http],
+        None => &[ProtocolKind::ZooKeeper, ProtocolKind::Dubbo],
+        Some(ClientProtocol::Nacos) => &[ProtocolKind::Nacos],
+        Some(ClientProtocol::Eureka) => &[ProtocolKind::Eureka],
+        Some(ClientProtocol::Http) => &[ProtocolKind::Http],
         // A copy does not name the protocol of its client.
-        Some(ClientProtocol::Import | ClientProtocol::Site) => &Frontend::ALL,
+        Some(ClientProtocol::Import | ClientProtocol::Site) => &ProtocolKind::ALL,
     }
 }
 
@@ -205,7 +205,7 @@ pub struct ListReads {
 
 #[derive(Default)]
 struct ReadTable {
-    by_client: HashMap<(Frontend, SocketAddr), ClientReads, RandomState>,
+    by_client: HashMap<(ProtocolKind, SocketAddr), ClientReads, RandomState>,
     reads: usize,
     /// The part of `reads` of each address.
     by_address: HashMap<IpAddr, usize, RandomState>,
@@ -255,7 +255,7 @@ impl ListReads {
         // An address gets half of what the others leave.
         let of_address = table.by_address.get(&origin.address).copied().unwrap_or(0);
         let has_room = !read.polls || table.reads + of_address < MAX_READS;
-        let key = (origin.frontend, (origin.address, read.port).into());
+        let key = (origin.protocol, (origin.address, read.port).into());
         if !has_room && !table.by_client.contains_key(&key) {
             return;
         }
@@ -286,7 +286,7 @@ impl ListReads {
     /// The stream of a client has ended.
     pub fn forget(&self, caller: &Caller, port: u16) {
         let origin = caller.origin();
-        let key = (origin.frontend, (origin.address, port).into());
+        let key = (origin.protocol, (origin.address, port).into());
         self.clients.lock().by_client.remove(&key);
     }
 
@@ -317,7 +317,7 @@ impl ListReads {
         }
         positions.insert(self.hasher.hash_one(None::<&ServiceDirectory>), applications.to_vec());
         let mut found = Vec::new();
-        for ((frontend, address), client) in &self.clients.lock().by_client {
+        for ((protocol, address), client) in &self.clients.lock().by_client {
             let mut by_revision: BTreeMap<_, Vec<usize>> = BTreeMap::new();
             for last in client.lists.values() {
                 for position in positions.get(&last.directory_hash).into_iter().flatten() {
@@ -335,7 +335,7 @@ impl ListReads {
                     .into_iter()
                     .map(|((revision, service), directories)| Following {
                         subscriber: Subscriber {
-                            frontend: *frontend,
+                            protocol: *protocol,
                             address: *address,
                             label: client.label.clone(),
                             revision,
@@ -381,7 +381,7 @@ impl Catalog {
         let (mut listeners, silent) = self
             .ask_members::<ConfigListener>(&Question::Listeners(config.clone()))
             .await;
-        listeners.sort_by_key(|listener| (listener.frontend, listener.address));
+        listeners.sort_by_key(|listener| (listener.protocol, listener.address));
         (listeners, silent)
     }
 
@@ -474,7 +474,7 @@ mod tests {
     fn a_client_that_polls_several_members_counts_once_with_its_newest_list() {
         let following = |revision| Following {
             subscriber: Subscriber {
-                frontend: Frontend::Eureka,
+                protocol: ProtocolKind::Eureka,
                 address: ([10, 0, 0, 1], 0).into(),
                 label: ClientLabel::default(),
                 revision,

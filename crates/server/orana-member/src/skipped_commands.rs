@@ -285,7 +285,7 @@ fn describe_command(command: &Command) -> String {
     };
     let client = match orana_state::audit::describe_client(&command.identities) {
         [_, "", _] => "the server".to_owned(),
-        [_, frontend, address] => format!("the {frontend} client at {address}"),
+        [_, protocol, address] => format!("the {protocol} client at {address}"),
     };
     format!("{action} with {} bytes, from {client}", encoded_bytes(command))
 }

@@ -241,7 +241,7 @@ impl Operations {
         };
         let origin = caller.origin();
         if !self.access.policy().accepts_secrets(origin) {
-            return Err(refuse(AccessDenied::PlainText(origin.frontend)));
+            return Err(refuse(AccessDenied::PlainText(origin.protocol)));
         }
         let setup = SetupSecret::of_directory(&self.config.directory);
         if !setup.matches(request.secret.trim(), self.has_administrator()) {

@@ -61,7 +61,7 @@ pub(crate) fn is_drain(entry: &AuditEntry) -> bool {
 
 /// In `public`, such a write has no entry at all. That of an operator is never routine.
 fn is_routine(entry: &AuditEntry) -> bool {
-    entry.frontend != "http" && !entry.texts.is_empty() && configs_of(entry).all(|id| id.is_generated())
+    entry.protocol != "http" && !entry.texts.is_empty() && configs_of(entry).all(|id| id.is_generated())
 }
 
 /// The namespace that the subject of an action names.
@@ -97,7 +97,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         revision: entry.zxid.0,
         at: entry.at,
         user: unless_empty(&entry.user),
-        frontend: unless_empty(&entry.frontend),
+        protocol: unless_empty(&entry.protocol),
         client: unless_empty(&entry.address),
         session: entry.session.map(|session| session.to_string()),
         action: entry.note.action.clone(),

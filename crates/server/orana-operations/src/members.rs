@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_access::{Caller, Frontend};
+use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{self as api, Centre, CentreMember, GetCentre, MemberLoad, MemberState};
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
@@ -124,7 +124,11 @@ impl Operations {
 
     /// A server without other members has no address for them, so that of its HTTP port stands for it.
     pub(crate) fn member_name(&self, peer_address: &str) -> String {
-        let port = self.config.ports.iter().find(|port| port.frontend == Frontend::Http);
+        let port = self
+            .config
+            .ports
+            .iter()
+            .find(|port| port.protocol == ProtocolKind::Http);
         match port {
             Some(port) if peer_address.is_empty() => port.address.to_string(),
             _ => peer_address.to_owned(),
@@ -174,7 +178,7 @@ impl Operations {
                 state_limit_bytes: Some(usage.max_bytes).filter(|limit| *limit < u64::MAX),
                 disk_used_bytes: Some(status.disk.log_bytes + status.disk.snapshot_bytes),
                 slow_flush_ms: slow_flush.map(|time| time.as_millis() as u64),
-                ..(self.frontend_load)().load
+                ..(self.protocol_load)().load
             },
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_access::{Caller, Frontend};
+use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{GetMetricHistory, MemberLoad, MetricHistory, MetricSample};
 use orana_api::{ProblemCode, message};
 use orana_catalog::ClientScope;
@@ -20,16 +20,16 @@ const MAX_SAMPLES: usize = 360;
 const QUANTILE: f64 = 0.99;
 
 /// What the protocol adapters of this member report.
-pub struct FrontendReport {
+pub struct ProtocolReport {
     /// Their connections, and the certificates.
     pub load: MemberLoad,
     /// One for each protocol adapter.
-    pub traffic: [FrontendTraffic; Frontend::ALL.len()],
+    pub traffic: [ProtocolTraffic; ProtocolKind::ALL.len()],
 }
 
 /// The totals of one protocol adapter since the start.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct FrontendTraffic {
+pub struct ProtocolTraffic {
     /// The requests of clients.
     pub requests: u64,
     /// Those that were rejected or have failed.
@@ -49,7 +49,7 @@ pub(crate) struct SampleRing(Mutex<VecDeque<MetricSample>>);
 struct MetricReading {
     /// Milliseconds since 1970.
     at: i64,
-    traffic: [FrontendTraffic; Frontend::ALL.len()],
+    traffic: [ProtocolTraffic; ProtocolKind::ALL.len()],
     flushes: DurationCounts,
     commits: DurationCounts,
     clients: BTreeMap<String, usize>,
@@ -69,7 +69,7 @@ impl SampleRing {
 fn sample_between(earlier: &MetricReading, later: &MetricReading, elapsed: Duration) -> MetricSample {
     let pairs = || earlier.traffic.iter().zip(&later.traffic);
     // The four-letter word `srst` resets the counters of ZooKeeper.
-    let rate = |total: fn(&FrontendTraffic) -> u64| {
+    let rate = |total: fn(&ProtocolTraffic) -> u64| {
         let growth: u64 = pairs().map(|(old, new)| total(new).saturating_sub(total(old))).sum();
         growth as f64 / elapsed.as_secs_f64()
     };
@@ -137,16 +137,16 @@ impl Operations {
 
     fn read_metrics(&self) -> MetricReading {
         let report = self.catalog.own_clients(&ClientScope::Counts);
-        let count = |frontend: Frontend| {
-            let clients = report.clients.iter().filter(|client| client.frontend == frontend);
-            (frontend.name().to_owned(), clients.count())
+        let count = |protocol: ProtocolKind| {
+            let clients = report.clients.iter().filter(|client| client.protocol == protocol);
+            (protocol.name().to_owned(), clients.count())
         };
         MetricReading {
             at: unix_ms(),
-            traffic: (self.frontend_load)().traffic,
+            traffic: (self.protocol_load)().traffic,
             flushes: self.member.timings().flushes.counts(),
             commits: self.member.timings().commits.counts(),
-            clients: Frontend::ALL.map(count).into(),
+            clients: ProtocolKind::ALL.map(count).into(),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use orana_access::{AccessControl, Caller, Frontend, Role};
+use orana_access::{AccessControl, Caller, ProtocolKind, Role};
 use orana_api::{ListRequest, ProblemCode};
 use orana_catalog::Catalog;
 use orana_member::panic_policy::spawn_blocking;
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use crate::drains::{DrainObservations, FollowerContacts, ShownCopies};
 use crate::inventory::VerdictCache;
 use crate::journal::InstanceJournal;
-use crate::metric_history::{FrontendReport, SampleRing};
+use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::monitor::SeriesStore;
 use crate::paging::PageSelector;
 use crate::server_problems::ProblemStarts;
@@ -48,7 +48,7 @@ pub struct OperationsConfig {
 /// A port for clients, for the self-check.
 pub struct ClientPort {
     /// Its protocol.
-    pub frontend: Frontend,
+    pub protocol: ProtocolKind,
     /// Its address.
     pub address: SocketAddr,
     /// Whether clients can use TLS.
@@ -58,7 +58,7 @@ pub struct ClientPort {
 }
 
 /// Returns the connections, requests and delays of the protocol adapters of this member.
-pub type FrontendLoad = Box<dyn Fn() -> FrontendReport + Send + Sync>;
+pub type ProtocolLoad = Box<dyn Fn() -> ProtocolReport + Send + Sync>;
 
 /// The operations of one member. Each takes the caller and a request of `orana-api`, and returns its response
 /// or the problem for the client.
@@ -67,7 +67,7 @@ pub struct Operations {
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
     pub(crate) config: OperationsConfig,
-    pub(crate) frontend_load: FrontendLoad,
+    pub(crate) protocol_load: ProtocolLoad,
     pub(crate) samples: SampleRing,
     pub(crate) problem_starts: ProblemStarts,
     pub(crate) sites: SiteLinks,
@@ -86,7 +86,7 @@ impl Operations {
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
-        frontend_load: FrontendLoad,
+        protocol_load: ProtocolLoad,
         stopping: watch::Receiver<bool>,
     ) -> Arc<Operations> {
         let journal = InstanceJournal::new(config.directory.join("instance-journal"), config.journal_bytes);
@@ -104,7 +104,7 @@ impl Operations {
             catalog,
             access,
             config,
-            frontend_load,
+            protocol_load,
             stopping,
         });
         let handler = Arc::downgrade(&operations) as Weak<dyn MemberQueryHandler>;

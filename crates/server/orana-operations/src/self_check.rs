@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use orana_access::{AccessPolicy, Account, AccountKind, Caller, Frontend};
+use orana_access::{AccessPolicy, Account, AccountKind, Caller, ProtocolKind};
 use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, OpenProblem, OpenProblemKind, SelfCheck};
 use orana_api::{Message, message};
 use orana_catalog::Snapshot;
@@ -41,9 +41,9 @@ fn is_loopback(address: SocketAddr) -> bool {
 }
 
 /// What the anonymous clients of a port that other hosts reach may do.
-fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: bool) -> Finding {
-    let (level, text) = match (frontend, protects_configurations) {
-        (Frontend::ZooKeeper, true) => (
+fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configurations: bool) -> Finding {
+    let (level, text) = match (protocol, protects_configurations) {
+        (ProtocolKind::ZooKeeper, true) => (
             FindingLevel::Danger,
             message!(
                 "check-open-tree",
@@ -52,7 +52,7 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
                  directories, need a user."
             ),
         ),
-        (Frontend::ZooKeeper, false) => (
+        (ProtocolKind::ZooKeeper, false) => (
             FindingLevel::Danger,
             message!(
                 "check-open-whole-tree",
@@ -60,7 +60,7 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
                  configurations of `public`."
             ),
         ),
-        (Frontend::Nacos, _) => (
+        (ProtocolKind::Nacos, _) => (
             FindingLevel::Danger,
             message!(
                 "check-open-nacos",
@@ -68,21 +68,21 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
                  namespaces."
             ),
         ),
-        (Frontend::Dubbo, _) => (
+        (ProtocolKind::Dubbo, _) => (
             FindingLevel::Danger,
             message!(
                 "check-open-dubbo",
                 "Every client that can connect may read and write the providers, consumers and rules below `/dubbo`."
             ),
         ),
-        (Frontend::Eureka, _) => (
+        (ProtocolKind::Eureka, _) => (
             FindingLevel::Warning,
             message!(
                 "check-open-eureka",
                 "Every client that can connect may read, register and remove the instances of applications."
             ),
         ),
-        (Frontend::Http, true) => (
+        (ProtocolKind::Http, true) => (
             FindingLevel::Warning,
             message!(
                 "check-open-api",
@@ -91,7 +91,7 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
                  and the audit log need a user."
             ),
         ),
-        (Frontend::Http, false) => (
+        (ProtocolKind::Http, false) => (
             FindingLevel::Warning,
             message!(
                 "check-open-whole-api",
@@ -108,10 +108,10 @@ fn check_open_port(subject: &str, frontend: Frontend, protects_configurations: b
 }
 
 fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool) -> Finding {
-    let subject = &format!("{} {}", port.frontend.name(), port.address);
+    let subject = &format!("{} {}", port.protocol.name(), port.address);
     let is_remote = !is_loopback(port.address) || policy.has_only_remote_clients;
     if port.anonymous.is_some() && is_remote {
-        check_open_port(subject, port.frontend, policy.anonymous.protects_configurations())
+        check_open_port(subject, port.protocol, policy.anonymous.protects_configurations())
     } else if port.anonymous.is_some() {
         let text = if has_administrator {
             message!(
@@ -126,7 +126,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
             )
         };
         finding(FindingLevel::Ok, subject, text, None)
-    } else if port.frontend == Frontend::Dubbo && !port.has_tls {
+    } else if port.protocol == ProtocolKind::Dubbo && !port.has_tls {
         warning(
             subject,
             message!(
@@ -138,7 +138,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
                 "Require client certificates, or add `dubbo` to `anonymous`."
             ),
         )
-    } else if is_remote && !port.has_tls && !policy.plain_logins.contains(&port.frontend) {
+    } else if is_remote && !port.has_tls && !policy.plain_logins.contains(&port.protocol) {
         warning(
             subject,
             message!(
@@ -220,10 +220,10 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
 
 /// Judges a protocol adapter in `plain-logins`. Where applications have the choice of TLS, their logins decide: the
 /// audit log has those of all members. Without TLS they have no choice, and `http` has the passwords of operators.
-fn check_plain_logins(frontend: Frontend, ports: &[ClientPort], state: &State, now: i64) -> Finding {
-    let subject = frontend.name();
-    let offers_tls = ports.iter().any(|port| port.frontend == frontend && port.has_tls);
-    if !offers_tls || frontend == Frontend::Http {
+fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &State, now: i64) -> Finding {
+    let subject = protocol.name();
+    let offers_tls = ports.iter().any(|port| port.protocol == protocol && port.has_tls);
+    if !offers_tls || protocol == ProtocolKind::Http {
         return warning(
             subject,
             message!(
@@ -237,7 +237,7 @@ fn check_plain_logins(frontend: Frontend, ports: &[ClientPort], state: &State, n
         );
     }
     let recent = state.audit_log().take_while(|entry| entry.at >= now - RECENT_MS);
-    let logins = recent.filter(|entry| entry.frontend == subject && entry.note.action == LOG_IN);
+    let logins = recent.filter(|entry| entry.protocol == subject && entry.note.action == LOG_IN);
     let plain = logins.filter(|entry| !entry.note.is_refusal && entry.note.reason.ends_with(WITHOUT_TLS));
     let accounts: BTreeSet<String> = plain.map(|entry| entry.user).collect();
     if accounts.is_empty() {
@@ -343,14 +343,14 @@ fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Finding> {
         ..AuditQuery::default()
     };
     let writes = recent.search(state, caller, |entry| {
-        configs_of(entry).any(|id| !id.is_generated()) && !matches!(&*entry.frontend, "" | "http")
+        configs_of(entry).any(|id| !id.is_generated()) && !matches!(&*entry.protocol, "" | "http")
     });
-    let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.frontend)).collect();
-    let describe = |(client, frontend): (&String, &String)| {
+    let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.protocol)).collect();
+    let describe = |(client, protocol): (&String, &String)| {
         let text = message!(
             "check-direct-writer",
-            "This {frontend} client has written rules or configurations without the API.",
-            frontend = frontend
+            "This {protocol} client has written rules or configurations without the API.",
+            protocol = protocol
         );
         warning(
             client,
@@ -451,9 +451,9 @@ impl Operations {
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
-            for frontend in &operations.access.policy().plain_logins {
+            for protocol in &operations.access.policy().plain_logins {
                 let ports = &operations.config.ports;
-                findings.push(check_plain_logins(*frontend, ports, &snapshot.state, unix_ms()));
+                findings.push(check_plain_logins(*protocol, ports, &snapshot.state, unix_ms()));
             }
             findings.extend(check_secrets(&snapshot.state));
             findings.extend(check_imported_sessions(&snapshot.state));
@@ -477,40 +477,40 @@ mod tests {
 
     #[test]
     fn a_port_is_judged_by_its_address_and_its_anonymous_role() {
-        for (frontend, address, has_tls, anonymous, expected) in [
+        for (protocol, address, has_tls, anonymous, expected) in [
             (
-                Frontend::ZooKeeper,
+                ProtocolKind::ZooKeeper,
                 "127.0.0.1:1",
                 false,
                 Some(Role::Operator),
                 FindingLevel::Ok,
             ),
             (
-                Frontend::ZooKeeper,
+                ProtocolKind::ZooKeeper,
                 "0.0.0.0:1",
                 false,
                 Some(Role::Client),
                 FindingLevel::Danger,
             ),
             (
-                Frontend::Http,
+                ProtocolKind::Http,
                 "0.0.0.0:1",
                 false,
                 Some(Role::Client),
                 FindingLevel::Warning,
             ),
-            (Frontend::Dubbo, "127.0.0.1:1", false, None, FindingLevel::Warning),
-            (Frontend::Nacos, "0.0.0.0:1", false, None, FindingLevel::Warning),
-            (Frontend::Nacos, "0.0.0.0:1", true, None, FindingLevel::Ok),
+            (ProtocolKind::Dubbo, "127.0.0.1:1", false, None, FindingLevel::Warning),
+            (ProtocolKind::Nacos, "0.0.0.0:1", false, None, FindingLevel::Warning),
+            (ProtocolKind::Nacos, "0.0.0.0:1", true, None, FindingLevel::Ok),
         ] {
             let port = ClientPort {
-                frontend,
+                protocol,
                 address: address.parse().unwrap(),
                 has_tls,
                 anonymous,
             };
             let finding = check_port(&port, &AccessPolicy::default(), true);
-            assert_eq!(finding.level, expected, "{frontend:?} {address}");
+            assert_eq!(finding.level, expected, "{protocol:?} {address}");
         }
     }
 }

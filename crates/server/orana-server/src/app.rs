@@ -7,10 +7,10 @@
 //!          ─▶ close the store
 //! ```
 
+mod adapters;
 mod certificates;
 mod development;
 mod first_administrator;
-mod frontends;
 mod http_port;
 mod member;
 mod metrics;
@@ -25,24 +25,24 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::LocalBoxFuture;
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_api::status::PortStatus;
 use orana_member::{MemberHandle, StartError, StartProgress};
 use orana_tls::TlsError;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use self::adapters::Adapters;
 use self::certificates::load_identity;
 pub use self::development::has_accounts;
-use self::frontends::Frontends;
 use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use crate::admission::{Admission, RpcSupervisor};
 use crate::config::{ServerConfig, TlsMode};
-use crate::frontend::{dubbo, nacos, zookeeper};
 use crate::http;
 use crate::member_addresses::{AdvertisedPort, announce_address};
+use crate::protocol::{dubbo, nacos, zookeeper};
 
 /// Maximum time for connections to close, and then again for accepted writes to finish.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -144,10 +144,10 @@ async fn run_until_shutdown(
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
     let mut http_ports = Vec::new();
-    for (frontend, listener) in ports.http {
+    for (protocol, listener) in ports.http {
         let address = listener.address();
         let port = HttpPort::new(
-            frontend,
+            protocol,
             address,
             &config,
             identity.clone(),
@@ -162,7 +162,7 @@ async fn run_until_shutdown(
         member = member_runtime.start_member(member_config(&config), cluster, progress) => member?,
         () = &mut shutdown => return Ok(()),
     };
-    let frontends = Frontends::start(
+    let adapters = Adapters::start(
         &member,
         &config,
         admission,
@@ -172,7 +172,7 @@ async fn run_until_shutdown(
         &mut tasks,
     )
     .await;
-    let operations = frontends.operations.clone();
+    let operations = adapters.operations.clone();
     if let Some(file) = &config.first_administrator_password_file {
         if member.has_other_members() {
             let creating = first_administrator::create_in_background(member.clone(), operations.clone(), file.clone());
@@ -194,7 +194,7 @@ async fn run_until_shutdown(
             () = &mut shutdown => return Ok(()),
         }
     }
-    let addresses = accept_clients(ports.reserved, &http_ports, &frontends, &config, &stopping, &mut tasks)?;
+    let addresses = accept_clients(ports.reserved, &http_ports, &adapters, &config, &stopping, &mut tasks)?;
     if config.dev {
         development::log_banner(&config.data, &http_ports);
     }
@@ -219,12 +219,12 @@ async fn run_until_shutdown(
 fn accept_clients(
     ports: ReservedPorts,
     http_ports: &[HttpPort],
-    frontends: &Frontends,
+    adapters: &Adapters,
     config: &ServerConfig,
     stopping: &watch::Receiver<bool>,
     tasks: &mut JoinSet<()>,
 ) -> Result<String, ServerError> {
-    let connected = &frontends.connected;
+    let connected = &adapters.connected;
     let client_address = config
         .client_address
         .as_deref()
@@ -236,28 +236,28 @@ fn accept_clients(
     if let Some(port) = ports.zookeeper {
         let listener = port.listen()?;
         addresses.push(format!("zookeeper={}", listener.address()));
-        let frontend = connected.zookeeper.clone();
-        frontend.port.get_or_init(|| PortStatus {
+        let protocol = connected.zookeeper.clone();
+        protocol.port.get_or_init(|| PortStatus {
             port: listener.address().port(),
             tls: config.zookeeper_tls != TlsMode::Off,
         });
-        tasks.spawn(zookeeper::serve(listener, frontend, stopping.clone(), SHUTDOWN_TIMEOUT));
+        tasks.spawn(zookeeper::serve(listener, protocol, stopping.clone(), SHUTDOWN_TIMEOUT));
     } else {
         addresses.push("zookeeper=off".to_owned());
     }
-    let api_address = HttpPort::address_of(http_ports, Frontend::Http);
+    let api_address = HttpPort::address_of(http_ports, ProtocolKind::Http);
     if api_address.is_none() {
         addresses.push("http=off".to_owned());
     }
     for port in http_ports {
-        let is_additional = port.frontend == Frontend::Http && api_address != Some(port.address);
+        let is_additional = port.protocol == ProtocolKind::Http && api_address != Some(port.address);
         let name = if is_additional {
             "nacos-console"
         } else {
-            port.frontend.name()
+            port.protocol.name()
         };
         addresses.push(format!("{name}={}", port.address));
-        port.site.routes.get_or_init(|| frontends.routes(port));
+        port.site.routes.get_or_init(|| adapters.routes(port));
     }
     if let Some(port) = ports.dubbo {
         let bound = port.bound;
@@ -272,15 +272,15 @@ fn accept_clients(
         let listener = port.listen()?;
         addresses.push(format!("monitor={}", listener.address()));
         let monitor = dubbo::rpc_server(&listener, config).map_err(|source| bound.error(source))?;
-        let access = frontends.access.clone();
+        let access = adapters.access.clone();
         let accepting =
             RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, stopping.clone());
         let host = client_host.map_or(bound.address.ip().to_string(), str::to_owned);
-        let service = orana_operations::serve_monitor(frontends.operations.clone(), monitor, &host);
+        let service = orana_operations::serve_monitor(adapters.operations.clone(), monitor, &host);
         let service = service.map_err(|source| bound.error(source))?;
         tasks.spawn(async move { drop(tokio::join!(accepting, service)) });
     }
-    if let Some(port) = http_ports.iter().find(|port| port.frontend == Frontend::Nacos) {
+    if let Some(port) = http_ports.iter().find(|port| port.protocol == ProtocolKind::Nacos) {
         let grpc = nacos::grpc::NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
         let grpc = grpc.map_err(|source| ServerError::Bind {
             key: "nacos",
@@ -292,7 +292,7 @@ fn accept_clients(
         tasks.spawn(grpc.run(listener, stopping.clone(), SHUTDOWN_TIMEOUT));
     }
 
-    let nacos_address = HttpPort::address_of(http_ports, Frontend::Nacos);
+    let nacos_address = HttpPort::address_of(http_ports, ProtocolKind::Nacos);
     for (port, bound) in [
         (AdvertisedPort::Api, api_address),
         (AdvertisedPort::Nacos, nacos_address),

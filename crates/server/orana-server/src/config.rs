@@ -18,7 +18,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use orana_access::{AccessPolicy, AnonymousPolicy, Frontend};
+use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind};
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -108,9 +108,9 @@ pub struct ServerConfig {
     /// Format of log lines.
     pub log_format: LogFormat,
     /// The protocol adapters that serve clients without an account. `None` for those that listen on loopback.
-    pub anonymous: Option<Vec<Frontend>>,
+    pub anonymous: Option<Vec<ProtocolKind>>,
     /// The protocol adapters that accept passwords and tokens without TLS on addresses other than loopback.
-    pub plain_logins: Vec<Frontend>,
+    pub plain_logins: Vec<ProtocolKind>,
     /// The networks that the health checks of remote clients may reach; empty for all ordinary addresses.
     pub health_check_networks: Vec<ipnet::IpNet>,
     /// For tests: the clients of loopback ports have the rights of remote ones.
@@ -321,37 +321,37 @@ impl ServerConfig {
             };
         }
         // A required certificate authenticates a client, too.
-        let is_open = |frontend: &Frontend| {
-            self.client_certificates == ClientAuthentication::Required && self.port_of(*frontend).1 != TlsMode::Off
+        let is_open = |protocol: &ProtocolKind| {
+            self.client_certificates == ClientAuthentication::Required && self.port_of(*protocol).1 != TlsMode::Off
         };
         AnonymousPolicy {
-            on_loopback: Frontend::ALL.into(),
-            elsewhere: Frontend::ALL.into_iter().filter(is_open).collect(),
+            on_loopback: ProtocolKind::ALL.into(),
+            elsewhere: ProtocolKind::ALL.into_iter().filter(is_open).collect(),
             is_development: self.dev,
         }
     }
 
     /// The address of a protocol adapter, and its use of TLS.
-    pub(crate) fn port_of(&self, frontend: Frontend) -> (Option<SocketAddr>, TlsMode) {
-        match frontend {
-            Frontend::ZooKeeper => (self.zookeeper, self.zookeeper_tls),
-            Frontend::Dubbo => (self.dubbo, self.dubbo_tls),
-            Frontend::Http => (self.http, self.http_tls),
-            Frontend::Nacos => (self.nacos, self.http_tls),
-            Frontend::Eureka => (self.eureka, self.http_tls),
+    pub(crate) fn port_of(&self, protocol: ProtocolKind) -> (Option<SocketAddr>, TlsMode) {
+        match protocol {
+            ProtocolKind::ZooKeeper => (self.zookeeper, self.zookeeper_tls),
+            ProtocolKind::Dubbo => (self.dubbo, self.dubbo_tls),
+            ProtocolKind::Http => (self.http, self.http_tls),
+            ProtocolKind::Nacos => (self.nacos, self.http_tls),
+            ProtocolKind::Eureka => (self.eureka, self.http_tls),
         }
     }
 
     /// The origin of a client that has no connection at a port, as in a test. `ClientRoute` has that of the others.
     pub(crate) fn origin(
         &self,
-        frontend: Frontend,
+        protocol: ProtocolKind,
         client: SocketAddr,
         is_encrypted: bool,
     ) -> orana_access::ClientOrigin {
-        let is_loopback_port = self.port_of(frontend).0.is_none_or(is_loopback);
+        let is_loopback_port = self.port_of(protocol).0.is_none_or(is_loopback);
         orana_access::ClientOrigin {
-            frontend,
+            protocol,
             address: client.ip(),
             is_loopback_port,
             is_encrypted,
@@ -360,27 +360,31 @@ impl ServerConfig {
     }
 
     /// Whether a protocol adapter takes passwords and tokens only over TLS, also from its own host.
-    pub fn needs_tls_for_logins(&self, frontend: &str) -> bool {
+    pub fn needs_tls_for_logins(&self, protocol: &str) -> bool {
         let mut ports = self.client_ports();
         let is_remote =
-            self.test_remote_clients || ports.any(|(name, address, _)| name == frontend && !is_loopback(address));
-        is_remote && !self.plain_logins.iter().any(|plain| plain.name() == frontend)
+            self.test_remote_clients || ports.any(|(name, address, _)| name == protocol && !is_loopback(address));
+        is_remote && !self.plain_logins.iter().any(|plain| plain.name() == protocol)
     }
 
     /// Describes the ports that are open to all hosts, and those that no client can use.
     pub fn access_warnings(&self) -> Vec<String> {
-        let describe = |frontend: Frontend| {
-            let ((address, tls), key) = (self.port_of(frontend), frontend.name());
+        let describe = |protocol: ProtocolKind| {
+            let ((address, tls), key) = (self.port_of(protocol), protocol.name());
             let address = address.filter(|address| !is_loopback(*address))?;
-            let problem = match (self.anonymous_policy().role(frontend, false), tls) {
+            let problem = match (self.anonymous_policy().role(protocol, false), tls) {
                 (Some(_), _) if tls == TlsMode::Off || self.client_certificates == ClientAuthentication::Off => {
                     "other hosts can connect, and clients are not authenticated".to_owned()
                 }
-                (None, _) if frontend == Frontend::Dubbo && self.client_certificates == ClientAuthentication::Off => {
+                (None, _)
+                    if protocol == ProtocolKind::Dubbo && self.client_certificates == ClientAuthentication::Off =>
+                {
                     "its clients have no passwords and are all rejected; add `dubbo` to `anonymous`".to_owned()
                 }
                 // With TLS, the self-check tells whether applications make use of it.
-                _ if self.plain_logins.contains(&frontend) && (tls == TlsMode::Off || frontend == Frontend::Http) => {
+                _ if self.plain_logins.contains(&protocol)
+                    && (tls == TlsMode::Off || protocol == ProtocolKind::Http) =>
+                {
                     "`plain-logins` lets clients send passwords without TLS".to_owned()
                 }
                 (None, TlsMode::Off) => format!(
@@ -391,14 +395,14 @@ impl ServerConfig {
             };
             Some(format!("`{key}` is `{address}`: {problem}"))
         };
-        Frontend::ALL.into_iter().filter_map(describe).collect()
+        ProtocolKind::ALL.into_iter().filter_map(describe).collect()
     }
 
     /// The listening addresses for clients, with the key and the use of TLS of each.
     fn client_ports(&self) -> impl Iterator<Item = (&'static str, SocketAddr, TlsMode)> {
-        Frontend::ALL
+        ProtocolKind::ALL
             .into_iter()
-            .filter_map(|frontend| Some((frontend.name(), self.port_of(frontend).0?, self.port_of(frontend).1)))
+            .filter_map(|protocol| Some((protocol.name(), self.port_of(protocol).0?, self.port_of(protocol).1)))
     }
 }
 
@@ -559,7 +563,7 @@ impl LoadedConfig {
         } else if config.monitor.is_some_and(|address| {
             config
                 .anonymous_policy()
-                .role(Frontend::Dubbo, is_loopback(address))
+                .role(ProtocolKind::Dubbo, is_loopback(address))
                 .is_none()
         }) {
             "applications send no password to `monitor`; add `dubbo` to `anonymous`".to_owned()

@@ -8,12 +8,12 @@ mod app;
 pub mod config;
 mod config_directory;
 // All input of these modules comes from the network, so they must not panic.
-#[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
-#[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
-pub mod frontend;
 mod http;
 mod member_addresses;
 mod peer_transport;
+#[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
+#[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+pub mod protocol;
 mod scheduled_backup;
 mod traffic;
 pub mod zookeeper_data;

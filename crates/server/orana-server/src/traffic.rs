@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_member::DurationHistogram;
 
 /// Totals of one protocol adapter since the start of the server.
@@ -39,21 +39,21 @@ impl TrafficCounters {
 }
 
 impl HttpTraffic {
-    pub(crate) fn of(&self, frontend: Frontend) -> &TrafficCounters {
-        match frontend {
-            Frontend::Nacos => &self.nacos,
-            Frontend::Eureka => &self.eureka,
+    pub(crate) fn of(&self, protocol: ProtocolKind) -> &TrafficCounters {
+        match protocol {
+            ProtocolKind::Nacos => &self.nacos,
+            ProtocolKind::Eureka => &self.eureka,
             _ => &self.api,
         }
     }
 
-    pub(crate) fn record(&self, frontend: Frontend, status: StatusCode) {
+    pub(crate) fn record(&self, protocol: ProtocolKind, status: StatusCode) {
         // Clients ask for things that do not exist, and write on a condition, in their normal work.
         let is_answer = matches!(
             status,
             StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED
         );
         let is_failure = status.is_client_error() || status.is_server_error();
-        self.of(frontend).record_request(is_failure && !is_answer);
+        self.of(protocol).record_request(is_failure && !is_answer);
     }
 }

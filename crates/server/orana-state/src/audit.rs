@@ -86,7 +86,7 @@ pub struct AuditEntry {
     /// The authenticated user or token; empty for an anonymous client.
     pub user: String,
     /// The protocol adapter of the client; empty for the server itself.
-    pub frontend: String,
+    pub protocol: String,
     /// The IP address of the client.
     pub address: String,
     /// The session of a ZooKeeper client.
@@ -101,10 +101,10 @@ pub struct AuditEntry {
 pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
     let first = identities.first().filter(|first| *first.scheme != *CLIENT_TIME_SCHEME);
-    let (frontend, address) = first.map_or(("", ""), |first| (&first.scheme, &first.id));
+    let (protocol, address) = first.map_or(("", ""), |first| (&first.scheme, &first.id));
     [
         user.map_or("", |user| &user.id),
-        if frontend == "ip" { "zookeeper" } else { frontend },
+        if protocol == "ip" { "zookeeper" } else { protocol },
         address,
     ]
 }
@@ -257,8 +257,8 @@ impl State {
                 ..AuditNote::default()
             },
         };
-        let [user, frontend, address] = describe_client(&command.identities).map(str::to_owned);
-        let is_from_operator = matches!(&*frontend, "" | "http")
+        let [user, protocol, address] = describe_client(&command.identities).map(str::to_owned);
+        let is_from_operator = matches!(&*protocol, "" | "http")
             && matches!(
                 command.action,
                 CommandAction::Audited(_) | CommandAction::SetInstance(_)
@@ -273,7 +273,7 @@ impl State {
             zxid: self.zxid,
             at: self.at,
             user,
-            frontend,
+            protocol,
             address,
             session: command.issuer,
             note,

@@ -281,7 +281,7 @@ pub struct AuditEntry {
     /// `null` for an anonymous client, and for the server.
     pub user: Option<String>,
     /// The protocol of the client.
-    pub frontend: Option<String>,
+    pub protocol: Option<String>,
     /// The address of the client.
     pub client: Option<String>,
     /// The session of a ZooKeeper client.

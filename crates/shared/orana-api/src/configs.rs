@@ -118,7 +118,7 @@ pub struct VersionSummary {
     /// Its author.
     pub user: Option<String>,
     /// The protocol of the author.
-    pub frontend: Option<String>,
+    pub protocol: Option<String>,
     /// The address of the author.
     pub client: Option<String>,
     /// The reason that the author has given.

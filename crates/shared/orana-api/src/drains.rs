@@ -102,7 +102,7 @@ pub struct MissingConsumer {
     /// Its IP address.
     pub client: String,
     /// Its protocol.
-    pub frontend: Protocol,
+    pub protocol: Protocol,
     /// Its application, if that is known.
     pub application: Option<String>,
     /// Its site, if that is not this one.

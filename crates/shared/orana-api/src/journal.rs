@@ -75,7 +75,7 @@ pub struct JournalEntry {
     /// The user that has caused the event.
     pub user: Option<String>,
     /// The protocol of that client.
-    pub frontend: Option<String>,
+    pub protocol: Option<String>,
     /// The address of that client.
     pub client: Option<String>,
 }

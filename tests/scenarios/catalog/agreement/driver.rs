@@ -11,9 +11,9 @@ use orana_api::drains::{EndDrain, StartDrain};
 use orana_api::encode_segment;
 use orana_api::services::ChangeInstance;
 use orana_tests::Tier;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::{ConnectOptions, RawClient};
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
@@ -28,7 +28,7 @@ const SESSION_TIMEOUT_MS: i32 = 120_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct OperationDriver {
-    cluster: FrontendCluster,
+    cluster: ProtocolCluster,
     pub members: Vec<ProtocolClients>,
     sessions: BTreeMap<usize, RawClient>,
     connections: BTreeMap<usize, NacosConnection>,
@@ -38,7 +38,7 @@ pub(super) struct OperationDriver {
 }
 
 impl OperationDriver {
-    pub(super) fn new(cluster: FrontendCluster) -> Result<OperationDriver> {
+    pub(super) fn new(cluster: ProtocolCluster) -> Result<OperationDriver> {
         let mut driver = OperationDriver {
             members: cluster
                 .ports

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
 use orana_tests::differential::rng::SeededRng;
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{TestScenario, run_scenario, scenario_size, tier};
 
@@ -48,7 +48,7 @@ fn all_views_of_three_members_agree_although_members_are_killed() {
 }
 
 fn run(scenario: &TestScenario, members: usize, seed: usize) -> Result<()> {
-    let mut driver = OperationDriver::new(FrontendCluster::start(scenario, members, &SETTINGS)?)?;
+    let mut driver = OperationDriver::new(ProtocolCluster::start(scenario, members, &SETTINGS)?)?;
     // Operators cannot write to a namespace that nobody has created or used.
     driver.members[0].http("POST /v1/namespaces?id=dev", "")?;
     let mut generator = OperationGenerator {

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_api::encode_segment;
-use orana_tests::frontends::FrontendPorts;
 use orana_tests::http::{self, JSON};
 use orana_tests::nacos_connection::NacosConnection;
 use orana_tests::protocol_clients::{HOST, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_wire::nacos::Instance;
 use orana_wire::nacos::naming::{InstanceRequest, NacosServiceKey, RegisterOp};
 use orana_wire::nacos::setup::HealthCheckRequest;
@@ -59,7 +59,7 @@ pub(super) struct LeasedClient {
     service: &'static str,
     port: u16,
     period: Duration,
-    member: FrontendPorts,
+    member: ProtocolPorts,
     connection: Option<NacosConnection>,
     /// The path of a shared lease.
     lease: Option<String>,
@@ -239,7 +239,7 @@ impl ClientGroup {
         service: &'static str,
         base: u16,
         period: Duration,
-        member: FrontendPorts,
+        member: ProtocolPorts,
     ) -> ClientGroup {
         let client = |protocol: &Protocol| LeasedClient {
             protocol: *protocol,
@@ -264,7 +264,7 @@ impl ClientGroup {
     }
 
     /// Further requests go to this member.
-    pub(super) fn move_to(&mut self, member: FrontendPorts) {
+    pub(super) fn move_to(&mut self, member: ProtocolPorts) {
         self.0.iter_mut().for_each(|client| client.member = member);
     }
 

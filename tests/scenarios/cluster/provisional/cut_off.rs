@@ -20,7 +20,7 @@ const SHORT_LEASE: Duration = Duration::from_secs(8);
 #[tier(basic)]
 fn each_client_is_sent_away_once_and_served_when_it_returns() {
     run_scenario("provisional-cut", 0, |scenario| {
-        let (mut cluster, network) = PeerNetwork::start_with_frontends(scenario)?;
+        let (mut cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
         let (followers, leader) = cluster.members.roles()?;
         let cut = cluster.ports[followers[0]];
         let majority = cluster.ports[leader];

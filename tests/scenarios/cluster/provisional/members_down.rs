@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
 
@@ -18,12 +18,12 @@ const READ_INTERVAL: Duration = Duration::from_millis(20);
 /// A member that starts is not known to be down any more, and the majority may be with it.
 const WHILE_MEMBERS_START: &[Answer] = &[Answer::Done, Answer::Refused];
 
-fn nodes(member: FrontendPorts) -> Result<usize> {
+fn nodes(member: ProtocolPorts) -> Result<usize> {
     let tree = TreeClient::new(format!("127.0.0.1:{}", member.zookeeper))?;
     Ok(tree.children("/services/shop")?.len())
 }
 
-fn suspects(member: FrontendPorts, service: &str) -> Result<usize> {
+fn suspects(member: ProtocolPorts, service: &str) -> Result<usize> {
     let list = member.http_list(service)?;
     Ok(list.iter().filter(|instance| instance["suspect"] == true).count())
 }
@@ -31,7 +31,7 @@ fn suspects(member: FrontendPorts, service: &str) -> Result<usize> {
 #[tier(basic)]
 fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
     run_scenario("provisional-down", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         let group = |base, period| ClientGroup::new(ALL, "shop", base, period, survivor).registered();
         let mut old = group(10, LONG_LEASE)?;
@@ -92,7 +92,7 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
 #[tier(basic)]
 fn a_renewal_at_the_moment_of_a_merge_finds_its_instance() {
     run_scenario("provisional-renewals", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         stop(&mut cluster, &[2])?;
         // The moment is short, so there are several merges.
@@ -113,7 +113,7 @@ fn a_renewal_at_the_moment_of_a_merge_finds_its_instance() {
 #[tier(basic)]
 fn unheard_instances_are_suspects_until_half_are_known_to_live() {
     run_scenario("provisional-suspects", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         let group = |protocols, service, base, period| {
             ClientGroup::new(protocols, service, base, period, survivor).registered()
@@ -159,7 +159,7 @@ fn unheard_instances_are_suspects_until_half_are_known_to_live() {
 #[tier(basic)]
 fn clients_register_again_after_a_restart_of_the_last_member() {
     run_scenario("provisional-restart", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         stop(&mut cluster, &[1, 2])?;
         let mut clients = ClientGroup::new(ALL, "shop", 10, LONG_LEASE, survivor).registered()?;
@@ -178,7 +178,7 @@ fn clients_register_again_after_a_restart_of_the_last_member() {
 #[tier(basic)]
 fn two_of_five_members_share_their_registrations() {
     run_scenario("provisional-five", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 5, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 5, &[])?;
         let first = cluster.ports[0];
         let second = cluster.ports[1];
         stop(&mut cluster, &[2, 3, 4])?;
@@ -212,7 +212,7 @@ fn two_of_five_members_share_their_registrations() {
 #[tier(basic)]
 fn a_new_nacos_connection_replaces_the_registrations_of_its_former_one() {
     run_scenario("provisional-former", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let connect = |member| ClientGroup::new(&[Protocol::NacosGrpc], "shop", 10, LONG_LEASE, member).registered();
         let survivor = cluster.ports[0];
         let former = connect(cluster.ports[1])?;

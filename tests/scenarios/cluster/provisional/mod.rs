@@ -13,8 +13,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::http;
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 
 const PATIENCE: Duration = Duration::from_secs(45);
@@ -27,12 +27,12 @@ const ELECTION_TIME: Duration = Duration::from_secs(5);
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Stops members as their hosts would see a crash: their ports refuse connections.
-fn stop(cluster: &mut FrontendCluster, members: &[usize]) -> Result<()> {
+fn stop(cluster: &mut ProtocolCluster, members: &[usize]) -> Result<()> {
     members.iter().try_for_each(|member| cluster.members.terminate(*member))
 }
 
 /// Waits until a member has been without quorum for longer than an election takes.
-fn wait_for_outage(cluster: &mut FrontendCluster, member: usize) -> Result<()> {
+fn wait_for_outage(cluster: &mut ProtocolCluster, member: usize) -> Result<()> {
     eventually(PATIENCE, || {
         let summary = cluster.members.server(member).four_letter_word("srvr")?;
         ensure!(summary.contains("Mode: read-only"), "the member has a majority");
@@ -43,7 +43,7 @@ fn wait_for_outage(cluster: &mut FrontendCluster, member: usize) -> Result<()> {
 }
 
 /// Waits until a member that is cut off sends clients away.
-fn wait_for_refusals(member: FrontendPorts) -> Result<()> {
+fn wait_for_refusals(member: ProtocolPorts) -> Result<()> {
     eventually(PATIENCE, || {
         let (status, _) = http::request(member.eureka, "GET", "/eureka/apps/delta", "", "")?;
         ensure!(status == 503, "the member serves each poll");
@@ -52,7 +52,7 @@ fn wait_for_refusals(member: FrontendPorts) -> Result<()> {
 }
 
 /// The ports in the list of each protocol, which must be the same.
-fn listed(member: FrontendPorts, service: &str) -> Result<BTreeSet<u16>> {
+fn listed(member: ProtocolPorts, service: &str) -> Result<BTreeSet<u16>> {
     let mut http = BTreeSet::new();
     for instance in member.http_list(service)? {
         let address = instance["address"].as_str().and_then(|address| address.split_once(':'));
@@ -76,18 +76,18 @@ fn listed(member: FrontendPorts, service: &str) -> Result<BTreeSet<u16>> {
     Ok(http)
 }
 
-fn ensure_listed(member: FrontendPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
+fn ensure_listed(member: ProtocolPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
     let ports = listed(member, service)?;
     ensure!(ports == *expected, "`{service}` has {ports:?} instead of {expected:?}");
     Ok(())
 }
 
-fn wait_for_list(member: FrontendPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
+fn wait_for_list(member: ProtocolPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
     eventually(PATIENCE, || ensure_listed(member, service, expected))
 }
 
 /// Waits until all members have quorum and have finished merging, and then until each member has this list.
-fn wait_for_merge(cluster: &mut FrontendCluster, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
+fn wait_for_merge(cluster: &mut ProtocolCluster, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
     eventually(PATIENCE, || {
         for member in cluster.members.running() {
             let status = cluster.members.server(member).status()?;

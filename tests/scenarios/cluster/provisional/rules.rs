@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::http::{self, FORM};
 use orana_tests::protocol_clients::{HOST, ProtocolClients};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
@@ -23,7 +23,7 @@ fn instance(service: &str, port: u16) -> Value {
 #[tier(basic)]
 fn drains_and_settings_hold_and_all_other_writes_are_refused() {
     run_scenario("provisional-rules", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         let api = AdminClient::new(survivor.http);
         let clients = ProtocolClients::new(survivor)?;
@@ -99,7 +99,7 @@ fn drains_and_settings_hold_and_all_other_writes_are_refused() {
 #[tier(basic)]
 fn logins_rights_and_limits_hold() {
     run_scenario("provisional-rights", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[("anonymous", "none"), ("max-state-bytes", "1MiB")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[("anonymous", "none"), ("max-state-bytes", "1MiB")])?;
         let survivor = cluster.ports[0];
         let anonymous = AdminClient::new(survivor.http);
         let data = cluster.members.server(0).data();
@@ -165,7 +165,7 @@ fn logins_rights_and_limits_hold() {
 fn the_setting_ends_provisional_registrations() {
     run_scenario("provisional-off", 0, |scenario| {
         let settings = [("provisional-registrations", "off"), ("write-timeout", "5s")];
-        let mut cluster = FrontendCluster::start(scenario, 3, &settings)?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &settings)?;
         let survivor = cluster.ports[0];
         let mut old = ClientGroup::new(OVER_HTTP, "shop", 10, LONG_LEASE, survivor).registered()?;
         stop(&mut cluster, &[1, 2])?;

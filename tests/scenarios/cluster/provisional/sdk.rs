@@ -10,9 +10,9 @@ use orana::{Application, Provider, RegisterMode};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
 use orana_tests::peer_network::PeerNetwork;
 use orana_tests::protocol_clients::HOST;
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::sdk_drill::BlackholeProxy;
 use orana_tests::sdk_drill::greeter::{Greeter, GreeterClient, GreeterProvider, GreeterService};
@@ -49,7 +49,7 @@ fn wait_for_answers(runtime: &Runtime, greeter: &GreeterClient, numbers: &[u16])
 #[tier(basic)]
 fn providers_start_and_are_called_and_write_their_documents_later() {
     run_scenario("provisional-sdk", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let registry = cluster.registry("orana", |ports| ports.http) + "&file-cache=false";
         let api = AdminClient::new(cluster.ports[0].http);
         let runtime = Runtime::new()?;
@@ -139,7 +139,7 @@ fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
 #[tier(basic)]
 fn a_client_repeats_the_changes_that_a_restarted_member_has_lost() {
     run_scenario("provisional-sdk-restart", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         let runtime = Runtime::new()?;
         let _entered = runtime.enter();
@@ -149,7 +149,7 @@ fn a_client_repeats_the_changes_that_a_restarted_member_has_lost() {
             let url = ServiceUrl::parse(&format!("dubbo://{HOST}:{port}/a.Shop?interface=a.Shop&side=provider"))?;
             anyhow::Ok(runtime.block_on(registry.register(&url))?)
         };
-        let wait_for_providers = |member: FrontendPorts, ports: [u16; 2]| {
+        let wait_for_providers = |member: ProtocolPorts, ports: [u16; 2]| {
             eventually(PATIENCE, || {
                 let list = member.http_list("%2Fdubbo%2Fa.Shop%2Fproviders")?;
                 let addresses = list.iter().filter_map(|instance| instance["address"].as_str());

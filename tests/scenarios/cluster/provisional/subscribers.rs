@@ -8,8 +8,8 @@ use std::thread;
 use anyhow::{Context, Result, ensure};
 use orana::Application;
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::HOST;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
@@ -73,7 +73,7 @@ fn has_instances(list: &Value, count: usize) -> bool {
 #[tier(basic)]
 fn pushes_deltas_and_long_polls_follow_provisional_changes() {
     run_scenario("provisional-subscribers", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         let api = AdminClient::new(survivor.http);
         let register = |base| ClientGroup::new(&[Protocol::Http], "shop", base, LONG_LEASE, survivor).registered();
@@ -135,7 +135,7 @@ fn pushes_deltas_and_long_polls_follow_provisional_changes() {
 #[tier(basic)]
 fn event_streams_show_new_interfaces_and_resume_without_provisional_lists() {
     run_scenario("provisional-streams", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
         let api = AdminClient::new(survivor.http);
         let register =
@@ -170,7 +170,7 @@ fn event_streams_show_new_interfaces_and_resume_without_provisional_lists() {
 #[tier(basic)]
 fn a_stream_with_a_provisional_lease_outlasts_the_merge_and_ends_with_the_lease() {
     run_scenario("provisional-stream-lease", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 5, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 5, &[])?;
         stop(&mut cluster, &[2, 3, 4])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let open = |member: usize| {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
@@ -61,7 +61,7 @@ fn write(api: &AdminClient, text: &str) -> Result<String> {
 #[tier(basic)]
 fn in_development_mode_a_remote_browser_publishes_through_the_nacos_port() {
     run_scenario("console-development", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[("dev", "true"), ("test-remote-clients", "true")])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("dev", "true"), ("test-remote-clients", "true")])?;
         let mut browser = Browser::new(cluster.ports[0].nacos);
         browser
             .open("/nacos")?
@@ -76,7 +76,7 @@ fn in_development_mode_a_remote_browser_publishes_through_the_nacos_port() {
 #[tier(basic)]
 fn nothing_is_published_or_deleted_without_its_review() {
     run_scenario("console-config-review", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         browser.submit("/configs/new", "confirm", &[("key", "pay.yaml"), ("group", "G")])?;
@@ -130,7 +130,7 @@ fn nothing_is_published_or_deleted_without_its_review() {
 #[tier(basic)]
 fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
     run_scenario("console-config-merge", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         let stored = |text: &str| ensure_fields(&api.get(&PAGE[1..])?, json!({"text": text}));
@@ -165,7 +165,7 @@ fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
 #[tier(basic)]
 fn a_gray_release_is_started_stopped_and_published_with_forms() {
     run_scenario("console-config-gray", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         let etag = write(&api, "a: 1")?;
@@ -207,7 +207,7 @@ fn a_gray_release_is_started_stopped_and_published_with_forms() {
 #[tier(basic)]
 fn invalid_json_and_invalid_rules_are_published_after_a_confirmation() {
     run_scenario("console-config-invalid", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         for path in ["configs/public/G/a.json", "configs/public/dubbo/a.tag-router"] {
@@ -223,7 +223,7 @@ fn invalid_json_and_invalid_rules_are_published_after_a_confirmation() {
 #[tier(basic)]
 fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
     run_scenario("console-config-rule", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         register_stock(&cluster, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
@@ -242,7 +242,7 @@ fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
 #[tier(basic)]
 fn a_gray_text_is_merged_with_what_was_written_since_its_start() {
     run_scenario("console-config-gray-merge", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         write(&api, "a: 1\nb: 1\nd: 1\n")?;
@@ -266,7 +266,7 @@ fn a_gray_text_is_merged_with_what_was_written_since_its_start() {
 #[tier(basic)]
 fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
     run_scenario("console-config-read-only", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let port = cluster.ports[0].http;
         let root = AdminClient::new(port).set_up(&cluster.members.server(0).data())?;
         root.expect(201, "POST /v1/namespaces", json!({"id": "dev"}))?;
@@ -292,7 +292,7 @@ fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
 #[tier(quick)]
 fn pages_say_that_the_listeners_of_a_silent_member_are_missing() {
     run_scenario("console-config-silent", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let etag = write(&api, "a: 1")?;
         let mut browser = Browser::new(api.port);
@@ -313,7 +313,7 @@ fn pages_say_that_the_listeners_of_a_silent_member_are_missing() {
 #[tier(basic)]
 fn content_that_a_browser_would_corrupt_is_read_only_but_can_be_restored() {
     run_scenario("console-config-bytes", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let api = AdminClient::new(ports.http);
         let mut browser = Browser::new(api.port);

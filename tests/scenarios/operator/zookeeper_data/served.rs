@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_server::zookeeper_data::{ExportedKinds, MoveWarning, ZooKeeperExport};
 use orana_tests::admin_client::AdminClient;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::{ConnectOptions, RawClient, RawError, SessionKey};
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
@@ -71,7 +71,7 @@ fn imported_data_seed_a_cluster_with_logins_and_all_protocols_see_them() {
         let golden = GoldenDirectory::copy(scenario, "3.9", "zookeeper")?;
         let data = import(scenario, &golden.files, "imported")?;
         let orana = ServerProduct::Orana;
-        let mut cluster = FrontendCluster::start_with(scenario, 3, |number, setup| {
+        let mut cluster = ProtocolCluster::start_with(scenario, 3, |number, setup| {
             let setup = with_long_sessions(setup)
                 .setting(orana, "test-remote-clients", "true")
                 .setting(orana, "anonymous", "zookeeper,eureka")
@@ -113,7 +113,7 @@ fn a_stranger_cannot_close_an_imported_session_and_the_self_check_counts_it() {
         let golden = GoldenDirectory::copy(scenario, "3.9", "zookeeper")?;
         let data = import(scenario, &golden.files, "imported")?;
         let orana = ServerProduct::Orana;
-        let cluster = FrontendCluster::start_with(scenario, 1, |_, setup| {
+        let cluster = ProtocolCluster::start_with(scenario, 1, |_, setup| {
             with_long_sessions(setup)
                 .setting(orana, "anonymous", "none")
                 .data(&data)
@@ -188,7 +188,7 @@ fn an_export_keeps_the_tree_and_names_what_stays_behind() {
     run_scenario("zookeeper-data-export", 0, |scenario| {
         let golden = GoldenDirectory::copy(scenario, "3.9", "zookeeper")?;
         let data = import(scenario, &golden.files, "imported")?;
-        let mut cluster = FrontendCluster::start_with(scenario, 1, |_, setup| with_long_sessions(setup).data(&data))?;
+        let mut cluster = ProtocolCluster::start_with(scenario, 1, |_, setup| with_long_sessions(setup).data(&data))?;
         let clients = ProtocolClients::new(cluster.ports[0])?;
         ensure!(clients.ports.nacos_list("stock")?.len() == 1);
         let mut newcomer = RawClient::connect(clients.ports.zookeeper, LONG_TIMEOUT_MS)?;

@@ -1,10 +1,10 @@
 //! The example `axum` with the commands of its page, up to its stop by a signal.
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::manual_page::ManualPage;
 use orana_tests::page_shell::PageShell;
 use orana_tests::process::LogFile;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::sdk::programs::BuiltProgram;
 use orana_tests::{InteropProcess, InteropProgram, http, run_scenario, tier};
@@ -15,7 +15,7 @@ use super::shop::{WAIT_LIMIT, registry};
 #[tier(basic)]
 fn the_example_registers_can_be_drained_and_serves_after_sigterm() {
     run_scenario("http-instances-example", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
         let ports = cluster.ports[0];
         let port = scenario.reserve_port()?;
         let page = ManualPage::read("docs/sdk/axum.md")?;

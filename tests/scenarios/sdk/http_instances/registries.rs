@@ -6,8 +6,8 @@ use anyhow::{Context, Result, ensure};
 use orana::Application;
 use orana_api::drains::{EndDrain, GetDrain, StartDrain};
 use orana_api::services::ChangeInstance;
-use orana_tests::frontends::FrontendCluster;
 use orana_tests::protocol_clients::ProtocolClients;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
@@ -20,7 +20,7 @@ const SCHEMES: [&str; 4] = ["orana", "nacos", "eureka", "zookeeper"];
 #[tier(basic)]
 fn calls_follow_the_weights_a_drain_and_a_stop() {
     run_scenario("http-instances-calls", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[("drain-apply-other", "100ms")])?;
         let operator = ProtocolClients::new(cluster.ports[0])?;
         for scheme in SCHEMES {
             check_calls(&operator, scheme).context(scheme)?;
@@ -70,7 +70,7 @@ fn check_calls(operator: &ProtocolClients, scheme: &str) -> Result<()> {
 #[tier(basic)]
 fn callers_follow_a_weight_that_an_operator_changes() {
     run_scenario("http-instances-weights", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let operator = ProtocolClients::new(cluster.ports[0])?;
         let runtime = Runtime::new()?;
         let to_one = |weight| ChangeInstance {
@@ -109,7 +109,7 @@ fn callers_follow_a_weight_that_an_operator_changes() {
 #[tier(basic)]
 fn the_callers_of_each_registry_read_the_settings_of_each_other() {
     run_scenario("http-instances-settings", 0, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let runtime = Runtime::new()?;
         let mut shops = Vec::new();

@@ -15,7 +15,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use orana::instance::{InstanceServer, InstanceWatch, ServiceInstance};
 use orana::{Application, SetupError};
-use orana_tests::frontends::FrontendPorts;
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::scenario::eventually;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
@@ -89,7 +89,7 @@ impl AxumShop {
 }
 
 /// The address of one protocol adapter of a server.
-pub(super) fn registry(ports: FrontendPorts, scheme: &str) -> String {
+pub(super) fn registry(ports: ProtocolPorts, scheme: &str) -> String {
     match scheme {
         "orana" => format!("orana://127.0.0.1:{}", ports.http),
         "nacos" => format!("nacos://127.0.0.1:{}", ports.nacos),

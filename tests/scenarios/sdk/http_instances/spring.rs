@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use orana::Application;
 use orana_tests::dubbo::DubboApplication;
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{JavaProgram, TestScenario, run_scenario, tier};
 use tokio::runtime::Runtime;
 
@@ -70,7 +70,7 @@ fn rust_calls_spring_through_zookeeper() {
     );
 }
 
-fn spring<'s>(scenario: &'s TestScenario, ports: FrontendPorts, scheme: &str) -> DubboApplication<'s> {
+fn spring<'s>(scenario: &'s TestScenario, ports: ProtocolPorts, scheme: &str) -> DubboApplication<'s> {
     let application = DubboApplication::from_program(scenario, &SPRING, registry(ports, scheme));
     SHORT_INTERVALS
         .into_iter()
@@ -80,7 +80,7 @@ fn spring<'s>(scenario: &'s TestScenario, ports: FrontendPorts, scheme: &str) ->
 /// One instance registers as Spring would, and one through `orana://`. The caller has no retries.
 fn spring_calls_axum(scheme: &str, use_weights: &str) {
     run_scenario(&format!("spring-calls-axum-{scheme}"), 1, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let runtime = Runtime::new()?;
         let native = Application::new("shop").registry(&registry(ports, scheme))?;
@@ -111,7 +111,7 @@ fn spring_calls_axum(scheme: &str, use_weights: &str) {
 
 fn rust_calls_spring(scheme: &str, weight_property: &str, zone_property: &str) {
     run_scenario(&format!("rust-calls-spring-{scheme}"), 2, |scenario| {
-        let cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let provider = spring(scenario, ports, scheme).argument("name=shop");
         let provider = provider.argument(format!("{zone_property}=east"));

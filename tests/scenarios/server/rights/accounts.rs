@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::{ConnectOptions, RawClient};
 use orana_tests::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
@@ -21,7 +21,7 @@ use super::client::RightsClient;
 use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
 
 #[tier(basic)]
-fn plain_logins_work_on_the_named_front_ends_only() {
+fn plain_logins_work_on_the_named_protocols_only() {
     run_scenario("rights-plain", 0, |scenario| {
         let mut fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
         let ports = fixture.ports;
@@ -36,7 +36,7 @@ fn plain_logins_work_on_the_named_front_ends_only() {
                 "{allowed}"
             );
             ensure!(fixture.root.grpc().is_ok() == (allowed == "nacos"), "{allowed}");
-            for (frontend, port, path) in [
+            for (protocol, port, path) in [
                 ("nacos", ports.nacos, "/nacos/v1/ns/instance/list?serviceName=a"),
                 ("eureka", ports.eureka, "/eureka/apps"),
                 ("http", ports.http, "/v1/services"),
@@ -44,8 +44,8 @@ fn plain_logins_work_on_the_named_front_ends_only() {
                 let (status, answer) = fixture.root.http(port).request(&format!("GET {path}"), "")?;
                 let is_refused = status == 403 && answer.to_string().contains("`plain-logins`");
                 ensure!(
-                    if frontend == allowed { status == 200 } else { is_refused },
-                    "{allowed}, {frontend}: {answer}"
+                    if protocol == allowed { status == 200 } else { is_refused },
+                    "{allowed}, {protocol}: {answer}"
                 );
             }
         }
@@ -87,7 +87,7 @@ fn the_sdk_logs_in_without_tls() {
 #[tier(basic)]
 fn the_anonymous_operator_ends_with_the_first_administrator() {
     run_scenario("rights-set-up", 0, |scenario| {
-        let mut cluster = FrontendCluster::start(scenario, 1, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let anonymous = RightsClient::without_password(cluster.ports[0]);
         let api = anonymous.api().with("If-None-Match: *");
         api.expect(201, "PUT /v1/configs/public/G/before", "text")?;

@@ -36,7 +36,7 @@ fn logins_backups_and_access_lists_are_audited_and_streamed() {
 
         let is_of_test = |entry: &Value| entry["subject"] != "root";
         let entries: Vec<_> = stream.filter_map(parse_entry).filter(is_of_test).take(7).collect();
-        let fields = ["action", "frontend", "user"];
+        let fields = ["action", "protocol", "user"];
         let describe = |entry: &Value| fields.map(|field| entry[field].as_str().unwrap_or("-")).join(", ");
         let found: Vec<_> = entries.iter().map(describe).collect();
         let expected = [

@@ -7,9 +7,9 @@ use anyhow::{Context, Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::FrontendPorts;
 use orana_tests::http;
 use orana_tests::nacos_connection::NacosConnection;
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::raw_client::RawClient;
 use orana_tests::requests::{self, NodeMode};
 use orana_wire::zookeeper::request::{AuthRequest, SetAclRequest};
@@ -22,22 +22,22 @@ pub(super) const ALL: i32 = 31;
 
 #[derive(Clone)]
 pub(super) struct RightsClient {
-    pub(super) ports: FrontendPorts,
+    pub(super) ports: ProtocolPorts,
     /// Name and password.
     login: Option<(String, String)>,
 }
 
 impl RightsClient {
-    pub(super) fn without_password(ports: FrontendPorts) -> RightsClient {
+    pub(super) fn without_password(ports: ProtocolPorts) -> RightsClient {
         RightsClient { ports, login: None }
     }
 
     /// A user with the usual password of the scenarios.
-    pub(super) fn user(ports: FrontendPorts, name: &str) -> RightsClient {
+    pub(super) fn user(ports: ProtocolPorts, name: &str) -> RightsClient {
         RightsClient::with_password(ports, name, PASSWORD)
     }
 
-    pub(super) fn with_password(ports: FrontendPorts, name: &str, password: &str) -> RightsClient {
+    pub(super) fn with_password(ports: ProtocolPorts, name: &str, password: &str) -> RightsClient {
         RightsClient {
             ports,
             login: Some((name.to_owned(), password.to_owned())),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use orana_tests::TestScenario;
 use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::frontends::{FrontendCluster, FrontendPorts};
+use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use serde_json::json;
 
@@ -24,21 +24,21 @@ pub(super) const REMOTE: [(&str, &str); 3] = [
 pub(super) const LONG_SESSIONS: (&str, &str) = ("max-session-timeout", "10m");
 
 pub(super) struct RightsFixture {
-    pub(super) cluster: FrontendCluster,
-    pub(super) ports: FrontendPorts,
+    pub(super) cluster: ProtocolCluster,
+    pub(super) ports: ProtocolPorts,
     /// The administrator.
     pub(super) root: RightsClient,
 }
 
 impl RightsFixture {
     pub(super) fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<RightsFixture> {
-        let cluster = FrontendCluster::start(scenario, 1, &[settings, &[LONG_SESSIONS]].concat())?;
+        let cluster = ProtocolCluster::start(scenario, 1, &[settings, &[LONG_SESSIONS]].concat())?;
         let ports = cluster.ports[0];
         RightsFixture::set_up(cluster, ports)
     }
 
     /// Creates the administrator through `ports`.
-    pub(super) fn set_up(mut cluster: FrontendCluster, ports: FrontendPorts) -> Result<RightsFixture> {
+    pub(super) fn set_up(mut cluster: ProtocolCluster, ports: ProtocolPorts) -> Result<RightsFixture> {
         let data = cluster.members.server(0).data();
         eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&data))?;
         Ok(RightsFixture {

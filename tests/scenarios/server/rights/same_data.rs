@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::frontends::FrontendCluster;
+use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{paths, run_scenario, tier};
@@ -229,7 +229,7 @@ fn grants_and_access_lists_hold_on_every_route_with_a_certificate() {
             &[("certificates", &of_server), ("anonymous", "none"), LONG_SESSIONS],
         ]
         .concat();
-        let cluster = FrontendCluster::start(scenario, 1, &settings)?;
+        let cluster = ProtocolCluster::start(scenario, 1, &settings)?;
         let server = cluster.ports[0];
         let bridge = |name| TlsBridge::start(scenario, server, &directory.join("clients").join(name));
         let of_root = bridge("root")?;

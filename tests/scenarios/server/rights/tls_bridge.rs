@@ -5,8 +5,8 @@ use std::path::Path;
 
 use anyhow::Result;
 use orana_tests::TestScenario;
-use orana_tests::frontends::FrontendPorts;
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
@@ -14,19 +14,19 @@ use tokio::runtime::{Builder, Runtime};
 /// Dropping it closes its ports and connections.
 pub(super) struct TlsBridge {
     /// The plain ports that lead to those of the server.
-    pub(super) ports: FrontendPorts,
+    pub(super) ports: ProtocolPorts,
     _runtime: Runtime,
 }
 
 impl TlsBridge {
     /// `certificates` is the directory of one client.
-    pub(super) fn start(scenario: &TestScenario, server: FrontendPorts, certificates: &Path) -> Result<TlsBridge> {
+    pub(super) fn start(scenario: &TestScenario, server: ProtocolPorts, certificates: &Path) -> Result<TlsBridge> {
         let tls = TlsClient::load(&TlsClientFiles {
             authority: Some(certificates.join("ca.pem")),
             certificate: Some(certificates.join("certificate.pem")),
             key: Some(certificates.join("key.pem")),
         })?;
-        let ports = FrontendPorts {
+        let ports = ProtocolPorts {
             zookeeper: scenario.reserve_port()?,
             dubbo: scenario.reserve_port()?,
             http: scenario.reserve_port()?,

@@ -186,7 +186,7 @@ pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), Co
         row([
             &listener_host(listener),
             &state.to_owned(),
-            &listener.frontend.to_string(),
+            &listener.protocol.to_string(),
             &listener.application,
             &listener.labels,
         ])

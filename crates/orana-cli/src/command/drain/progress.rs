@@ -86,7 +86,7 @@ fn verdict(status: &DrainStatus) -> String {
 }
 
 fn consumer_name(consumer: &MissingConsumer) -> String {
-    let mut name = format!("{} {}", consumer.frontend, consumer.client);
+    let mut name = format!("{} {}", consumer.protocol, consumer.client);
     if let Some(application) = &consumer.application {
         name = format!("{application} {name}");
     }

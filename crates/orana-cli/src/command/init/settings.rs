@@ -5,7 +5,7 @@ use super::plan::{ClusterPlan, is_ipv6, url_host};
 const TEMPLATE: &str = include_str!("orana.toml.template");
 
 /// The protocols of applications whose protocol has passwords.
-const APPLICATION_FRONTENDS: &str = "zookeeper,nacos,eureka";
+const APPLICATION_PROTOCOLS: &str = "zookeeper,nacos,eureka";
 
 /// The settings of `machine`, which is one of the members.
 pub(super) fn render(plan: &ClusterPlan, machine: &str) -> String {
@@ -17,12 +17,12 @@ pub(super) fn render(plan: &ClusterPlan, machine: &str) -> String {
     } else {
         plan.anonymous.join(",")
     };
-    let dubbo = if plan.anonymous.iter().any(|frontend| frontend == "dubbo") {
+    let dubbo = if plan.anonymous.iter().any(|protocol| protocol == "dubbo") {
         format!("{any}:9090")
     } else {
         "off".to_owned()
     };
-    let plain_logins = if plan.tls_logins { "none" } else { APPLICATION_FRONTENDS };
+    let plain_logins = if plan.tls_logins { "none" } else { APPLICATION_PROTOCOLS };
     let values = [
         ("{machine}", url_host(machine)),
         ("{any}", any.to_owned()),

@@ -367,7 +367,7 @@ impl Catalog {
     pub async fn commit(&self, author: Author<'_>, note: AuditNote, plan: ConfigPlan) -> Result<Zxid, CatalogError> {
         let subject = note.subject.clone();
         let is_routine =
-            matches!(author, Author::Client(caller) if caller.origin().frontend != orana_access::Frontend::Http);
+            matches!(author, Author::Client(caller) if caller.origin().protocol != orana_access::ProtocolKind::Http);
         let action = if plan.needs_audit || !is_routine {
             CommandAction::Audited(Box::new(AuditedChange { note, ..plan.change }))
         } else {

@@ -102,7 +102,7 @@ impl ConfigWatches {
         for config in configs {
             let watchers = config.watchers.lock();
             for listener in watchers.values().filter_map(|watcher| watcher.listener.as_deref()) {
-                let mut client = collector.http_client(listener.frontend, listener.address);
+                let mut client = collector.http_client(listener.protocol, listener.address);
                 client.describe(&listener.label);
                 client.follow(|| (FollowedSubject::Config(config.id.clone()), None));
             }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use ahash::RandomState;
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
@@ -58,7 +58,7 @@ pub struct FollowedEntry {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReportedClient {
     /// Its protocol.
-    pub frontend: Frontend,
+    pub protocol: ProtocolKind,
     /// Its connection; port 0 if it polls.
     pub address: SocketAddr,
     /// What it has said about itself.
@@ -96,7 +96,7 @@ pub struct ClientCollector<'s> {
     scope: &'s ClientScope,
     report: ClientReport,
     subject_positions: HashMap<FollowedSubject, usize, RandomState>,
-    client_positions: HashMap<(Frontend, SocketAddr), usize, RandomState>,
+    client_positions: HashMap<(ProtocolKind, SocketAddr), usize, RandomState>,
 }
 
 /// Adds facts to one client of a [`ClientCollector`].
@@ -114,12 +114,12 @@ impl<'s> ClientCollector<'s> {
     }
 
     /// The client with this connection, or with port 0 the pollers of a host. It is added if it is new.
-    pub fn client(&mut self, frontend: Frontend, address: SocketAddr) -> CollectedClient<'_> {
+    pub fn client(&mut self, protocol: ProtocolKind, address: SocketAddr) -> CollectedClient<'_> {
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
         let clients = &mut self.report.clients;
-        let position = *self.client_positions.entry((frontend, address)).or_insert_with(|| {
+        let position = *self.client_positions.entry((protocol, address)).or_insert_with(|| {
             clients.push(ReportedClient {
-                frontend,
+                protocol,
                 address,
                 label: ClientLabel::default(),
                 lease: None,
@@ -138,9 +138,13 @@ impl<'s> ClientCollector<'s> {
     }
 
     /// The client of an HTTP request. Only a stream of the API keeps its connection.
-    pub(crate) fn http_client(&mut self, frontend: Frontend, address: SocketAddr) -> CollectedClient<'_> {
-        let port = if frontend == Frontend::Http { address.port() } else { 0 };
-        self.client(frontend, SocketAddr::new(address.ip(), port))
+    pub(crate) fn http_client(&mut self, protocol: ProtocolKind, address: SocketAddr) -> CollectedClient<'_> {
+        let port = if protocol == ProtocolKind::Http {
+            address.port()
+        } else {
+            0
+        };
+        self.client(protocol, SocketAddr::new(address.ip(), port))
     }
 }
 
@@ -186,8 +190,8 @@ impl CollectedClient<'_> {
 
 impl ListReads {
     fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
-        for ((frontend, address), reads) in &self.clients.lock().by_client {
-            let mut client = collector.http_client(*frontend, *address);
+        for ((protocol, address), reads) in &self.clients.lock().by_client {
+            let mut client = collector.http_client(*protocol, *address);
             client.describe(&reads.label);
             for last in reads.lists.values() {
                 client.follow(|| {

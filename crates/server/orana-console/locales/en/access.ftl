@@ -25,7 +25,7 @@ message-check-endless-tokens = { $count ->
     [one] 1 token never expires.
    *[other] { $count } tokens never expire.
   }
-message-check-direct-writer = This client has written rules or configurations through its own protocol (<code>{ $frontend }</code>), without review.
+message-check-direct-writer = This client has written rules or configurations through its own protocol (<code>{ $protocol }</code>), without review.
 message-check-releases = Versions in use: { $versions }.
 message-check-development-mode = The server runs in development mode, without authentication.
 message-check-no-administrator = There is no administrator yet.

@@ -96,12 +96,12 @@ impl TimelineTemplate<'_> {
 
     fn author(&self, entry: &JournalEntry) -> Option<Sentence> {
         let name = entry.user.as_ref().or(entry.client.as_ref())?;
-        Some(match &entry.frontend {
-            Some(frontend) => self
+        Some(match &entry.protocol {
+            Some(protocol) => self
                 .request
                 .say("journal-by-via")
                 .with("name", name)
-                .markup("protocol", self.request.label("protocol", frontend)),
+                .markup("protocol", self.request.label("protocol", protocol)),
             None => self.request.say("journal-by").with("name", name),
         })
     }

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ahash::RandomState;
-use orana_access::{Caller, Frontend};
+use orana_access::{Caller, ProtocolKind};
 use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
 use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, Snapshot};
@@ -16,7 +16,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ClientProtocol, InstanceAddress, LeaseId};
 
 use super::subjects::{ResolvedSubject, SubjectResolver, service_use};
-use crate::inventory::{describe_frontend, may_read_details};
+use crate::inventory::{describe_protocol_kind, may_read_details};
 use crate::monitor::is_monitor_interface;
 use crate::search_words::SearchWords;
 
@@ -62,13 +62,13 @@ struct TableBuilder {
     by_lease: HashMap<LeaseId, usize, RandomState>,
 }
 
-fn kind_of_connection(frontend: Frontend, port: u16) -> ClientKind {
-    match frontend {
+fn kind_of_connection(protocol: ProtocolKind, port: u16) -> ClientKind {
+    match protocol {
         _ if port == 0 => ClientKind::Poll,
-        Frontend::ZooKeeper => ClientKind::Session,
-        Frontend::Nacos => ClientKind::Grpc,
-        Frontend::Dubbo => ClientKind::Connection,
-        Frontend::Eureka | Frontend::Http => ClientKind::Stream,
+        ProtocolKind::ZooKeeper => ClientKind::Session,
+        ProtocolKind::Nacos => ClientKind::Grpc,
+        ProtocolKind::Dubbo => ClientKind::Connection,
+        ProtocolKind::Eureka | ProtocolKind::Http => ClientKind::Stream,
     }
 }
 
@@ -163,11 +163,11 @@ impl TableBuilder {
         let subjects: Vec<Vec<Arc<ResolvedSubject>>> = report.subjects.iter().map(resolve).collect();
         for reported in report.clients {
             let key = ClientKey {
-                protocol: describe_frontend(reported.frontend),
+                protocol: describe_protocol_kind(reported.protocol),
                 host: reported.address.ip().to_string(),
                 port: reported.address.port(),
             };
-            let position = self.position(key, kind_of_connection(reported.frontend, reported.address.port()));
+            let position = self.position(key, kind_of_connection(reported.protocol, reported.address.port()));
             self.by_lease.extend(reported.lease.map(|lease| (lease, position)));
             let client = &mut self.clients[position];
             client.add_label(reported.label);

@@ -15,7 +15,7 @@ use super::DrainRecord;
 use super::outlook::proven_providers;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
-use crate::inventory::describe_frontend;
+use crate::inventory::describe_protocol_kind;
 use crate::{OperationResult, Operations};
 
 /// After this time, the clients of a member that does not answer have moved to another one. The slowest ones are
@@ -199,7 +199,7 @@ impl Operations {
                     .take(MAX_LISTED)
                     .map(|subscriber| MissingConsumer {
                         client: subscriber.address.ip().to_canonical().to_string(),
-                        frontend: describe_frontend(subscriber.frontend),
+                        protocol: describe_protocol_kind(subscriber.protocol),
                         application: application_of(&snapshot, drain, subscriber),
                         site: None,
                     }),
@@ -296,7 +296,7 @@ impl Operations {
 
 #[cfg(test)]
 mod tests {
-    use orana_access::Frontend;
+    use orana_access::ProtocolKind;
 
     use super::*;
 
@@ -312,7 +312,7 @@ mod tests {
     /// One client that has these revisions of the drained services.
     fn report(revisions: &[i64], silent_members: usize) -> SubscriberReport {
         let subscriber = |revision: &i64| Subscriber {
-            frontend: Frontend::Nacos,
+            protocol: ProtocolKind::Nacos,
             address: ([10, 0, 0, 1], 1).into(),
             label: Default::default(),
             revision: *revision,

@@ -24,7 +24,7 @@ use super::planned_change::PlannedChange;
 use super::versions::{describe_current, etag, text_of};
 use super::{describe_config_id, validation};
 use crate::audit::unless_empty;
-use crate::inventory::describe_frontend;
+use crate::inventory::describe_protocol_kind;
 use crate::masking::{find_added_mask, sees_secrets};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
@@ -237,7 +237,7 @@ fn describe_each(config: &Config, listeners: Vec<orana_catalog::ConfigListener>)
         let client = listener.client.as_ref();
         let audience = client.and_then(|client| config.release_for(client)?.audience);
         described.push(ConfigListener {
-            frontend: describe_frontend(listener.frontend),
+            protocol: describe_protocol_kind(listener.protocol),
             address: listener.address,
             reported_address: client.map(|client| client.address.clone()),
             labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
@@ -362,7 +362,7 @@ mod tests {
 
     fn listener(connection: &str, reported: &str) -> ConfigListener {
         ConfigListener {
-            frontend: orana_api::Protocol::Nacos,
+            protocol: orana_api::Protocol::Nacos,
             address: connection.parse().unwrap(),
             reported_address: Some(reported.to_owned()),
             labels: Vec::new(),

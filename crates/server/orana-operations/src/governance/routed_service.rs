@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana::explain::RegistrySnapshot;
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_catalog::{Service, Subscriber};
 use orana_core::{ServiceKey, ServiceUrl};
 use orana_state::InstanceAddress;
@@ -71,7 +71,7 @@ pub(crate) fn silent_consumers(service: &Service, subscribers: &[Arc<Subscriber>
     let mut names = BTreeSet::new();
     for consumer in service.consumers(subscribers) {
         if let (None, Some(subscriber)) = (consumer.registered, consumer.subscriber)
-            && subscriber.frontend == Frontend::Nacos
+            && subscriber.protocol == ProtocolKind::Nacos
         {
             names.insert(subscriber_name(subscriber));
         }

@@ -89,7 +89,7 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
         id: audit.map(|audit| audit.zxid.0.to_string()),
         action: audit.map(|audit| audit.note.action.clone()),
         user: audit.and_then(|audit| unless_empty(&audit.user)),
-        frontend: audit.and_then(|audit| unless_empty(&audit.frontend)),
+        protocol: audit.and_then(|audit| unless_empty(&audit.protocol)),
         client: audit.and_then(|audit| unless_empty(&audit.address)),
         reason: audit.and_then(|audit| unless_empty(&audit.note.reason)),
         change: None,

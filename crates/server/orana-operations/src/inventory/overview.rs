@@ -105,7 +105,7 @@ impl Operations {
                     .map(|entry| audit::describe(state, entry, &caller))
                     .collect(),
                 ports: ports
-                    .map(|port| (port.frontend.name().to_owned(), port.address.to_string()))
+                    .map(|port| (port.protocol.name().to_owned(), port.address.to_string()))
                     .collect(),
             })
         })

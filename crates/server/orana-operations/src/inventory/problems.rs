@@ -317,7 +317,7 @@ mod tests {
             service: "a.B".to_owned(),
             side,
             user: None,
-            frontend: None,
+            protocol: None,
             client: None,
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_api::processes::{Consumer, InstanceState, ListState, Process, Registration};
 use orana_api::{Protocol, Side};
 use orana_catalog::{Health, Instance, Service, SwitchCause};
@@ -10,13 +10,13 @@ use orana_state::ClientProtocol;
 
 use crate::masking::{MASK, is_secret_entry};
 
-pub(crate) fn describe_frontend(frontend: Frontend) -> Protocol {
-    match frontend {
-        Frontend::ZooKeeper => Protocol::ZooKeeper,
-        Frontend::Nacos => Protocol::Nacos,
-        Frontend::Eureka => Protocol::Eureka,
-        Frontend::Dubbo => Protocol::Dubbo,
-        Frontend::Http => Protocol::Http,
+pub(crate) fn describe_protocol_kind(protocol: ProtocolKind) -> Protocol {
+    match protocol {
+        ProtocolKind::ZooKeeper => Protocol::ZooKeeper,
+        ProtocolKind::Nacos => Protocol::Nacos,
+        ProtocolKind::Eureka => Protocol::Eureka,
+        ProtocolKind::Dubbo => Protocol::Dubbo,
+        ProtocolKind::Http => Protocol::Http,
     }
 }
 
@@ -149,7 +149,7 @@ pub(super) fn describe_consumer(service: &Service, consumer: orana_catalog::Cons
         started_at: None,
         lease: subscriber.lease.map(|lease| lease.to_string()),
         registered: false,
-        registered_through: describe_frontend(subscriber.frontend),
+        registered_through: describe_protocol_kind(subscriber.protocol),
         list,
     })
 }

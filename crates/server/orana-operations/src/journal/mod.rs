@@ -43,7 +43,7 @@ pub(crate) fn describe(entry: &StoredEvent<String>) -> JournalEntry {
         ChangeOrigin::Provisional => (EventOrigin::Provisional, entry.client.clone()),
         ChangeOrigin::OtherSite => (EventOrigin::OtherSite, Default::default()),
     };
-    let [user, frontend, client] = author.map(|text| Some(text).filter(|text| !text.is_empty()));
+    let [user, protocol, client] = author.map(|text| Some(text).filter(|text| !text.is_empty()));
     JournalEntry {
         revision: entry.revision,
         at: entry.at,
@@ -58,7 +58,7 @@ pub(crate) fn describe(entry: &StoredEvent<String>) -> JournalEntry {
             Side::Provider
         },
         user,
-        frontend,
+        protocol,
         client,
     }
 }

@@ -82,7 +82,7 @@ mod tests {
             zxid: Zxid(1),
             at: 0,
             user: String::new(),
-            frontend: String::new(),
+            protocol: String::new(),
             address: String::new(),
             session: None,
             note: AuditNote {

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use axum::http::{HeaderMap, HeaderName, header};
 use ipnet::IpNet;
-use orana_access::{ClientOrigin, Frontend};
+use orana_access::{ClientOrigin, ProtocolKind};
 use orana_wire::proxy::ProxyHeader;
 
 /// The way on which a connection or a request has come.
@@ -35,9 +35,9 @@ pub(super) struct TrustedProxies(pub(super) Vec<IpNet>);
 
 impl ClientRoute {
     /// The origin for the access control.
-    pub(crate) fn origin(self, frontend: Frontend) -> ClientOrigin {
+    pub(crate) fn origin(self, protocol: ProtocolKind) -> ClientOrigin {
         ClientOrigin {
-            frontend,
+            protocol,
             address: self.client.ip(),
             is_loopback_port: self.is_loopback_port && !self.is_forwarded,
             is_encrypted: self.is_encrypted,

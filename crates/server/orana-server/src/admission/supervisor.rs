@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, Request};
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
-use orana_access::{AccessControl, Frontend};
+use orana_access::{AccessControl, ProtocolKind};
 use orana_core::BoxFuture;
 use orana_rpc::dubbo::ConnectionServer;
 use orana_rpc::supervision::{BufferClaim, CallPermit, ConnectionSupervisor, MessageDirection};
@@ -57,7 +57,7 @@ impl RpcSupervisor {
             let route = client.route();
             let supervisor = RpcSupervisor {
                 client,
-                has_role: access.anonymous(route.origin(Frontend::Dubbo)).role().is_some(),
+                has_role: access.anonymous(route.origin(ProtocolKind::Dubbo)).role().is_some(),
                 plain: None,
             };
             server.serve_dubbo(stream, route.client, Arc::new(supervisor))

@@ -3,19 +3,19 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_member::StartProgress;
 use orana_tls::TlsIdentity;
 use tokio::sync::watch;
 
 use crate::config::{ServerConfig, TlsMode, is_loopback};
-use crate::frontend::{api, eureka, nacos};
 use crate::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
+use crate::protocol::{api, eureka, nacos};
 
 /// An open port.
 pub(super) struct HttpPort {
     /// The protocol adapter whose setting names the address.
-    pub(super) frontend: Frontend,
+    pub(super) protocol: ProtocolKind,
     pub(super) address: SocketAddr,
     /// Whether the port serves the console and the HTTP API, along with the Nacos and Eureka paths.
     pub(super) has_console: bool,
@@ -25,44 +25,44 @@ pub(super) struct HttpPort {
 
 impl HttpPort {
     pub(super) fn new(
-        frontend: Frontend,
+        protocol_kind: ProtocolKind,
         address: SocketAddr,
         config: &ServerConfig,
         identity: Option<Arc<TlsIdentity>>,
         starting: watch::Receiver<StartProgress>,
         stopping: watch::Receiver<bool>,
     ) -> HttpPort {
-        let has_console = match frontend {
-            Frontend::Nacos => config.dev || config.console_on_nacos_port,
-            other => other == Frontend::Http,
+        let has_console = match protocol_kind {
+            ProtocolKind::Nacos => config.dev || config.console_on_nacos_port,
+            other => other == ProtocolKind::Http,
         };
-        let protocols = match frontend {
-            Frontend::Nacos if !has_console => vec![&nacos::PROTOCOL],
-            Frontend::Eureka => vec![&eureka::PROTOCOL],
+        let protocols = match protocol_kind {
+            ProtocolKind::Nacos if !has_console => vec![&nacos::PROTOCOL],
+            ProtocolKind::Eureka => vec![&eureka::PROTOCOL],
             _ => vec![&nacos::PROTOCOL, &eureka::PROTOCOL, &api::PROTOCOL],
         };
-        let prefix = match frontend {
-            Frontend::Http => PathPrefix(config.http_prefix.as_str().into()),
+        let prefix = match protocol_kind {
+            ProtocolKind::Http => PathPrefix(config.http_prefix.as_str().into()),
             _ => PathPrefix::default(),
         };
         let anonymous = config.anonymous_policy();
         let is_open = is_loopback(address)
             || protocols
                 .iter()
-                .any(|protocol| anonymous.role(protocol.frontend, false).is_some());
+                .any(|protocol| anonymous.role(protocol.kind, false).is_some());
         let site = Arc::new(HttpSite {
             protocols,
             guard: RequestGuard::new(is_open, config.host_names.clone(), identity),
             prefix,
             grpc: OnceLock::new(),
             nacos_context_path: NacosContextPath::new(&config.nacos_context_path)
-                .filter(|_| frontend == Frontend::Nacos),
+                .filter(|_| protocol_kind == ProtocolKind::Nacos),
             routes: OnceLock::new(),
             starting,
             stopping,
         });
         HttpPort {
-            frontend,
+            protocol: protocol_kind,
             address,
             has_console,
             requires_tls: config.http_tls == TlsMode::Required,
@@ -78,7 +78,7 @@ impl HttpPort {
         } else {
             self.address.to_string()
         };
-        let path = if self.frontend == Frontend::Nacos {
+        let path = if self.protocol == ProtocolKind::Nacos {
             "/nacos"
         } else {
             "/"
@@ -86,8 +86,8 @@ impl HttpPort {
         self.has_console.then(|| format!("{scheme}://{authority}{path}"))
     }
 
-    pub(super) fn address_of(ports: &[HttpPort], frontend: Frontend) -> Option<SocketAddr> {
-        let port = ports.iter().find(|port| port.frontend == frontend)?;
+    pub(super) fn address_of(ports: &[HttpPort], protocol: ProtocolKind) -> Option<SocketAddr> {
+        let port = ports.iter().find(|port| port.protocol == protocol)?;
         Some(port.address)
     }
 }
@@ -105,14 +105,24 @@ mod tests {
             (header::HOST, HeaderValue::from_static("evil.example.com")),
             (header::USER_AGENT, HeaderValue::from_static("Mozilla/5.0")),
         ]);
-        let all = [Frontend::Http, Frontend::Nacos, Frontend::Eureka];
-        let cases: [(&str, &str, &str, &[Frontend]); 7] = [
+        let all = [ProtocolKind::Http, ProtocolKind::Nacos, ProtocolKind::Eureka];
+        let cases: [(&str, &str, &str, &[ProtocolKind]); 7] = [
             ("127.0.0.1:1", "anonymous", "loopback", &all),
             ("[::1]:1", "anonymous", "loopback", &all),
             ("[::ffff:127.0.0.1]:1", "anonymous", "loopback", &all),
             ("0.0.0.0:1", "dev", "true", &all),
-            ("0.0.0.0:1", "anonymous", "nacos", &[Frontend::Http, Frontend::Nacos]),
-            ("10.0.0.5:1", "anonymous", "eureka", &[Frontend::Http, Frontend::Eureka]),
+            (
+                "0.0.0.0:1",
+                "anonymous",
+                "nacos",
+                &[ProtocolKind::Http, ProtocolKind::Nacos],
+            ),
+            (
+                "10.0.0.5:1",
+                "anonymous",
+                "eureka",
+                &[ProtocolKind::Http, ProtocolKind::Eureka],
+            ),
             ("0.0.0.0:1", "anonymous", "loopback", &[]),
         ];
         for (address, key, value, protected) in cases {
@@ -121,15 +131,15 @@ mod tests {
                 ..ConfigSources::default()
             };
             let config = ServerConfig::load(&sources).unwrap().config;
-            for frontend in all {
+            for protocol in all {
                 let (_, starting) = watch::channel(StartProgress::default());
                 let (_, stopping) = watch::channel(false);
-                let port = HttpPort::new(frontend, address.parse().unwrap(), &config, None, starting, stopping);
+                let port = HttpPort::new(protocol, address.parse().unwrap(), &config, None, starting, stopping);
                 let is_rejected = port.site.guard.check(&rebound).is_err();
                 assert_eq!(
                     is_rejected,
-                    protected.contains(&frontend),
-                    "{frontend:?} at {address}, {key}={value}"
+                    protected.contains(&protocol),
+                    "{protocol:?} at {address}, {key}={value}"
                 );
             }
         }

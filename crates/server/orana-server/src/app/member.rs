@@ -15,8 +15,8 @@ use tokio::sync::watch;
 use super::ServerError;
 use super::ports::{ACCEPT_BACKLOG, bind, bind_socket};
 use crate::config::ServerConfig;
-use crate::frontend::{eureka, nacos};
 use crate::peer_transport::{TlsPeerListener, TlsTransport};
+use crate::protocol::{eureka, nacos};
 
 /// The thread for the engine of a cluster and its peer connections. Heartbeats must not wait behind the
 /// requests of clients. A cluster of one has no heartbeats, and no such thread.

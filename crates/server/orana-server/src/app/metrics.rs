@@ -17,13 +17,13 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
-use super::frontends::ConnectedFrontends;
+use super::adapters::ConnectedAdapters;
 use crate::admission::{Admission, PortKind};
-use crate::frontend::dubbo;
+use crate::protocol::dubbo;
 
 /// Blocks, because it counts all instances and clients.
 pub(super) fn render(
-    server: &ConnectedFrontends,
+    server: &ConnectedAdapters,
     catalog: &Catalog,
     access: &AccessControl,
     links: &[SiteLink],
@@ -135,7 +135,7 @@ pub(super) fn render(
         .seconds("zookeeper_latency_highest", highest as f64 / 1000.0);
     page.add_dubbo(&server.dubbo);
     page.add_admission(&server.admission);
-    page.add_frontends(server, access);
+    page.add_protocols(server, access);
     page.add_clients(catalog);
     page.add_inventory(catalog);
     page.add_sites(links);
@@ -222,16 +222,16 @@ impl MetricsPage<'_> {
             .gauge("client_unread_bytes", usage.unsent_bytes as u64);
     }
 
-    fn add_dubbo(&mut self, frontend: &dubbo::DubboFrontend) {
-        let counts = &frontend.stats;
+    fn add_dubbo(&mut self, adapter: &dubbo::DubboAdapter) {
+        let counts = &adapter.stats;
         self.about("Open connections to the `dubbo://` registry that have sent a request")
-            .gauge("dubbo_connections", frontend.session_count() as u64);
+            .gauge("dubbo_connections", adapter.session_count() as u64);
         self.about("URLs that are registered through `dubbo://`")
             .gauge("dubbo_registrations", counts.registrations.load(Relaxed));
         self.about("Subscriptions through `dubbo://`")
             .gauge("dubbo_subscriptions", counts.subscriptions.load(Relaxed));
         self.about("Distinct queries of the subscriptions through `dubbo://`")
-            .gauge("dubbo_questions", frontend.publisher.query_count() as u64);
+            .gauge("dubbo_questions", adapter.publisher.query_count() as u64);
         self.about("Requests to the `dubbo://` registry")
             .counter("dubbo_requests", &counts.requests);
         self.about("Requests to the `dubbo://` registry that got an error")

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_tls::{TlsIdentity, TlsPolicy};
 use tokio::net::TcpSocket;
 
@@ -14,7 +14,7 @@ use super::ServerError;
 use super::certificates::tls_policy;
 use crate::admission::{Admission, ClientListener, PortKind};
 use crate::config::{GrpcAddress, ServerConfig};
-use crate::frontend::nacos;
+use crate::protocol::nacos;
 
 /// Time to wait for addresses that are in use. The system frees the addresses of a killed process only when
 /// the process has ended, which takes a second if it has much memory and many connections.
@@ -26,7 +26,7 @@ pub(super) const ACCEPT_BACKLOG: u32 = 4096;
 
 /// The ports for clients that are enabled.
 pub(super) struct BoundPorts {
-    pub(super) http: Vec<(Frontend, ClientListener)>,
+    pub(super) http: Vec<(ProtocolKind, ClientListener)>,
     pub(super) reserved: ReservedPorts,
 }
 
@@ -75,15 +75,15 @@ impl BoundPorts {
             .listen_as("nacos-console", PortKind::Http, config.nacos_console)
             .await?;
         let http = [
-            (Frontend::Http, api),
-            (Frontend::Nacos, nacos),
-            (Frontend::Eureka, eureka),
-            (Frontend::Http, console),
+            (ProtocolKind::Http, api),
+            (ProtocolKind::Nacos, nacos),
+            (ProtocolKind::Eureka, eureka),
+            (ProtocolKind::Http, console),
         ];
         Ok(BoundPorts {
             http: http
                 .into_iter()
-                .filter_map(|(frontend, port)| Some((frontend, port?)))
+                .filter_map(|(protocol, port)| Some((protocol, port?)))
                 .collect(),
             reserved: ReservedPorts {
                 zookeeper,

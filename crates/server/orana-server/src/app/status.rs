@@ -5,14 +5,14 @@ use std::sync::atomic::Ordering::Relaxed;
 use orana_api::status::{ClusterStatus, DiskStatus, DubboStatus, LogStatus, MemoryStatus, ServerStatus, WatchStatus};
 use orana_operations::describe_provisional;
 
-use super::frontends::ConnectedFrontends;
+use super::adapters::ConnectedAdapters;
 
-pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
-    let member = &frontends.member;
+pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
+    let member = &adapters.member;
     let status = member.status();
     let census = member.state_stats();
     let watches = member.watch_stats();
-    let dubbo = &frontends.dubbo;
+    let dubbo = &adapters.dubbo;
     ServerStatus {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         role: status.role.to_owned(),
@@ -40,8 +40,8 @@ pub(super) fn read(frontends: &ConnectedFrontends) -> ServerStatus {
             paths: watches.paths,
             watches: watches.watches,
         },
-        connections: frontends.zookeeper.connection_count(),
-        zookeeper: frontends.zookeeper.port.get().cloned(),
+        connections: adapters.zookeeper.connection_count(),
+        zookeeper: adapters.zookeeper.port.get().cloned(),
         dubbo: DubboStatus {
             connections: dubbo.session_count(),
             registrations: dubbo.stats.registrations.load(Relaxed),

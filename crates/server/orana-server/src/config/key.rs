@@ -45,8 +45,8 @@ pub(super) enum SettingField {
     LogLevel(Field<LevelFilter>),
     LogFormat(Field<LogFormat>),
     HostNames(Field<Vec<String>>),
-    Frontends(Field<Option<Vec<orana_access::Frontend>>>),
-    LoginFrontends(Field<Vec<orana_access::Frontend>>),
+    Protocols(Field<Option<Vec<orana_access::ProtocolKind>>>),
+    LoginProtocols(Field<Vec<orana_access::ProtocolKind>>),
     HttpUrl(Field<Option<String>>),
     SiteName(Field<Option<String>>),
     PeerAddresses(Field<Vec<String>>),
@@ -99,7 +99,7 @@ impl SettingKey {
             SettingField::ClientAuthentication(_) => "off|required",
             SettingField::PeerAddresses(_) => "HOST:PORT,…",
             SettingField::PeerAddress(_) => "HOST:PORT",
-            SettingField::Frontends(_) | SettingField::LoginFrontends(_) => "FRONTEND,…",
+            SettingField::Protocols(_) | SettingField::LoginProtocols(_) => "PROTOCOL,…",
             SettingField::HttpUrl(_) => "URL",
             SettingField::SiteName(_) => "NAME",
             SettingField::Flag(_) => "true|false",
@@ -134,8 +134,8 @@ impl SettingKey {
             SettingField::Switch(field) => *field(config) = parse_word(text, SWITCH_WORDS)?,
             SettingField::LogLevel(field) => *field(config) = parse_word(text, LOG_LEVELS)?,
             SettingField::LogFormat(field) => *field(config) = parse_word(text, LOG_FORMATS)?,
-            SettingField::Frontends(field) => *field(config) = parse_frontends(text)?,
-            SettingField::LoginFrontends(field) => *field(config) = parse_login_frontends(text)?,
+            SettingField::Protocols(field) => *field(config) = parse_protocols(text)?,
+            SettingField::LoginProtocols(field) => *field(config) = parse_login_protocols(text)?,
             SettingField::HttpUrl(_) if !text.is_empty() && !text.starts_with("http://") => {
                 return Err("a URL such as `http://prometheus:9090`".to_owned());
             }
@@ -184,15 +184,15 @@ impl SettingKey {
             SettingField::HostNames(field) | SettingField::PeerAddresses(field) | SettingField::Recipients(field) => {
                 field(config).join(",")
             }
-            SettingField::LoginFrontends(field) => {
-                Vec::from_iter(field(config).iter().map(|frontend| frontend.name())).join(",")
+            SettingField::LoginProtocols(field) => {
+                Vec::from_iter(field(config).iter().map(|protocol| protocol.name())).join(",")
             }
-            SettingField::Frontends(field) => match field(config).as_deref() {
+            SettingField::Protocols(field) => match field(config).as_deref() {
                 None => "loopback".to_owned(),
                 Some([]) => "none".to_owned(),
                 Some(named) => named
                     .iter()
-                    .map(|frontend| frontend.name())
+                    .map(|protocol| protocol.name())
                     .collect::<Vec<_>>()
                     .join(","),
             },
@@ -388,13 +388,13 @@ pub const KEYS: &[SettingKey] = &[
         name: "anonymous",
         doc: "Protocols that serve clients without a user: any of zookeeper,nacos,eureka,dubbo,http, or none, \
          or loopback for those on a loopback address",
-        field: SettingField::Frontends(|c| &mut c.anonymous),
+        field: SettingField::Protocols(|c| &mut c.anonymous),
     },
     SettingKey {
         name: "plain-logins",
         doc: "Protocols that accept passwords and tokens from other hosts without TLS: any of \
          zookeeper,nacos,eureka,http",
-        field: SettingField::LoginFrontends(|c| &mut c.plain_logins),
+        field: SettingField::LoginProtocols(|c| &mut c.plain_logins),
     },
     SettingKey {
         name: "first-administrator-password-file",

@@ -340,11 +340,11 @@ fn tls_needs_certificates_and_required_client_certificates_need_tls() {
     );
     let authenticated = [&encrypted[..], &[required]].concat();
     let config = ServerConfig::load(&sources(&authenticated)).expect("valid").config;
-    assert_eq!(config.anonymous_policy().elsewhere, [Frontend::ZooKeeper]);
+    assert_eq!(config.anonymous_policy().elsewhere, [ProtocolKind::ZooKeeper]);
 }
 
 #[test]
-fn the_dubbo_front_end_is_off_by_default() {
+fn the_dubbo_protocol_is_off_by_default() {
     assert_eq!(ServerConfig::default().dubbo, None);
     let mut sources = flag("dubbo", "127.0.0.1:9090");
     for key in ["zookeeper", "http"] {

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use orana_access::Frontend;
+use orana_access::ProtocolKind;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -310,16 +310,16 @@ fn check_limits<T: PartialOrd + Copy>(
 }
 
 /// Parses a list of the protocol adapters that have passwords.
-pub(super) fn parse_login_frontends(text: &str) -> Result<Vec<Frontend>, String> {
-    match parse_frontends(text) {
-        Ok(Some(named)) if !named.contains(&Frontend::Dubbo) => Ok(named),
+pub(super) fn parse_login_protocols(text: &str) -> Result<Vec<ProtocolKind>, String> {
+    match parse_protocols(text) {
+        Ok(Some(named)) if !named.contains(&ProtocolKind::Dubbo) => Ok(named),
         _ => Err("a list of `zookeeper`, `nacos`, `eureka`, `http`, or `none`".to_owned()),
     }
 }
 
 /// `None` for `loopback`, which stands for the protocol adapters on a loopback address.
-pub(super) fn parse_frontends(text: &str) -> Result<Option<Vec<Frontend>>, String> {
-    let names = Frontend::ALL.map(|frontend| (frontend.name(), frontend));
+pub(super) fn parse_protocols(text: &str) -> Result<Option<Vec<ProtocolKind>>, String> {
+    let names = ProtocolKind::ALL.map(|protocol| (protocol.name(), protocol));
     match text {
         "loopback" => Ok(None),
         "" | "none" | "off" => Ok(Some(Vec::new())),

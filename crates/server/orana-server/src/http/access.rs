@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, header};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, Frontend, SITE_KEY_PREFIX};
+use orana_access::{AccessControl, AccessDenied, Caller, ClientOrigin, Credentials, ProtocolKind, SITE_KEY_PREFIX};
 use orana_api::site_offer::SITE_KEY_PATHS;
 
 use super::request_body::peek_body;
@@ -26,13 +26,13 @@ fn is_of_site(method: &Method, path: &str) -> bool {
 /// Finds the credentials of a request. If they can only be in a Nacos form, the body is buffered, and `on_buffered`
 /// is called with its size in bytes as it grows.
 pub(super) async fn find_credentials(
-    frontend: Frontend,
+    protocol: ProtocolKind,
     required: PathAccess,
     request: &mut Request,
     on_buffered: impl FnMut(usize),
 ) -> Result<Option<Credentials>, ApiError> {
     let in_header = authorization(request.headers());
-    if frontend != Frontend::Nacos {
+    if protocol != ProtocolKind::Nacos {
         return Ok(in_header);
     }
     let mut found = NacosCredentials::from_head(request);
@@ -83,7 +83,7 @@ pub(super) async fn admit(
         method, uri, headers, ..
     } = head;
     let path = uri.path();
-    let frontend = origin.frontend;
+    let protocol = origin.protocol;
     let mut caller = None;
     if let Some(credentials) = credentials {
         let authenticated = match credentials {
@@ -98,7 +98,7 @@ pub(super) async fn admit(
             // An old token must not prevent a new login.
             Err(_) => {}
         }
-    } else if frontend == Frontend::Http
+    } else if protocol == ProtocolKind::Http
         && let Some(ticket) = session_cookie(headers, origin.is_encrypted)
         && let Ok(known) = access.authenticate(origin, Credentials::Bearer(ticket)).await
     {

@@ -62,7 +62,7 @@ impl ConnectionHandler {
             }
         };
         if let (Some(protocol), Some(routes)) = (counted, self.site.routes.get()) {
-            routes.traffic.record(protocol.frontend, response.status());
+            routes.traffic.record(protocol.kind, response.status());
         }
         self.site.prefix.add_to(response.headers_mut());
         if is_browser {
@@ -111,7 +111,7 @@ impl ConnectionHandler {
             Ok(routes) => routes,
             Err(reason) => return (protocol.answer_when_down)(uri.path(), &reason),
         };
-        let origin = route.origin(protocol.frontend);
+        let origin = route.origin(protocol.kind);
         // Behind a proxy, the browser may use TLS already.
         let could_use_tls = routes.offers_tls && !route.is_forwarded;
         if could_use_tls
@@ -124,7 +124,7 @@ impl ConnectionHandler {
         let certificate = self.certificate_name.as_deref();
         let only_reads = (protocol.only_reads)(method, uri.path());
         let mut buffered = self.client.claim_received();
-        let found = access::find_credentials(protocol.frontend, required, &mut request, |bytes| {
+        let found = access::find_credentials(protocol.kind, required, &mut request, |bytes| {
             // On an open port, the smaller budget for clients without a login does not apply.
             if !self.client.is_logged_in() && routes.access.anonymous(origin).role().is_some() {
                 self.client.note_login();

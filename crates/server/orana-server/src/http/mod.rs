@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
-use orana_access::{AccessControl, AccessDenied, Frontend, Role};
+use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_member::{MemberHandle, StartProgress};
 use orana_rpc::dubbo::ConnectionServer;
 use tokio::sync::watch;
@@ -44,7 +44,7 @@ pub(crate) use session_cookie::{session_ticket, set_session_cookie};
 
 /// What an HTTP port must know of a protocol adapter before a request reaches its routes.
 pub(crate) struct HttpProtocol {
-    pub(crate) frontend: Frontend,
+    pub(crate) kind: ProtocolKind,
     /// The beginning of its paths.
     pub(crate) prefix: &'static str,
     /// Whether a path with a slash at its end is the same as that without.

@@ -12,7 +12,7 @@ use crate::{Message, Protocol};
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigListener {
     /// Its protocol.
-    pub frontend: Protocol,
+    pub protocol: Protocol,
     /// Its connection.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: SocketAddr,

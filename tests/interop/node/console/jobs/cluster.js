@@ -19,8 +19,8 @@ module.exports = {
     const shown = operator.main.locator('.member dt:text-is("Clients") + dd');
     await shop.eventually(async () => {
       let clients = 0;
-      for (const frontend of ['zookeeper', 'nacos', 'eureka', 'dubbo', 'http']) {
-        clients += await metric(shop, `orana_frontend_clients{frontend="${frontend}"}`);
+      for (const protocol of ['zookeeper', 'nacos', 'eureka', 'dubbo', 'http']) {
+        clients += await metric(shop, `orana_protocol_clients{protocol="${protocol}"}`);
       }
       await operator.page.reload();
       assert.equal(Number(await shown.innerText()), clients);

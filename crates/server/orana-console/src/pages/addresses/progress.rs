@@ -178,7 +178,7 @@ impl DrainsTemplate<'_> {
                 };
                 sentence
                     .with("name", name.trim())
-                    .markup("protocol", request.label("protocol", consumer.frontend))
+                    .markup("protocol", request.label("protocol", consumer.protocol))
             };
             let names = Html::join(status.consumers.missing.iter().map(name), ", ");
             warnings.push(request.say("drains-waiting-for").markup("consumers", names));

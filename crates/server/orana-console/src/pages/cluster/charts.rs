@@ -102,10 +102,10 @@ impl ChartMaker<'_> {
     fn clients(&self, request: &PageRequest) -> LineChart {
         let total = |sample: &MetricSample| Some(sample.clients.values().sum::<usize>() as f64);
         let mut chart = self.single(request.say("section-clients"), ChartUnit::Count, total);
-        let lines = CLIENT_LINES.into_iter().map(|(frontend, class)| ChartLine {
-            label: request.label("protocol", frontend).html(),
+        let lines = CLIENT_LINES.into_iter().map(|(protocol, class)| ChartLine {
+            label: request.label("protocol", protocol).html(),
             class,
-            points: self.points(|sample| sample.clients.get(frontend).map(|count| *count as f64)),
+            points: self.points(|sample| sample.clients.get(protocol).map(|count| *count as f64)),
         });
         let lines: Vec<ChartLine> = lines
             .filter(|line| line.points.iter().any(|(_, count)| *count > 0.0))

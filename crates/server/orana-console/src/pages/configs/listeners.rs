@@ -35,7 +35,7 @@ fn connection_host(listener: &ConfigListener) -> String {
 }
 
 pub(in crate::pages) fn connection_of(request: &PageRequest, listener: &ConfigListener) -> Sentence {
-    match listener.frontend {
+    match listener.protocol {
         // A client that polls uses many connections, so it has no port.
         Protocol::Nacos if listener.address.port() == 0 => request.say("configs-long-poll"),
         Protocol::Nacos => request.say("configs-grpc"),

@@ -13,22 +13,22 @@ use crate::ui;
 const CLIENTS: [ClientKind; 4] = [
     ClientKind {
         name: "Dubbo",
-        frontend: "zookeeper",
+        protocol: "zookeeper",
         setting: "# application.yaml\ndubbo:\n  registry:\n    address: zookeeper://ADDRESS",
     },
     ClientKind {
         name: "Spring Cloud Alibaba",
-        frontend: "nacos",
+        protocol: "nacos",
         setting: "# application.yaml\nspring:\n  cloud.nacos:\n    server-addr: ADDRESS",
     },
     ClientKind {
         name: "Spring Cloud Eureka",
-        frontend: "eureka",
+        protocol: "eureka",
         setting: "# application.yaml\neureka:\n  client.service-url:\n    defaultZone: http://ADDRESS/eureka",
     },
     ClientKind {
         name: "curl",
-        frontend: "http",
+        protocol: "http",
         setting: "curl ORIGIN/v1/instances -H 'Content-Type: application/json' \\\n  \
                   -d '{\"service\": \"shop\", \"address\": \"127.0.0.1:8080\", \"ttl\": \"5m\"}'",
     },
@@ -36,7 +36,7 @@ const CLIENTS: [ClientKind; 4] = [
 
 struct ClientKind {
     name: &'static str,
-    frontend: &'static str,
+    protocol: &'static str,
     setting: &'static str,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn applies(request: &PageRequest, overview: &Overview) -> bool {
 
 pub(super) fn show(request: &PageRequest, overview: &Overview) -> PageResult {
     let example = |kind: &'static ClientKind| {
-        let bound = overview.ports.get(kind.frontend);
+        let bound = overview.ports.get(kind.protocol);
         let address = bound.map(|bound| reachable_address(bound, &request.origin));
         let setting = kind.setting.replace("ADDRESS", address.as_deref().unwrap_or_default());
         ClientExample {

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use orana_access::{AccessControl, Frontend};
+use orana_access::{AccessControl, ProtocolKind};
 use orana_catalog::{Catalog, ClientScope, ConfigId, Health};
 use orana_member::{DurationCounts, MemberHandle, unix_ms};
 use prometheus_client::encoding::EncodeMetric;
@@ -14,7 +14,7 @@ use rustix::process::{Resource, getrlimit};
 
 use super::labelled::{ConstHistogram, LabelledMetric};
 use super::{MetricEntry, MetricsPage};
-use crate::app::frontends::ConnectedFrontends;
+use crate::app::adapters::ConnectedAdapters;
 
 /// The values of the label `health`: the states of an instance in the API.
 const HEALTH_LABELS: [&str; 6] = ["up", "starting", "suspect", "unhealthy", "switched_off", "drained"];
@@ -35,10 +35,12 @@ fn count(value: usize) -> ConstGauge<u64> {
     ConstGauge::new(value as u64)
 }
 
-fn by_frontend<M: EncodeMetric + TypedMetric>(read: impl Fn(Frontend) -> M) -> LabelledMetric<M> {
+fn by_protocol<M: EncodeMetric + TypedMetric>(read: impl Fn(ProtocolKind) -> M) -> LabelledMetric<M> {
     LabelledMetric {
-        label: "frontend",
-        series: Frontend::ALL.map(|frontend| (frontend.name(), read(frontend))).into(),
+        label: "protocol",
+        series: ProtocolKind::ALL
+            .map(|protocol| (protocol.name(), read(protocol)))
+            .into(),
     }
 }
 
@@ -80,42 +82,42 @@ impl MetricsPage<'_> {
             .metric("build_info", version);
     }
 
-    pub(super) fn add_frontends(&mut self, server: &ConnectedFrontends, access: &AccessControl) {
-        let connections = by_frontend(|frontend| count(server.connections(frontend)));
+    pub(super) fn add_protocols(&mut self, server: &ConnectedAdapters, access: &AccessControl) {
+        let connections = by_protocol(|protocol| count(server.connections(protocol)));
         self.about("Open connections on the ports of a protocol. All on the HTTP port count for `http`")
-            .metric("frontend_connections", connections);
-        let requests = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).requests));
+            .metric("protocol_connections", connections);
+        let requests = by_protocol(|protocol| ConstCounter::new(server.traffic(protocol).requests));
         self.about("Requests from clients, on any port. Probes and `/metrics` are excluded")
-            .metric("frontend_requests", requests);
-        let errors = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).errors));
+            .metric("protocol_requests", requests);
+        let errors = by_protocol(|protocol| ConstCounter::new(server.traffic(protocol).errors));
         self.about(
             "Requests that were rejected or have failed. A missing subject or a failed condition is not an error",
         )
-        .metric("frontend_errors", errors);
-        let pushes = by_frontend(|frontend| ConstCounter::new(server.traffic(frontend).pushes));
+        .metric("protocol_errors", errors);
+        let pushes = by_protocol(|protocol| ConstCounter::new(server.traffic(protocol).pushes));
         self.about("Watch events, lists and change notifications, also as responses to long polls. Eureka has none")
-            .metric("frontend_pushes", pushes);
-        let delays = by_frontend(|frontend| ConstHistogram(server.traffic(frontend).push_delays));
+            .metric("protocol_pushes", pushes);
+        let delays = by_protocol(|protocol| ConstHistogram(server.traffic(protocol).push_delays));
         self.about("Time from a change at this member to its push, with the wait for further changes")
-            .in_seconds("frontend_push_delay", delays);
-        let logins = by_frontend(|frontend| ConstCounter::new(access.failed_logins(frontend)));
+            .in_seconds("protocol_push_delay", delays);
+        let logins = by_protocol(|protocol| ConstCounter::new(access.failed_logins(protocol)));
         self.about("Passwords, API tokens and session tokens that were rejected")
             .metric("logins_failed", logins);
     }
 
     pub(super) fn add_clients(&mut self, catalog: &Catalog) {
         let report = catalog.own_clients(&ClientScope::Counts);
-        let follow_counts = |frontend: Frontend| {
-            let clients = report.clients.iter().filter(move |client| client.frontend == frontend);
+        let follow_counts = |protocol: ProtocolKind| {
+            let clients = report.clients.iter().filter(move |client| client.protocol == protocol);
             clients.map(|client| client.follow_count)
         };
-        let clients = by_frontend(|frontend| count(follow_counts(frontend).count()));
+        let clients = by_protocol(|protocol| count(follow_counts(protocol).count()));
         self.about("Sessions, connections, event streams, and hosts that have polled in the last 40 s")
-            .metric("frontend_clients", clients);
-        let subscribers = by_frontend(|frontend| count(follow_counts(frontend).filter(|count| *count > 0).count()));
+            .metric("protocol_clients", clients);
+        let subscribers = by_protocol(|protocol| count(follow_counts(protocol).filter(|count| *count > 0).count()));
         self.about("Clients that watch a list, a configuration or a node")
             .metric("subscribers", subscribers);
-        let subscriptions = by_frontend(|frontend| count(follow_counts(frontend).sum()));
+        let subscriptions = by_protocol(|protocol| count(follow_counts(protocol).sum()));
         self.about("Lists, configurations and nodes that clients watch")
             .metric("subscriptions", subscriptions);
     }
@@ -150,7 +152,7 @@ impl MetricsPage<'_> {
     }
 
     /// Certificates and backups.
-    pub(super) fn add_upkeep(&mut self, server: &ConnectedFrontends) {
+    pub(super) fn add_upkeep(&mut self, server: &ConnectedAdapters) {
         if let Some(identity) = &server.identity {
             let expiry = identity.expiry();
             let times = [

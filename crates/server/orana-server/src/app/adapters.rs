@@ -1,0 +1,301 @@
+//! Starts the catalog, the protocol adapters and the operations, and connects them. This is the only place that knows
+//! all of them. Each protocol adapter exists even if its port is disabled.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use orana_access::{AccessControl, ProtocolKind};
+use orana_api::cluster::MemberLoad;
+use orana_catalog::Catalog;
+use orana_member::MemberHandle;
+use orana_operations::{ClientPort, Operations, OperationsConfig};
+use orana_operations::{ProtocolReport, ProtocolTraffic};
+use orana_tls::TlsIdentity;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::http_port::HttpPort;
+use super::{metrics, status};
+use crate::admission::{Admission, PortKind};
+use crate::config::{ServerConfig, TlsMode, is_loopback};
+use crate::http::{ConsoleAddress, PathPrefix, SiteRoutes};
+use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
+use crate::protocol::dubbo::DubboAdapter;
+use crate::protocol::eureka::{self, EurekaAdapter};
+use crate::protocol::nacos::{self, NacosAdapter};
+use crate::protocol::zookeeper::ZooKeeperAdapter;
+use crate::scheduled_backup::BackupScheduler;
+use crate::traffic::HttpTraffic;
+
+pub(super) struct Adapters {
+    pub(super) connected: ConnectedAdapters,
+    pub(super) operations: Arc<Operations>,
+    pub(super) access: Arc<AccessControl>,
+    eureka: Arc<EurekaAdapter>,
+    instances: Arc<InstanceApi>,
+    config: Arc<ServerConfig>,
+    console_port: Option<SocketAddr>,
+}
+
+/// The protocol adapters whose clients keep a connection.
+#[derive(Clone)]
+pub(super) struct ConnectedAdapters {
+    pub(super) member: MemberHandle,
+    pub(super) admission: Arc<Admission>,
+    pub(super) zookeeper: Arc<ZooKeeperAdapter>,
+    pub(super) dubbo: Arc<DubboAdapter>,
+    pub(super) nacos: Arc<NacosAdapter>,
+    pub(super) identity: Option<Arc<TlsIdentity>>,
+    pub(super) backups: Option<Arc<BackupScheduler>>,
+    http_traffic: HttpTraffic,
+}
+
+impl Adapters {
+    /// `tasks` gets their background work, which ends when the server stops.
+    pub(super) async fn start(
+        member: &MemberHandle,
+        config: &Arc<ServerConfig>,
+        admission: Arc<Admission>,
+        identity: Option<Arc<TlsIdentity>>,
+        http_ports: &[HttpPort],
+        stopping: &watch::Receiver<bool>,
+        tasks: &mut JoinSet<()>,
+    ) -> Adapters {
+        let access = AccessControl::new(member.clone(), config.access_policy());
+        let catalog = Catalog::new(member.clone(), config.catalog());
+        if !member.has_other_members()
+            && let Err(error) = catalog.upgrade().await
+        {
+            tracing::warn!(%error, "cannot move the records of an earlier version yet");
+        }
+        tasks.spawn(catalog.clone().run(stopping.clone()));
+
+        let zookeeper = ZooKeeperAdapter::new(member.clone(), config.clone(), access.clone());
+        catalog.add_source(Arc::downgrade(&zookeeper) as _);
+        tasks.spawn(zookeeper.clone().disconnect_changed_accounts(stopping.clone()));
+        let dubbo = DubboAdapter::new(member.clone(), config.clone(), access.clone());
+        catalog.add_source(Arc::downgrade(&dubbo) as _);
+        let (nacos, task) = NacosAdapter::start(catalog.clone(), access.clone(), config.clone(), stopping.clone());
+        tasks.spawn(task);
+        let (eureka, task) = EurekaAdapter::start(catalog.clone(), stopping.clone());
+        tasks.spawn(task);
+        let streams = Arc::<OpenStreams>::default();
+        catalog.add_source(Arc::downgrade(&streams) as _);
+        let backups = BackupScheduler::new(member, config);
+        if let Some(backups) = &backups {
+            tasks.spawn(backups.clone().run(stopping.clone()));
+        }
+        let connected = ConnectedAdapters {
+            backups,
+            http_traffic: HttpTraffic {
+                nacos: nacos.grpc.traffic.clone(),
+                eureka: Arc::default(),
+                api: Arc::default(),
+            },
+            identity,
+            member: member.clone(),
+            admission,
+            zookeeper,
+            dubbo,
+            nacos,
+        };
+        member.set_connection_counter(connected.connection_counter());
+
+        let measured = connected.clone();
+        let operations = Operations::new(
+            catalog.clone(),
+            access.clone(),
+            operations_config(config, http_ports),
+            Box::new(move || measured.report()),
+            stopping.clone(),
+        );
+        tasks.spawn(operations.clone().run());
+        let instances = Arc::new(InstanceApi {
+            catalog,
+            operations: operations.clone(),
+            granted_leases: Default::default(),
+            streams,
+            traffic: connected.http_traffic.api.clone(),
+            translators: CopyTranslators {
+                nacos: nacos::imported_registration,
+                eureka: eureka::imported_registration,
+            },
+            stopping: stopping.clone(),
+        });
+        Adapters {
+            connected,
+            operations,
+            access,
+            eureka,
+            instances,
+            config: config.clone(),
+            console_port: HttpPort::address_of(http_ports, ProtocolKind::Http),
+        }
+    }
+
+    /// The routes of the port of a protocol adapter. That of the HTTP API has the paths of Nacos and Eureka, too.
+    pub(super) fn routes(&self, port: &HttpPort) -> SiteRoutes {
+        let site = &port.site;
+        let router = match port.protocol {
+            ProtocolKind::Nacos if !port.has_console => self.connected.nacos.routes(&self.operations),
+            ProtocolKind::Eureka => self.eureka.routes(),
+            _ => {
+                let for_status = self.connected.clone();
+                let for_metrics = self.connected.clone();
+                let catalog = self.instances.catalog.clone();
+                let access = self.access.clone();
+                let operations = self.operations.clone();
+                let of_api = api::routes(ApiParts {
+                    operations: self.operations.clone(),
+                    instances: self.instances.clone(),
+                    guard: site.guard.clone(),
+                    prefix: site.prefix.clone(),
+                    status: Arc::new(move || status::read(&for_status)),
+                    metrics: Arc::new(move || {
+                        metrics::render(&for_metrics, &catalog, &access, &operations.followed_links())
+                    }),
+                });
+                of_api
+                    .merge(self.connected.nacos.routes(&self.operations))
+                    .merge(self.eureka.routes())
+            }
+        };
+        SiteRoutes {
+            member: self.connected.member.clone(),
+            access: self.access.clone(),
+            router,
+            traffic: self.connected.http_traffic.clone(),
+            console: self.console_address(port),
+            offers_tls: self.config.http_tls != TlsMode::Off,
+        }
+    }
+
+    fn console_address(&self, from: &HttpPort) -> ConsoleAddress {
+        match self.console_port {
+            _ if from.has_console => ConsoleAddress::Here,
+            Some(address) => ConsoleAddress::Port {
+                address,
+                has_tls: self.config.http_tls != TlsMode::Off,
+                prefix: PathPrefix(self.config.http_prefix.as_str().into()),
+            },
+            None => ConsoleAddress::Off,
+        }
+    }
+}
+
+impl ConnectedAdapters {
+    /// It has weak references, because the protocol adapters use the member.
+    fn connection_counter(&self) -> impl Fn() -> usize + Send + Sync + use<> {
+        let zookeeper = Arc::downgrade(&self.zookeeper);
+        let dubbo = Arc::downgrade(&self.dubbo);
+        let nacos = Arc::downgrade(&self.nacos.grpc);
+        move || {
+            zookeeper.upgrade().map_or(0, |adapter| adapter.connection_count())
+                + dubbo.upgrade().map_or(0, |adapter| adapter.session_count())
+                + nacos.upgrade().map_or(0, |adapter| adapter.connection_count())
+        }
+    }
+
+    /// The totals of one protocol adapter, for `/metrics` and for the charts of the console.
+    pub(super) fn traffic(&self, protocol: ProtocolKind) -> ProtocolTraffic {
+        let zookeeper = &self.zookeeper.stats;
+        let dubbo = &self.dubbo.stats;
+        match protocol {
+            ProtocolKind::ZooKeeper => ProtocolTraffic {
+                requests: zookeeper.received.load(Relaxed),
+                errors: zookeeper.errors.load(Relaxed),
+                pushes: zookeeper.events.load(Relaxed),
+                push_delays: zookeeper.event_delays.counts(),
+            },
+            ProtocolKind::Dubbo => ProtocolTraffic {
+                requests: dubbo.requests.load(Relaxed),
+                errors: dubbo.refused.load(Relaxed),
+                pushes: dubbo.pushes.load(Relaxed),
+                push_delays: dubbo.push_delays.counts(),
+            },
+            ProtocolKind::Nacos | ProtocolKind::Eureka | ProtocolKind::Http => {
+                let counters = self.http_traffic.of(protocol);
+                let push_delays = counters.pushes.counts();
+                ProtocolTraffic {
+                    requests: counters.requests.load(Relaxed),
+                    errors: counters.errors.load(Relaxed),
+                    pushes: push_delays.count(),
+                    push_delays,
+                }
+            }
+        }
+    }
+
+    /// The open connections on the ports of a protocol adapter.
+    pub(super) fn connections(&self, protocol: ProtocolKind) -> usize {
+        let ports: &[PortKind] = match protocol {
+            ProtocolKind::ZooKeeper => &[PortKind::ZooKeeper],
+            ProtocolKind::Nacos => &[PortKind::Nacos, PortKind::NacosGrpc],
+            ProtocolKind::Eureka => &[PortKind::Eureka],
+            ProtocolKind::Dubbo => &[PortKind::Dubbo],
+            ProtocolKind::Http => &[PortKind::Http],
+        };
+        ports.iter().map(|port| self.admission.connections(*port)).sum()
+    }
+
+    fn report(&self) -> ProtocolReport {
+        ProtocolReport {
+            load: self.load(),
+            traffic: ProtocolKind::ALL.map(|protocol| self.traffic(protocol)),
+        }
+    }
+
+    fn load(&self) -> MemberLoad {
+        let expiry = self.identity.as_ref().and_then(|identity| identity.expiry().earliest());
+        let zookeeper = &self.zookeeper.stats;
+        let dubbo = &self.dubbo.stats;
+        let (_, average, slowest) = zookeeper.latency.millis();
+        MemberLoad {
+            zookeeper_connections: Some(self.zookeeper.connection_count()),
+            nacos_connections: Some(self.nacos.grpc.connection_count()),
+            dubbo_connections: Some(self.dubbo.session_count()),
+            requests: Some(zookeeper.received.load(Relaxed) + dubbo.requests.load(Relaxed)),
+            pushes: Some(zookeeper.events.load(Relaxed) + dubbo.pushes.load(Relaxed)),
+            average_ms: Some(average),
+            slowest_ms: Some(slowest as f64),
+            certificate_expires_at: expiry.map(|seconds| seconds * 1_000),
+            backup_failure: self.backups.as_ref().and_then(|backups| backups.failure()),
+            ..MemberLoad::default()
+        }
+    }
+}
+
+/// `http_ports` are the ports that are really open, because a default port can be in use.
+fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> OperationsConfig {
+    let port = |protocol: ProtocolKind| {
+        let (configured, tls) = config.port_of(protocol);
+        let address = match protocol {
+            ProtocolKind::ZooKeeper | ProtocolKind::Dubbo => configured?,
+            // A port with the console serves all HTTP protocols. The most exposed address counts.
+            _ => {
+                let serving = http_ports
+                    .iter()
+                    .filter(|port| port.protocol == protocol || port.has_console);
+                serving
+                    .min_by_key(|port| (is_loopback(port.address), port.protocol != protocol))?
+                    .address
+            }
+        };
+        Some(ClientPort {
+            protocol,
+            address,
+            has_tls: tls != TlsMode::Off,
+            anonymous: config.anonymous_policy().role(protocol, is_loopback(address)),
+        })
+    };
+    OperationsConfig {
+        directory: config.data.clone(),
+        ports: ProtocolKind::ALL.into_iter().filter_map(port).collect(),
+        dubbo_apply_time: config.drain_apply_dubbo,
+        plain_apply_time: config.drain_apply_other,
+        monitor: config.monitor,
+        journal_bytes: config.journal_bytes,
+        prometheus: config.prometheus.clone(),
+    }
+}

@@ -1,0 +1,228 @@
+//! The topics of `/v1/events` for applications: their names, their revisions and their data.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use orana_access::ProtocolKind;
+use orana_catalog::{CatalogError, ConfigListener, ConfigSubscription, ListReader, Listing, ListingSubscription};
+use orana_member::{
+    ClientShare, MemberHandle, PendingWakeups, Reservation, WatchEvent, WatchHandle, WatchKind, WatchObserver,
+};
+use orana_state::ServiceDirectory;
+use tokio::sync::Notify;
+
+use super::instance_list::{encode, encode_since, to_json};
+use super::instance_server::InstanceServer;
+use super::new_instance::service_directory;
+use super::{documents, interfaces};
+use crate::http::ApiError;
+
+/// Something that the client follows.
+pub(super) struct Topic {
+    /// As the client has written it.
+    pub(super) name: Box<str>,
+    /// The revision that the client has.
+    pub(super) sent: Option<i64>,
+    source: TopicSource,
+    _reservation: Reservation,
+}
+
+enum TopicSource {
+    List(FollowedList),
+    /// The names of the interfaces below this directory.
+    Interfaces(Box<str>),
+    Document {
+        path: Arc<str>,
+        /// Shows the client among the listeners of a configuration.
+        _listener: Option<ConfigSubscription>,
+    },
+}
+
+struct FollowedList {
+    reader: ListReader,
+    subscription: ListingSubscription,
+    /// The latest reading.
+    listing: Arc<Listing>,
+    /// The list that the client has, if it gets deltas.
+    base: Option<Arc<Listing>>,
+    /// The revision of a list that was too large to send.
+    skipped: Option<i64>,
+}
+
+/// Reports changes of the nodes behind all topics of one stream.
+pub(super) struct NodeWatches {
+    changes: Arc<NodeChanges>,
+    handle: WatchHandle,
+    /// Of the whole stream.
+    share: ClientShare,
+}
+
+#[derive(Default)]
+struct NodeChanges(Notify);
+
+impl WatchObserver for NodeChanges {
+    fn notify(&self, _: &WatchEvent<'_>, _: &mut PendingWakeups) {
+        self.0.notify_one();
+    }
+}
+
+impl NodeWatches {
+    pub(super) fn new(member: &MemberHandle, share: ClientShare) -> NodeWatches {
+        let changes = Arc::<NodeChanges>::default();
+        NodeWatches {
+            handle: member.register_observer(changes.clone()),
+            changes,
+            share,
+        }
+    }
+
+    /// Completes after a change since the previous call.
+    pub(super) async fn changed(&self) {
+        self.changes.0.notified().await;
+    }
+}
+
+impl Topic {
+    /// Starts to follow the topic with this name.
+    pub(super) fn follow(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
+        let share = &nodes.share;
+        let reservation = share.reserve_subscription(name.len()).map_err(CatalogError::from)?;
+        let source = match name.split_once(':') {
+            Some(("service", service)) => FollowedList::follow(server, share, service, ListReader::Http)?,
+            // The instances of a Dubbo application, even if plain instances have the same name.
+            Some(("application", service)) => {
+                FollowedList::follow(server, share, service, ListReader::DubboApplications)?
+            }
+            Some(("interfaces", root)) => {
+                interfaces::check_root(&server.caller, "topics", root)?;
+                nodes.handle.add(root, WatchKind::Persistent);
+                TopicSource::Interfaces(root.into())
+            }
+            Some(("document", path)) => {
+                let path = documents::document_path(&server.caller, "topics", path)?;
+                nodes.handle.add(&path, WatchKind::Persistent);
+                TopicSource::Document {
+                    _listener: show_as_listener(server, share, &path)?,
+                    path,
+                }
+            }
+            _ => {
+                return Err(ApiError::field(
+                    "topics",
+                    "expected `service:NAME`, several with commas",
+                ));
+            }
+        };
+        Ok(Topic {
+            name: name.into(),
+            sent: None,
+            source,
+            _reservation: reservation,
+        })
+    }
+
+    /// Reads the topic, and returns its revision.
+    pub(super) fn read(&mut self, member: &MemberHandle) -> i64 {
+        match &mut self.source {
+            TopicSource::List(list) => {
+                list.listing = list.subscription.listing();
+                list.listing.revision
+            }
+            TopicSource::Interfaces(root) => interfaces::revision(member, root),
+            TopicSource::Document { path, .. } => documents::revision(member, path),
+        }
+    }
+
+    /// The directory of a list of instances.
+    pub(super) fn directory(&self) -> Option<&ServiceDirectory> {
+        match &self.source {
+            TopicSource::List(list) => Some(&list.listing.directory),
+            _ => None,
+        }
+    }
+
+    /// Whether provisional registrations can change the topic, although [`Topic::list_changed`] does not report it.
+    pub(super) fn follows_names(&self) -> bool {
+        matches!(self.source, TopicSource::Interfaces(_))
+    }
+
+    /// The data of an event for the latest reading.
+    pub(super) fn encode(&self, server: &InstanceServer, has_deltas: bool) -> Bytes {
+        match &self.source {
+            TopicSource::List(list) if list.reader == ListReader::Http && !has_deltas => {
+                encode(server.catalog(), &list.listing).into()
+            }
+            TopicSource::List(list) => encode_since(server.catalog(), list.base.as_deref(), &list.listing, list.reader),
+            TopicSource::Interfaces(root) => to_json(&interfaces::read(server.member(), root)).into(),
+            TopicSource::Document { path, .. } => to_json(&documents::read(server.member(), path)).into(),
+        }
+    }
+
+    /// The client has not received the latest reading. Its next event has the whole list.
+    pub(super) fn forget_base(&mut self) {
+        if let TopicSource::List(list) = &mut self.source {
+            list.base = None;
+            list.skipped = Some(list.listing.revision);
+        }
+    }
+
+    /// The next delta starts from the latest reading.
+    pub(super) fn keep_as_base(&mut self) {
+        if let TopicSource::List(list) = &mut self.source
+            && list.skipped != Some(list.listing.revision)
+        {
+            list.base = Some(list.listing.clone());
+        }
+    }
+
+    /// Completes after a change of a list. [`NodeWatches`] reports those of the other topics.
+    pub(super) fn list_changed(&mut self) -> Option<impl Future<Output = ()>> {
+        match &mut self.source {
+            TopicSource::List(list) => Some(list.subscription.changed()),
+            _ => None,
+        }
+    }
+}
+
+impl FollowedList {
+    fn follow(
+        server: &InstanceServer,
+        share: &ClientShare,
+        service: &str,
+        reader: ListReader,
+    ) -> Result<TopicSource, ApiError> {
+        let directory = service_directory("topics", service)?;
+        let mut subscription = server.catalog().subscribe(&server.caller, share, &directory)?;
+        Ok(TopicSource::List(FollowedList {
+            reader,
+            listing: subscription.listing(),
+            subscription,
+            base: None,
+            skipped: None,
+        }))
+    }
+}
+
+fn show_as_listener(
+    server: &InstanceServer,
+    share: &ClientShare,
+    path: &str,
+) -> Result<Option<ConfigSubscription>, ApiError> {
+    let Some(config) = server.member().read(|state| documents::config_at(state, path)) else {
+        return Ok(None);
+    };
+    let listener = Arc::new(ConfigListener {
+        protocol: ProtocolKind::Http,
+        address: server.client,
+        label: server.label(),
+        is_current: true,
+        client: None,
+    });
+    Ok(Some(server.catalog().listen(
+        &server.caller,
+        share,
+        &config,
+        Some(listener),
+        || {},
+    )?))
+}

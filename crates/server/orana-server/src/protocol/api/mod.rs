@@ -1,0 +1,262 @@
+//! The HTTP API: all routes below `/v1` with their roles, the health checks, the metrics and the console.
+//!
+//! `routing/` builds the router and its OpenAPI document. `operator/` and `cluster.rs` have the routes whose
+//! requests are structs of `orana-api`. The handlers for applications, which this file lists, read their requests
+//! themselves, because they wait for changes or stream.
+
+mod backup;
+mod cluster;
+mod console;
+mod documents;
+mod event_topic;
+mod events;
+mod granted_leases;
+mod imported_stats;
+mod imports;
+mod instance_list;
+mod instance_server;
+mod instances;
+mod interfaces;
+mod new_instance;
+mod open_streams;
+mod operator;
+mod routing;
+mod shared_lease;
+mod sites;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::http::{Method, Uri, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use orana_access::Role::{Client, Operator, Viewer};
+use orana_access::{AccessDenied, Caller, ProtocolKind};
+use orana_api::status::{GetStatus, ServerStatus};
+use orana_member::MemberHandle;
+use orana_member::panic_policy::spawn_blocking;
+use orana_operations::Operations;
+use utoipa_axum::routes;
+
+use crate::http::{ApiError, HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
+use routing::{ApiRouter, RouteAccess, RouteContext, route};
+
+pub(crate) use imports::CopyTranslators;
+pub(crate) use instance_server::InstanceApi;
+pub(crate) use open_streams::OpenStreams;
+
+const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const LIVE: &str = "live\n";
+
+/// Serves all paths that no other protocol adapter has.
+pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
+    kind: ProtocolKind::Http,
+    prefix: "",
+    ignores_final_slash: false,
+    access: path_access,
+    only_reads: |method, _| is_read(method),
+    refuse,
+    answer_when_down,
+};
+
+/// Reads the state of the member and its protocol adapters.
+type StatusReader = Arc<dyn Fn() -> ServerStatus + Send + Sync>;
+
+/// What the routes work on.
+pub(crate) struct ApiParts {
+    pub(crate) operations: Arc<Operations>,
+    pub(crate) instances: Arc<InstanceApi>,
+    pub(crate) guard: RequestGuard,
+    pub(crate) prefix: PathPrefix,
+    pub(crate) status: StatusReader,
+    /// Renders the metrics in the format of OpenMetrics. It blocks.
+    pub(crate) metrics: Arc<dyn Fn() -> String + Send + Sync>,
+}
+
+impl RouteContext for StatusReader {}
+
+/// A path that this function does not know needs a viewer, so a new page is closed by default.
+fn path_access(_: &Method, path: &str) -> PathAccess {
+    // An old token must not prevent a new login.
+    let is_login = matches!(path, "/v1/session" | "/v1/setup");
+    if is_login || path.starts_with("/health/") || orana_console::is_public(path) {
+        PathAccess::Public
+    } else if path.starts_with("/v1/") && path != "/v1/" {
+        PathAccess::CheckedByRoute
+    } else {
+        PathAccess::Role(Viewer)
+    }
+}
+
+fn refuse(denial: AccessDenied, uri: &Uri) -> Response {
+    if matches!(denial, AccessDenied::Anonymous(_)) && orana_console::is_page(uri.path()) {
+        return orana_console::ask_for_login(uri);
+    }
+    ApiError::from(denial).at(uri.path()).into_response()
+}
+
+fn answer_when_down(path: &str, reason: &str) -> Response {
+    if path == "/health/live" {
+        LIVE.into_response()
+    } else if path.starts_with("/v1/instances") {
+        ApiError::unavailable(reason).into_response()
+    } else {
+        unavailable(reason)
+    }
+}
+
+/// The routes of a running server.
+pub(crate) fn routes(parts: ApiParts) -> Router {
+    let member = parts.instances.catalog.member().clone();
+    let administrators = RouteAccess::AdminOrServerUser(parts.guard.clone());
+    let backups = backup::BackupSource::new(member.clone());
+    let mut api = ApiRouter::new().add(&parts.status, route(Viewer, status)).add_handlers(
+        &backups,
+        administrators.clone(),
+        routes!(backup::get_backup),
+    );
+    api = cluster::add_routes(api, &member, &administrators);
+    api = api.add(&member, route(administrators.clone(), imported_stats::import_stats));
+    api = operator::add_routes(api, &parts.operations);
+    api = sites::add_routes(api, &parts.operations, &parts.guard);
+    api = api.add_handlers(
+        &parts.operations,
+        RouteAccess::ViewerButNoGuest,
+        routes!(operator::audit_stream::follow_audit),
+    );
+    let api = add_application_routes(api, &parts.instances).finish();
+
+    let metrics = move || metrics(parts.metrics);
+    Router::new()
+        .route("/health/live", get(async || LIVE))
+        .route("/health/ready", get(ready))
+        .route("/health/writable", get(writable))
+        .route("/metrics", get(metrics))
+        .with_state(member)
+        .merge(api.clone())
+        .fallback_service(console::pages(api, parts.operations, parts.prefix))
+}
+
+fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter {
+    let importers = || RouteAccess::RoleEverywhere(Operator);
+    router
+        .add_handlers(on, Client, routes!(instances::register))
+        .add_handlers(on, Client, routes!(instances::renew))
+        .add_handlers(on, Client, routes!(instances::deregister))
+        .add_handlers(on, Viewer, routes!(instance_list::list))
+        .add_handlers(on, Viewer, routes!(interfaces::list))
+        .add_handlers(on, Viewer, routes!(instances::list_members))
+        .add_handlers(on, Viewer, routes!(events::follow_topics, events::follow_revisions))
+        .add_handlers(on, Client, routes!(shared_lease::grant))
+        .add_handlers(on, Client, routes!(shared_lease::renew, shared_lease::revoke))
+        .add_handlers(on, Viewer, routes!(documents::get))
+        .add_handlers(on, Client, routes!(documents::put, documents::delete))
+        .add_handlers(on, importers(), routes!(imports::copy))
+        .add_handlers(on, importers(), routes!(imports::read_journal, imports::write_journal))
+}
+
+async fn status(read: &StatusReader, _: &Caller, _: GetStatus) -> Result<ServerStatus, ApiError> {
+    Ok(read())
+}
+
+async fn metrics(render: Arc<dyn Fn() -> String + Send + Sync>) -> Response {
+    match spawn_blocking(move || render()).await {
+        Ok(text) => ([(header::CONTENT_TYPE, METRICS_TYPE)], text).into_response(),
+        Err(error) => unavailable(error),
+    }
+}
+
+/// `/health/ready`: the data is loaded, and clients can read.
+async fn ready(State(member): State<MemberHandle>) -> Response {
+    match member.removal() {
+        None => "ready\n".into_response(),
+        Some(removal) => unavailable(removal),
+    }
+}
+
+/// `/health/writable`: clients can write.
+async fn writable(State(member): State<MemberHandle>) -> Response {
+    match member.check_writable() {
+        Ok(()) => "writable\n".into_response(),
+        Err(reason) => unavailable(reason),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::OnceLock;
+    use std::time::Duration;
+
+    use orana_member::StartProgress;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::admission::{Admission, ClientListener, PortKind};
+    use crate::config::ServerConfig;
+    use crate::http::{HttpSite, serve};
+
+    #[tokio::test]
+    async fn the_process_is_live_during_the_start_and_stops_despite_an_incomplete_request() {
+        let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a port");
+        let address = listener.local_addr().expect("an address");
+        let (progress, starting) = watch::channel(StartProgress::default());
+        let (stop, stopping) = watch::channel(false);
+        let site = Arc::new(HttpSite {
+            protocols: vec![&PROTOCOL],
+            guard: RequestGuard::new(true, Vec::new(), None),
+            prefix: PathPrefix::default(),
+            nacos_context_path: None,
+            grpc: OnceLock::new(),
+            routes: OnceLock::new(),
+            starting,
+            stopping,
+        });
+        let admission = Admission::new(&ServerConfig::default(), None);
+        let listener = ClientListener::new(admission, PortKind::Http, listener, None).expect("an address");
+        let serving = tokio::spawn(serve(listener, site, Duration::from_millis(50)));
+        let get = async |path: &str, host: &str| {
+            let mut stream = TcpStream::connect(address).await.expect("the server listens");
+            let request =
+                format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: Mozilla/5.0\r\nConnection: close\r\n\r\n");
+            stream.write_all(request.as_bytes()).await.expect("the server reads");
+            let mut response = String::new();
+            stream.read_to_string(&mut response).await.expect("a response");
+            let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
+            (head.split(' ').nth(1).unwrap_or_default().to_owned(), body.to_owned())
+        };
+        assert_eq!(get("/health/live", "localhost").await, ("200".into(), "live\n".into()));
+        progress.send_replace(StartProgress::ReadingSnapshot {
+            bytes: 12_000_000,
+            total: 900_000_000,
+        });
+        let expected = "starting: reading the snapshot, 12 of 900 MB\n".to_owned();
+        for path in [
+            "/health/ready",
+            "/health/writable",
+            "/metrics",
+            "/v1/status",
+            "/v1/services",
+            "/v1/cluster",
+            "/v1/prometheus/targets",
+        ] {
+            assert_eq!(get(path, "localhost").await, ("503".into(), expected.clone()), "{path}");
+        }
+        for (path, status) in [("/actuator/health/liveness", "200"), ("/actuator/health", "503")] {
+            assert_eq!(get(path, "localhost").await.0, status, "{path}");
+        }
+        for path in ["/health/live", "/v1/services", "/nothing"] {
+            assert_eq!(get(path, "evil.example.com").await.0, "421", "{path}");
+        }
+        let mut incomplete = TcpStream::connect(address).await.expect("the server listens");
+        incomplete
+            .write_all(b"GET /health/live HTTP/1.1\r\nHo")
+            .await
+            .expect("the server reads");
+        stop.send_replace(true);
+        let stopped = tokio::time::timeout(Duration::from_secs(10), serving).await;
+        assert!(stopped.is_ok(), "the server waits for the rest of a request");
+    }
+}

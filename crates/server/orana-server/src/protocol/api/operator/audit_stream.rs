@@ -1,0 +1,105 @@
+//! `/v1/audit/stream`: the audit log as JSON lines without an end, for a log collector.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use futures_util::{StreamExt, stream};
+use orana_access::Caller;
+use orana_operations::Operations;
+use serde::Deserialize;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::http::ApiError;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// An empty line shows clients and proxies that the connection works.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+static STREAMS: Semaphore = Semaphore::const_new(32);
+
+/// The parameters of the request.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(in crate::protocol::api) struct AuditStreamQuery {
+    /// The `revision` of the last entry that the client has; 0 for all entries. Without it, the stream has only new ones.
+    after: Option<i64>,
+}
+
+struct AuditStream {
+    operations: Arc<Operations>,
+    caller: Caller,
+    after: i64,
+    _permit: SemaphorePermit<'static>,
+}
+
+impl AuditStream {
+    /// The next lines. `None` if the server stops, or the rights of the client have changed.
+    async fn next(mut self) -> Option<(Vec<u8>, AuditStream)> {
+        let keepalive_at = Instant::now() + KEEPALIVE_INTERVAL;
+        while Instant::now() < keepalive_at {
+            if !self.caller.is_current() {
+                return None;
+            }
+            self.operations.prepare_request(false).await.ok()?;
+            if self.operations.revision() > self.after {
+                let page = self.operations.audit_after(&self.caller, self.after).await.ok()?;
+                self.after = page.through;
+                let mut lines = Vec::new();
+                for entry in &page.entries {
+                    serde_json::to_writer(&mut lines, entry).ok()?;
+                    lines.push(b'\n');
+                }
+                if !lines.is_empty() {
+                    return Some((lines, self));
+                }
+            }
+            tokio::select! {
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                () = self.operations.stopped() => return None,
+            }
+        }
+        Some((b"\n".to_vec(), self))
+    }
+}
+
+/// Streams the entries of the audit log, the oldest one first.
+#[utoipa::path(
+    get,
+    path = "/v1/audit/stream",
+    operation_id = "follow_audit",
+    params(AuditStreamQuery),
+    responses((
+        status = 200,
+        description = "One entry in each line, as in `/v1/audit`. Empty lines keep the connection open.",
+        body = String,
+        content_type = "application/x-ndjson",
+    )),
+)]
+pub(in crate::protocol::api) async fn follow_audit(
+    State(operations): State<Arc<Operations>>,
+    Extension(caller): Extension<Caller>,
+    query: Result<Query<AuditStreamQuery>, QueryRejection>,
+) -> Result<Response, ApiError> {
+    let Query(query) = query?;
+    let permit = STREAMS
+        .try_acquire()
+        .map_err(|_| ApiError::unavailable("too many streams of the audit log are open"))?;
+    let entries = AuditStream {
+        after: query.after.unwrap_or_else(|| operations.revision()),
+        operations,
+        caller,
+        _permit: permit,
+    };
+    let lines = stream::unfold(entries, |entries| Box::pin(entries.next())).map(Ok::<_, Infallible>);
+    let headers = [
+        (header::CONTENT_TYPE, "application/x-ndjson"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    Ok((headers, Body::from_stream(lines)).into_response())
+}

@@ -1,0 +1,239 @@
+//! Server-sent events for operators. The data of a topic are the answer of one request, sent when it differs
+//! from the previous one. So a client that resumes needs only the newest state.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::response::sse::{Event, KeepAlive};
+use axum::response::{IntoResponse, Response, Sse};
+use futures_util::{StreamExt, stream};
+use orana_access::Caller;
+use orana_api::drains::{DrainStatus, GetDrain};
+use orana_api::overview::{GetOverview, Overview};
+use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
+use orana_operations::{OperationResult, Operations};
+use serde::Serialize;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::http::ApiError;
+
+const MAX_TOPICS: usize = 16;
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Statistics and subscribers change without a write. After this time, the stream reads its topics in any case.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(15);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+static STREAMS: Semaphore = Semaphore::const_new(500);
+
+#[derive(Clone, Debug, PartialEq)]
+enum Topic {
+    Revision,
+    Now,
+    Services,
+    Service(String),
+    Drain(String),
+}
+
+/// The answer behind a topic.
+#[derive(Clone, PartialEq, Serialize)]
+#[serde(untagged)]
+enum TopicAnswer {
+    Revision { revision: i64 },
+    Now(Overview),
+    Services(ServiceList),
+    Service(Box<ServiceDetails>),
+    Drain(Box<DrainStatus>),
+    Failure { status: u16, detail: String, revision: i64 },
+}
+
+#[derive(Serialize)]
+struct TopicEvent<'a> {
+    topic: &'a str,
+    #[serde(flatten)]
+    answer: &'a TopicAnswer,
+}
+
+struct FollowedTopic {
+    name: String,
+    topic: Topic,
+    sent: Option<TopicAnswer>,
+}
+
+struct TopicStream {
+    operations: Arc<Operations>,
+    caller: Caller,
+    topics: Vec<FollowedTopic>,
+    /// The revision at which the topics were last read.
+    revision: Option<i64>,
+    /// [`Operations::provisional_generation`] at that time.
+    generation: Option<u64>,
+    refreshed_at: Instant,
+    _permit: SemaphorePermit<'static>,
+}
+
+impl Topic {
+    fn parse(name: &str) -> Option<Topic> {
+        match name.split_once(':').unwrap_or((name, "")) {
+            ("revision", "") => Some(Topic::Revision),
+            ("now", "") => Some(Topic::Now),
+            ("services", "") => Some(Topic::Services),
+            ("service", id) => Some(Topic::Service(id.to_owned())),
+            ("drain", address) => Some(Topic::Drain(address.to_owned())),
+            _ => None,
+        }
+    }
+
+    async fn read(&self, operations: &Arc<Operations>, caller: &Caller) -> OperationResult<TopicAnswer> {
+        operations.prepare_request(false).await?;
+        Ok(match self.clone() {
+            Topic::Revision => TopicAnswer::Revision { revision: 0 },
+            Topic::Now => TopicAnswer::Now(operations.overview(caller, GetOverview::default()).await?),
+            Topic::Services => TopicAnswer::Services(operations.list_services(caller, ListServices::default()).await?),
+            Topic::Service(id) => {
+                let request = GetService {
+                    id,
+                    ..GetService::default()
+                };
+                TopicAnswer::Service(operations.get_service(caller, request).await?.into())
+            }
+            Topic::Drain(address) => TopicAnswer::Drain(
+                operations
+                    .get_drain(
+                        caller,
+                        GetDrain {
+                            address,
+                            ..GetDrain::default()
+                        },
+                    )
+                    .await?
+                    .into(),
+            ),
+        })
+    }
+}
+
+impl TopicAnswer {
+    fn set_revision(&mut self, new: i64) {
+        match self {
+            TopicAnswer::Revision { revision } | TopicAnswer::Failure { revision, .. } => *revision = new,
+            TopicAnswer::Now(overview) => overview.revision = new,
+            TopicAnswer::Services(list) => list.page.revision = new,
+            TopicAnswer::Service(service) => service.revision = new,
+            TopicAnswer::Drain(status) => status.drain.revision = new,
+        }
+    }
+}
+
+impl FollowedTopic {
+    /// The event for an answer, unless it differs from the previous one in its revision only.
+    fn update(&mut self, mut answer: TopicAnswer, revision: i64) -> Option<Event> {
+        answer.set_revision(revision);
+        if let Some(sent) = &mut self.sent {
+            if self.topic != Topic::Revision {
+                sent.set_revision(revision);
+            }
+            if *sent == answer {
+                return None;
+            }
+        }
+        let data = TopicEvent {
+            topic: &self.name,
+            answer: self.sent.insert(answer),
+        };
+        Event::default().id(revision.to_string()).json_data(data).ok()
+    }
+}
+
+impl TopicStream {
+    /// The events of the next round. `None` if the server stops, or the account has changed.
+    async fn next(mut self) -> Option<(Vec<Event>, TopicStream)> {
+        if self.revision.is_some() {
+            tokio::select! {
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                () = self.operations.stopped() => return None,
+            }
+        }
+        if !self.caller.is_current() {
+            return None;
+        }
+        let revision = self.operations.revision();
+        let generation = self.operations.provisional_generation();
+        let has_provisional_change = std::mem::replace(&mut self.generation, generation) != generation;
+        let is_due =
+            self.revision != Some(revision) || has_provisional_change || self.refreshed_at.elapsed() > REFRESH_INTERVAL;
+        if is_due {
+            self.revision = Some(revision);
+            self.refreshed_at = Instant::now();
+        }
+        let mut events = Vec::new();
+        for followed in &mut self.topics {
+            // A drain proceeds without writes.
+            if !is_due && !matches!(followed.topic, Topic::Drain(_)) {
+                continue;
+            }
+            // The event repeats the revision, which does not count such a change.
+            if has_provisional_change && followed.topic == Topic::Revision {
+                followed.sent = None;
+            }
+            let answer = followed.topic.read(&self.operations, &self.caller).await;
+            let answer = answer.unwrap_or_else(|error| TopicAnswer::Failure {
+                status: error.code().status().as_u16(),
+                detail: error.to_string(),
+                revision,
+            });
+            events.extend(followed.update(answer, revision));
+        }
+        Some((events, self))
+    }
+}
+
+/// Whether a topic belongs to operators. `service:NAME` of a plain service is the list of its instances.
+pub(in crate::protocol::api) fn has_topic(name: &str) -> bool {
+    match Topic::parse(name) {
+        Some(Topic::Service(id)) => id.matches(':').count() == 2 && id.contains('.'),
+        topic => topic.is_some(),
+    }
+}
+
+/// Streams the topics `now`, `services`, `service:ID`, `drain:ADDRESS` and `revision`, at most four events per
+/// second each. `last_id` is the `Last-Event-ID` of the client.
+pub(in crate::protocol::api) fn follow(
+    operations: &Arc<Operations>,
+    caller: Caller,
+    topics: &str,
+    last_id: Option<i64>,
+) -> Result<Response, ApiError> {
+    let parse = |name: &str| {
+        Some(FollowedTopic {
+            name: name.to_owned(),
+            topic: Topic::parse(name)?,
+            sent: None,
+        })
+    };
+    let topics: Option<Vec<_>> = topics.split(',').map(parse).collect();
+    let Some(topics) = topics.filter(|topics| topics.len() <= MAX_TOPICS) else {
+        let expected = "expected at most 16 of `now`, `services`, `service:ID`, `drain:ADDRESS`";
+        return Err(ApiError::field("topics", expected));
+    };
+    let permit = STREAMS
+        .try_acquire()
+        .map_err(|_| ApiError::unavailable("too many streams are open"))?;
+    // A greater id is older than a backup that was restored.
+    let first = if last_id > Some(operations.revision()) {
+        Event::default().event("reset").data("{}")
+    } else {
+        Event::default().retry(RETRY_DELAY)
+    };
+    let topics = TopicStream {
+        operations: operations.clone(),
+        caller,
+        topics,
+        revision: last_id,
+        generation: None,
+        refreshed_at: Instant::now(),
+        _permit: permit,
+    };
+    let later = stream::unfold(topics, |topics| Box::pin(topics.next())).flat_map(stream::iter);
+    let events = stream::iter([first]).chain(later).map(Ok::<_, Infallible>);
+    Ok(Sse::new(events).keep_alive(KeepAlive::new()).into_response())
+}

@@ -1,0 +1,200 @@
+//! State shared by all `dubbo://` connections: the member, limits, counters and the session table.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use orana_access::{AccessControl, Caller, ProtocolKind};
+use orana_catalog::{ClientCollector, ClientLabel, FollowedSubject, Following, Subscriber, SubscriberSource};
+use orana_core::LogThrottle;
+use orana_core::registry::tree;
+use orana_member::MemberHandle;
+use orana_member::panic_policy::Mutex;
+use orana_rpc::dubbo::CallerConnection;
+use orana_state::ServiceDirectory;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::client_session::ClientSession;
+use super::layout::RegistrationNode;
+use super::path_owners::PathOwners;
+use super::publisher::ListPublisher;
+use super::stats::DubboCounters;
+use crate::config::ServerConfig;
+
+/// The Dubbo protocol adapter, one for each listening address.
+pub struct DubboAdapter {
+    pub(super) member: MemberHandle,
+    pub(super) access: Arc<AccessControl>,
+    pub(super) config: Arc<ServerConfig>,
+    pub(crate) stats: DubboCounters,
+    pub(crate) publisher: ListPublisher,
+    pub(super) path_owners: PathOwners,
+    stopping: watch::Sender<bool>,
+    sessions: Mutex<HashMap<u64, Arc<ClientSession>, ahash::RandomState>>,
+    /// One task for each session.
+    tasks: Mutex<JoinSet<()>>,
+    /// Limits log lines about clients, by address.
+    log_throttle: Mutex<LogThrottle<IpAddr>>,
+    id_counter: AtomicU64,
+}
+
+impl DubboAdapter {
+    /// Creates the protocol adapter of this member.
+    pub fn new(member: MemberHandle, config: Arc<ServerConfig>, access: Arc<AccessControl>) -> Arc<DubboAdapter> {
+        Arc::new(DubboAdapter {
+            publisher: ListPublisher::new(member.clone()),
+            member,
+            config,
+            stats: DubboCounters::default(),
+            access,
+            path_owners: PathOwners::default(),
+            stopping: watch::Sender::new(false),
+            sessions: Mutex::default(),
+            tasks: Mutex::default(),
+            log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
+            id_counter: AtomicU64::new(1),
+        })
+    }
+
+    /// Returns a new unique id.
+    pub(super) fn next_id(&self) -> u64 {
+        self.id_counter.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Returns another session that has registered the node at `path`, with its registration.
+    pub(super) fn other_owner(&self, path: &str) -> Option<(Arc<ClientSession>, RegistrationNode)> {
+        self.path_owners.owners(path).into_iter().find_map(|number| {
+            let other = self.sessions.lock().get(&number).cloned()?;
+            let node = other.registration(path)?;
+            Some((other, node))
+        })
+    }
+
+    /// Returns the session of a connection. The first request creates it.
+    pub(super) fn session(self: &Arc<Self>, connection: &CallerConnection, caller: &Caller) -> Arc<ClientSession> {
+        let mut sessions = self.sessions.lock();
+        let number = connection.id();
+        if let Some(known) = sessions.get(&number) {
+            return known.clone();
+        }
+        let session = ClientSession::new(self.clone(), number, connection.address());
+        sessions.insert(number, session.clone());
+        drop(sessions);
+        let (running, connection) = (session.clone(), connection.clone());
+        let caller = caller.clone();
+        let mut tasks = self.tasks.lock();
+        while tasks.try_join_next().is_some() {}
+        tasks.spawn(async move {
+            let closed = async {
+                tokio::select! {
+                    _ = connection.closed() => {}
+                    () = super::access::account_changed(&caller) => connection.close(),
+                }
+                connection.is_silent()
+            };
+            running.run(closed, || connection.take_was_heard()).await;
+            connection.close();
+        });
+        session
+    }
+
+    /// Ends all sessions but keeps their registrations: the applications reconnect after a restart.
+    pub(super) async fn close(&self, timeout: Duration) {
+        self.stopping.send_replace(true);
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        let all = async { while tasks.join_next().await.is_some() {} };
+        if tokio::time::timeout(timeout, all).await.is_err() {
+            tracing::warn!("some `dubbo://` sessions did not close in time; they are aborted");
+        }
+    }
+
+    pub(super) fn remove_session(&self, number: u64) {
+        self.sessions.lock().remove(&number);
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        *self.stopping.borrow()
+    }
+
+    /// Returns when the server stops.
+    pub(super) async fn stopped(&self) {
+        // `self` owns the sender, so this cannot fail.
+        let _ = self.stopping.subscribe().wait_for(|stop| *stop).await;
+    }
+
+    /// Logs an error of a client, rate-limited per client address.
+    pub(super) fn log_client_error(&self, peer: std::net::SocketAddr, what: std::fmt::Arguments<'_>) {
+        let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
+        if let Some(withheld) = admitted {
+            tracing::warn!(%peer, withheld, "{what}");
+        }
+    }
+
+    /// Number of open sessions.
+    pub(crate) fn session_count(&self) -> usize {
+        self.sessions.lock().len()
+    }
+}
+
+impl SubscriberSource for DubboAdapter {
+    fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        let sessions = Vec::from_iter(self.sessions.lock().values().cloned());
+        for session in sessions {
+            let (lease, subscriptions) = session.subscriptions();
+            let mut client = collector.client(ProtocolKind::Dubbo, session.peer);
+            client.set_connection(session.connected_at, lease);
+            for subscription in subscriptions {
+                client.follow(|| {
+                    let query = &subscription.query;
+                    let categories = query.categories();
+                    // A provider subscribes only to the rules of its interface.
+                    let providers = categories.iter().find(|category| ***category == *"providers");
+                    let category = providers.or(categories.first()).map_or("", |category| category);
+                    let path = super::layout::category_path(query.interface(), category);
+                    let revision = subscription.is_delivering().then_some(0);
+                    (FollowedSubject::Node(Arc::from(&*path)), revision)
+                });
+            }
+        }
+    }
+
+    /// A subscriber has the present list once it has answered all notifications.
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+        let mut positions: HashMap<String, Vec<usize>> = HashMap::new();
+        for (position, directory) in directories.iter().enumerate() {
+            if *directory.namespace == *PUBLIC_NAMESPACE
+                && let Some(interface) = tree::interface_in_path(tree::DEFAULT_ROOT, &directory.path)
+            {
+                positions.entry(interface.to_string()).or_default().push(position);
+            }
+        }
+        let sessions = Vec::from_iter(self.sessions.lock().values().cloned());
+        let mut found = Vec::new();
+        for session in sessions {
+            let (lease, subscriptions) = session.subscriptions();
+            for subscription in subscriptions {
+                let query = &subscription.query;
+                let wants_providers = query.categories().iter().any(|category| **category == *"providers");
+                let Some(directories) = positions.get(&**query.interface()).filter(|_| wants_providers) else {
+                    continue;
+                };
+                found.push(Following {
+                    subscriber: Subscriber {
+                        protocol: ProtocolKind::Dubbo,
+                        address: session.peer,
+                        label: ClientLabel::default(),
+                        revision: if subscription.is_delivering() { 0 } else { i64::MAX },
+                        lease,
+                        service: None,
+                    },
+                    directories: directories.clone(),
+                });
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,92 @@
+//! Serves Eureka clients, and Eureka servers that have this one as their peer.
+//!
+//! ```text
+//!  request.rs ─▶ handler.rs ─┬─▶ registrar.rs ─▶ instance_record.rs ─▶ catalog
+//!                            └─▶ list_cache.rs ─▶ application_list.rs ◀─ catalog
+//! ```
+//!
+//! `docs/internals/protocols/eureka.md` lists what is supported.
+
+mod application_list;
+mod client_options;
+mod error;
+mod handler;
+mod instance_record;
+mod list_cache;
+mod registrar;
+mod replication;
+mod request;
+mod status_rules;
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use axum::{Extension, Router};
+use orana_access::{Caller, ProtocolKind, Role};
+use orana_catalog::Catalog;
+use tokio::sync::watch;
+
+pub(crate) use instance_record::{imported_registration, renewal_interval};
+
+use self::error::EurekaError;
+use self::handler::RequestHandler;
+use self::list_cache::ListCache;
+use self::request::EurekaRequest;
+use crate::http::{ApiError, HttpProtocol, PathAccess, is_read, unavailable};
+
+/// The paths below `/eureka`, on the port for Eureka clients and on the port of the HTTP API.
+pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
+    kind: ProtocolKind::Eureka,
+    prefix: "/eureka/",
+    ignores_final_slash: false,
+    access: |method, _| PathAccess::Role(if is_read(method) { Role::Viewer } else { Role::Client }),
+    only_reads: |method, _| is_read(method),
+    refuse: |denial, uri| ApiError::from(denial).at(uri.path()).into_response(),
+    answer_when_down: |_, reason| unavailable(reason),
+};
+
+/// The protocol adapter of one member.
+pub(crate) struct EurekaAdapter {
+    catalog: Arc<Catalog>,
+    lists: ListCache,
+    started: Instant,
+}
+
+impl EurekaAdapter {
+    /// Returns the protocol adapter and its task, which runs until the server stops.
+    pub(crate) fn start(
+        catalog: Arc<Catalog>,
+        stopping: watch::Receiver<bool>,
+    ) -> (Arc<EurekaAdapter>, impl Future<Output = ()>) {
+        let adapter = Arc::new(EurekaAdapter {
+            lists: ListCache::new(catalog.clone()),
+            catalog,
+            started: Instant::now(),
+        });
+        (adapter.clone(), async move { adapter.lists.run(stopping).await })
+    }
+
+    pub(crate) fn routes(self: &Arc<Self>) -> Router {
+        Router::new()
+            .route("/eureka/{*path}", any(serve))
+            .with_state(self.clone())
+    }
+}
+
+async fn serve(
+    State(adapter): State<Arc<EurekaAdapter>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+) -> Result<Response, EurekaError> {
+    if let Some(removal) = adapter.catalog.member().removal() {
+        return Err(EurekaError::Unavailable(removal));
+    }
+    let (head, body) = request.into_parts();
+    let request = EurekaRequest::parse(&head.method, head.uri.path())?;
+    RequestHandler::new(&adapter, &caller, &head)
+        .answer(request, body)
+        .await
+}

@@ -1,0 +1,172 @@
+//! The history of configurations.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use orana_catalog::ConfigId;
+use orana_wire::nacos::content_md5;
+use serde_json::{Value, json};
+
+use super::{ApiVersion, failure, success, tenant};
+use crate::protocol::nacos::NacosAdapter;
+use crate::protocol::nacos::config::error::ConfigError;
+use crate::protocol::nacos::config::format_of;
+use crate::protocol::nacos::config::history::{NacosHistoryEntry, entries};
+use crate::protocol::nacos::config::http_request::ConfigRequest;
+use crate::protocol::nacos::config::search::numeric_id;
+
+/// Describes an entry, with or without its text.
+type EntryWriter = fn(&ConfigId, &NacosHistoryEntry<'_>, bool) -> Value;
+
+pub(super) fn routes() -> Router<Arc<NacosAdapter>> {
+    Router::new()
+        .route("/nacos/v1/cs/history", get(list_or_get_v1))
+        .route("/nacos/v1/cs/history/previous", get(previous_v1))
+        .route("/nacos/v2/cs/history/list", get(list_v2))
+        .route("/nacos/v2/cs/history", get(entry_v2))
+        .route("/nacos/v2/cs/history/previous", get(previous_v2))
+        .route("/nacos/v3/admin/cs/history/list", get(list_v3))
+        .route("/nacos/v3/admin/cs/history", get(entry_v3))
+        .route("/nacos/v3/admin/cs/history/previous", get(previous_v3))
+}
+
+async fn list_or_get_v1(request: ConfigRequest) -> Response {
+    let found = match request.text(&["nid"]) {
+        "" => list(&request, describe),
+        _ => entry(&request, describe, "nid", |number, wanted| number == wanted),
+    };
+    answer(ApiVersion::V1, found)
+}
+
+async fn previous_v1(request: ConfigRequest) -> Response {
+    let found = previous(&request, describe);
+    answer(ApiVersion::V1, found)
+}
+
+async fn list_v2(request: ConfigRequest) -> Response {
+    answer(ApiVersion::V2, list(&request, describe))
+}
+
+async fn entry_v2(request: ConfigRequest) -> Response {
+    let found = entry(&request, describe, "nid", |number, wanted| number == wanted);
+    answer(ApiVersion::V2, found)
+}
+
+async fn previous_v2(request: ConfigRequest) -> Response {
+    let found = previous(&request, describe);
+    answer(ApiVersion::V2, found)
+}
+
+async fn list_v3(request: ConfigRequest) -> Response {
+    answer(ApiVersion::V3, list(&request, describe_v3))
+}
+
+async fn entry_v3(request: ConfigRequest) -> Response {
+    let found = entry(&request, describe_v3, "nid", |number, wanted| number == wanted);
+    answer(ApiVersion::V3, found)
+}
+
+async fn previous_v3(request: ConfigRequest) -> Response {
+    let found = previous(&request, describe_v3);
+    answer(ApiVersion::V3, found)
+}
+
+fn answer(version: ApiVersion, found: Result<Value, ConfigError>) -> Response {
+    match (found, version) {
+        (Ok(found), ApiVersion::V1) => axum::Json(found).into_response(),
+        (Ok(found), ApiVersion::V2 | ApiVersion::V3) => success(found),
+        (Err(error), _) => failure(version, &error),
+    }
+}
+
+fn list(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, ConfigError> {
+    let id = request.config_id()?;
+    let page = request.number("pageNo", 1)?.max(1);
+    let size = request.number("pageSize", 100)?.max(1);
+    let history = request.catalog().config_history(&request.caller, &id)?;
+    let entries = entries(&history);
+    let items = entries.iter().skip((page - 1).saturating_mul(size)).take(size);
+    Ok(json!({
+        "totalCount": entries.len(),
+        "pageNumber": page,
+        "pagesAvailable": entries.len().div_ceil(size),
+        "pageItems": items.map(|entry| describe(&id, entry, false)).collect::<Vec<_>>(),
+    }))
+}
+
+/// Nacos sends the number of the configuration as `id`, and gets the latest entry. The number of an entry gets the
+/// entry before it.
+fn previous(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, ConfigError> {
+    let config = request.config()?;
+    let own_number = config
+        .current
+        .as_ref()
+        .map(|stored| numeric_id(&config.id, stored).to_string());
+    if own_number.as_deref() == Some(request.text(&["id"])) {
+        return entry(request, describe, "id", |_, _| true);
+    }
+    entry(request, describe, "id", |number, wanted| number < wanted)
+}
+
+/// The latest entry whose number matches the parameter.
+fn entry(
+    request: &ConfigRequest,
+    describe: EntryWriter,
+    name: &str,
+    matches: fn(i64, i64) -> bool,
+) -> Result<Value, ConfigError> {
+    let id = request.config_id()?;
+    let wanted: i64 = request
+        .text(&[name])
+        .parse()
+        .map_err(|_| ConfigError::Invalid(format!("Required parameter '{name}' is missing")))?;
+    let history = request.catalog().config_history(&request.caller, &id)?;
+    let entries = entries(&history);
+    let found = entries.iter().find(|entry| matches(entry.number, wanted));
+    Ok(found.map_or(Value::Null, |entry| describe(&id, entry, true)))
+}
+
+fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) -> Value {
+    let version = entry.version;
+    let time = chrono::DateTime::from_timestamp_millis(entry.at).unwrap_or_default();
+    let time = time.format("%Y-%m-%dT%H:%M:%S%.3f+0000").to_string();
+    json!({
+        "id": entry.number.to_string(),
+        "lastId": -1,
+        "dataId": id.key,
+        "group": id.group,
+        "tenant": tenant(id),
+        "appName": version.attributes.application,
+        "md5": content_md5(&version.text),
+        "content": version.text.as_utf8().filter(|_| with_content),
+        "srcIp": entry.address,
+        "srcUser": entry.user,
+        "opType": entry.operation,
+        "createdTime": time,
+        "lastModifiedTime": time,
+        "encryptedDataKey": version.attributes.encrypted_data_key,
+    })
+}
+
+fn describe_v3(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) -> Value {
+    let version = entry.version;
+    json!({
+        "id": entry.number,
+        "namespaceId": id.namespace,
+        "groupName": id.group,
+        "dataId": id.key,
+        "md5": content_md5(&version.text),
+        "type": format_of(version),
+        "appName": version.attributes.application,
+        "content": version.text.as_utf8().filter(|_| with_content),
+        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "srcIp": entry.address,
+        "srcUser": entry.user,
+        "opType": entry.operation,
+        "publishType": "formal",
+        "createTime": entry.at,
+        "modifyTime": entry.at,
+    })
+}

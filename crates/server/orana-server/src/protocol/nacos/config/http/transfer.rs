@@ -1,0 +1,315 @@
+//! Export, import and clone as the tools of Nacos ask for them. An import or a clone is that of the operators' API:
+//! one change with one undo. So `ABORT` writes nothing at all, while Nacos keeps what precedes the first conflict.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use orana_api::ProblemCode;
+use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan, TransferStatus};
+use orana_catalog::{ConfigId, StoredVersion};
+use orana_member::unix_ms;
+use orana_operations::{OperationError, Operations};
+use orana_wire::nacos::archive::{self, ArchiveForm, ArchivedConfig};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{ApiVersion, requested_search};
+use crate::http::shorten;
+use crate::protocol::nacos::config::http_request::ConfigRequest;
+use crate::protocol::nacos::config::publication::{config_id, namespace};
+use crate::protocol::nacos::config::search::{self, ConfigSearch};
+use crate::protocol::nacos::config::{ConfigError, format_of};
+
+/// The codes of Nacos.
+const UNKNOWN_NAMESPACE: i64 = 100_001;
+const UNKNOWN_NAMESPACE_V3: i64 = 22_001;
+const WRONG_METADATA: i64 = 100_002;
+const UNREADABLE_FILE: i64 = 100_004;
+const EMPTY_FILE: i64 = 100_005;
+const NOTHING_SELECTED: i64 = 100_006;
+
+/// Why nothing was written.
+struct TransferRefusal {
+    status: StatusCode,
+    code: i64,
+    message: String,
+}
+
+/// One configuration of a clone, in the words of either version. A blank name stays as it is.
+#[derive(Deserialize)]
+struct CloneItem {
+    /// A number, or its digits.
+    #[serde(rename = "cfgId", alias = "configId")]
+    number: Value,
+    #[serde(default, rename = "dataId", alias = "targetDataId")]
+    key: Option<String>,
+    #[serde(default, alias = "targetGroupName")]
+    group: Option<String>,
+}
+
+impl TransferRefusal {
+    fn new(code: i64, message: &str) -> TransferRefusal {
+        TransferRefusal {
+            status: StatusCode::BAD_REQUEST,
+            code,
+            message: message.to_owned(),
+        }
+    }
+}
+
+impl From<ConfigError> for TransferRefusal {
+    fn from(error: ConfigError) -> TransferRefusal {
+        TransferRefusal {
+            status: error.status(),
+            code: error.code(),
+            message: error.to_string(),
+        }
+    }
+}
+
+impl From<OperationError> for TransferRefusal {
+    fn from(error: OperationError) -> TransferRefusal {
+        let status = error.code().status();
+        let problem = error.into_problem();
+        let code = match problem.cause.as_ref().map_or("", |cause| &cause.code) {
+            "unknown-namespace" => UNKNOWN_NAMESPACE,
+            "archive-metadata" => WRONG_METADATA,
+            "archive-unreadable" => UNREADABLE_FILE,
+            "archive-empty" => EMPTY_FILE,
+            _ => i64::from(status.as_u16()),
+        };
+        TransferRefusal {
+            status,
+            code,
+            message: problem.detail,
+        }
+    }
+}
+
+fn to_archived(id: &ConfigId, stored: StoredVersion) -> Result<ArchivedConfig, ConfigError> {
+    let format = Some(format_of(&stored.version).to_owned());
+    let attributes = stored.version.attributes;
+    let config = ArchivedConfig {
+        group: id.group.to_string(),
+        key: id.key.to_string(),
+        text: stored.version.text.into_bytes(),
+        format,
+        application: Some(attributes.application),
+        description: Some(attributes.description),
+    };
+    let obstacle = if !attributes.encrypted_data_key.is_empty() {
+        "only its clients can decrypt it"
+    } else if !archive::is_portable_path(&config.path()) {
+        "its name is not safe as the name of a file"
+    } else {
+        return Ok(config);
+    };
+    Err(ConfigError::Unsupported(format!(
+        "cannot export `{id}`, because {obstacle}; select the others with `ids`"
+    )))
+}
+
+/// A ZIP file with the configurations that the parameters of a search select.
+pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result<Response, ConfigError> {
+    let search = ConfigSearch {
+        page: 1,
+        size: usize::MAX,
+        ..requested_search(request)?
+    };
+    let source = namespace(&search.tenant).to_owned();
+    let page = search.run(request.catalog(), &request.caller).await?;
+    let configs = page.items.into_iter().map(|(id, stored)| to_archived(&id, stored));
+    let files = archive::to_files(configs.collect::<Result<_, _>>()?, form);
+    let zipped = request.catalog().blocking(move |_| archive::zip(&files)).await?;
+    let zipped = zipped.map_err(|error| ConfigError::Failed(error.to_string()))?;
+    request.caller.audit("export", &source);
+
+    let now = chrono::DateTime::from_timestamp_millis(unix_ms()).unwrap_or_default();
+    let disposition = format!(
+        "attachment;filename=nacos_config_export_{}.zip",
+        now.format("%Y%m%d%H%M%S")
+    );
+    let headers = [
+        (header::CONTENT_TYPE, "application/zip".to_owned()),
+        (header::CONTENT_DISPOSITION, disposition),
+    ];
+    Ok((headers, zipped).into_response())
+}
+
+fn policy(request: &ConfigRequest) -> Result<ConflictPolicy, ConfigError> {
+    match &*request.text(&["policy"]).to_ascii_uppercase() {
+        "" | "ABORT" => Ok(ConflictPolicy::Abort),
+        "SKIP" => Ok(ConflictPolicy::Skip),
+        "OVERWRITE" => Ok(ConflictPolicy::Overwrite),
+        _ => Err(ConfigError::Invalid(
+            "Param 'policy' is illegal, it must be ABORT, SKIP or OVERWRITE.".to_owned(),
+        )),
+    }
+}
+
+/// The namespace that gets the configurations. Unlike a single publication, a transfer needs one that exists.
+async fn target_namespace(operations: &Operations, request: &ConfigRequest) -> Result<String, TransferRefusal> {
+    let target = namespace(request.text(&["namespace", "tenant", "namespaceId"])).to_owned();
+    let named = std::slice::from_ref(&target);
+    operations.prepare_request(true).await?;
+    operations.check_namespaces(&request.caller, named, &[]).await?;
+    Ok(target)
+}
+
+fn is_aborted(outcome: &Result<TransferPlan, OperationError>) -> bool {
+    outcome
+        .as_ref()
+        .is_err_and(|error| error.code() == ProblemCode::Conflict)
+}
+
+pub(super) async fn import(version: ApiVersion, operations: Arc<Operations>, request: ConfigRequest) -> Response {
+    let outcome = Box::pin(import_file(&operations, &request)).await;
+    respond(version, &request, outcome)
+}
+
+async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> Result<TransferPlan, TransferRefusal> {
+    if request.parameters.upload.is_empty() {
+        return Err(TransferRefusal::new(
+            EMPTY_FILE,
+            "send the ZIP file as the part `file` of a multipart form",
+        ));
+    }
+    let mut import = ImportConfigs {
+        namespace: target_namespace(operations, request).await?,
+        archive: Some(BASE64_STANDARD.encode(&request.parameters.upload)),
+        policy: policy(request)?,
+        ..ImportConfigs::default()
+    };
+    let outcome = operations.import_configs(&request.caller, import.clone()).await;
+    if import.policy != ConflictPolicy::Abort || !is_aborted(&outcome) {
+        return Ok(outcome?);
+    }
+    // The answer names the conflicts.
+    import.dry_run = true;
+    Ok(operations.import_configs(&request.caller, import).await?)
+}
+
+pub(super) async fn clone(version: ApiVersion, operations: Arc<Operations>, request: ConfigRequest) -> Response {
+    let outcome = Box::pin(clone_selected(&operations, &request)).await;
+    respond(version, &request, outcome)
+}
+
+async fn clone_selected(
+    operations: &Arc<Operations>,
+    request: &ConfigRequest,
+) -> Result<TransferPlan, TransferRefusal> {
+    let items: Vec<CloneItem> = serde_json::from_slice(&request.parameters.upload).map_err(|error| {
+        TransferRefusal::new(
+            NOTHING_SELECTED,
+            &format!("expected a JSON list of configurations: {error}"),
+        )
+    })?;
+    let to = target_namespace(operations, request).await?;
+    let all = search::list(request.catalog(), &request.caller, None).await?;
+    let by_number = all
+        .into_iter()
+        .map(|(id, stored)| (search::numeric_id(&id, &stored), id));
+    let mut clone = CloneConfigs {
+        policy: policy(request)?,
+        ..to_clone_request(&items, &by_number.collect(), to)?
+    };
+    let outcome = operations.clone_configs(&request.caller, clone.clone()).await;
+    if clone.policy != ConflictPolicy::Abort || !is_aborted(&outcome) {
+        return Ok(outcome?);
+    }
+    clone.dry_run = true;
+    Ok(operations.clone_configs(&request.caller, clone).await?)
+}
+
+fn to_clone_request(
+    items: &[CloneItem],
+    by_number: &HashMap<i64, ConfigId>,
+    to: String,
+) -> Result<CloneConfigs, TransferRefusal> {
+    let mut source = None;
+    let mut renames = BTreeMap::new();
+    for item in items {
+        let number = item.number.as_i64().or_else(|| item.number.as_str()?.parse().ok());
+        let Some(original) = number.and_then(|number| by_number.get(&number)) else {
+            let reason = format!("there is no configuration with the id {}", item.number);
+            return Err(TransferRefusal::new(NOTHING_SELECTED, &reason));
+        };
+        let [group, key] = [&item.group, &item.key].map(|name| name.as_deref().filter(|name| !name.trim().is_empty()));
+        let copy = config_id(&to, group.unwrap_or(&original.group), key.unwrap_or(&original.key))?;
+        let [from_name, to_name] = [original, &copy].map(|id| format!("{}/{}", id.group, id.key));
+        let is_repeated = renames.insert(from_name, to_name).is_some();
+        if is_repeated || *source.get_or_insert(&original.namespace) != &original.namespace {
+            let reason = "one clone takes its configurations from one namespace, and each of them once";
+            return Err(ConfigError::Unsupported(reason.to_owned()).into());
+        }
+    }
+    let source = source.ok_or_else(|| TransferRefusal::new(NOTHING_SELECTED, "no configuration is selected"))?;
+    Ok(CloneConfigs {
+        namespace: source.to_string(),
+        configs: renames.keys().cloned().collect(),
+        to,
+        renames,
+        ..CloneConfigs::default()
+    })
+}
+
+/// Nacos compares no texts. It counts an equal configuration as overwritten, or else as skipped.
+fn describe_plan(plan: &TransferPlan, policy: ConflictPolicy) -> Value {
+    let mut succeeded = 0_usize;
+    let mut failed = Vec::new();
+    let mut skipped = Vec::new();
+    for config in &plan.configs {
+        let name = json!({"dataId": config.name.key, "group": config.name.group});
+        if policy == ConflictPolicy::Overwrite || (config.written && !plan.change.dry_run) {
+            succeeded += 1;
+        } else if policy == ConflictPolicy::Abort && config.status == TransferStatus::Changed {
+            failed.push(name);
+        } else {
+            skipped.push(name);
+        }
+    }
+    let unrecognized: Vec<Value> = plan
+        .left_out
+        .iter()
+        .map(|file| json!({"itemName": file.path}))
+        .collect();
+    let mut data = serde_json::Map::new();
+    data.insert("succCount".to_owned(), succeeded.into());
+    data.insert("skipCount".to_owned(), skipped.len().into());
+    if !unrecognized.is_empty() {
+        data.insert("unrecognizedCount".to_owned(), unrecognized.len().into());
+    }
+    for (field, names) in [
+        ("failData", failed),
+        ("skipData", skipped),
+        ("unrecognizedData", unrecognized),
+    ] {
+        if !names.is_empty() {
+            data.insert(field.to_owned(), names.into());
+        }
+    }
+    data.into()
+}
+
+fn respond(version: ApiVersion, request: &ConfigRequest, outcome: Result<TransferPlan, TransferRefusal>) -> Response {
+    let is_v1 = version == ApiVersion::V1;
+    match outcome {
+        Ok(plan) => {
+            let data = describe_plan(&plan, policy(request).unwrap_or_default());
+            let code = if is_v1 { 200 } else { 0 };
+            axum::Json(json!({"code": code, "message": "success", "data": data})).into_response()
+        }
+        Err(refusal) => {
+            let code = match refusal.code {
+                UNKNOWN_NAMESPACE if !is_v1 => UNKNOWN_NAMESPACE_V3,
+                code => code,
+            };
+            let body = json!({"code": code, "message": shorten(&refusal.message), "data": null});
+            (refusal.status, axum::Json(body)).into_response()
+        }
+    }
+}

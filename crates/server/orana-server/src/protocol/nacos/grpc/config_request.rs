@@ -1,0 +1,149 @@
+//! Answers requests for the configuration service.
+
+use std::sync::Arc;
+
+use orana_catalog::Audience;
+use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
+use orana_wire::nacos::server_response::{ChangedConfigs, NoFields, QueriedConfig, encode_failure, encode_success};
+use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
+
+use super::push_queue::Push;
+use super::request::{FAILURE, OVER_LIMIT, RequestContext};
+use crate::protocol::nacos::config::{self, ConfigError, config_id_of_key, find_release, format_of};
+
+/// Maximum number of configurations that one connection listens to. Java clients open another connection
+/// after 3,000.
+const MAX_LISTENED: usize = 20_000;
+
+const QUERIED: &str = "ConfigQueryResponse";
+const LISTENED: &str = "ConfigChangeBatchListenResponse";
+const NOT_FOUND: i64 = 300;
+
+/// Returns the request if it belongs to another service.
+pub(super) async fn answer(
+    context: &RequestContext<'_>,
+    request: ClientRequest,
+) -> Result<Payload, Box<ClientRequest>> {
+    Ok(match request {
+        ClientRequest::QueryConfig { key, tag } => query(context, &key, &tag),
+        ClientRequest::PublishConfig(publication) => {
+            let published = publish(context, *publication).await;
+            done("ConfigPublishResponse", published)
+        }
+        ClientRequest::RemoveConfig { key, tag } => {
+            let removed = remove(context, &key, tag).await;
+            done("ConfigRemoveResponse", removed)
+        }
+        ClientRequest::ListenToConfigs { listen: true, contexts } => listen(context, contexts),
+        ClientRequest::ListenToConfigs { contexts, .. } => {
+            let mut configs = context.connection.configs.lock();
+            for listened in contexts {
+                if let Ok(id) = config_id_of_key(&listened.key) {
+                    configs.remove(&id);
+                }
+            }
+            encode_success(LISTENED, ChangedConfigs { changed_configs: &[] })
+        }
+        other => return Err(Box::new(other)),
+    })
+}
+
+fn done(kind: &str, result: Result<(), ConfigError>) -> Payload {
+    match result {
+        Ok(()) => encode_success(kind, NoFields {}),
+        Err(error) => failure(kind, &error),
+    }
+}
+
+fn failure(kind: &str, error: &ConfigError) -> Payload {
+    encode_failure(kind, FAILURE, error.grpc_code(), &error.to_string())
+}
+
+fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
+    let read = |id| Ok(context.adapter.catalog.read_config(&context.caller, &id)?);
+    let config = match config_id_of_key(key).and_then(read) {
+        Ok(config) => config,
+        Err(error) => return failure(QUERIED, &error),
+    };
+    let release = find_release(&config, &context.client, tag.trim());
+    let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.text));
+    if let Some(subscription) = context.connection.configs.lock().get_mut(&config.id) {
+        subscription.note_md5(&md5);
+    }
+    let content = release.and_then(|release| release.stored.version.text.as_utf8());
+    let Some((release, content)) = release.zip(content) else {
+        return encode_failure(QUERIED, FAILURE, NOT_FOUND, "config data not exist");
+    };
+    let version = &release.stored.version;
+    let response = QueriedConfig {
+        content,
+        content_type: format_of(version),
+        md5: &md5,
+        last_modified: release.stored.modified_at,
+        encrypted_data_key: Some(&*version.attributes.encrypted_data_key).filter(|key| !key.is_empty()),
+        is_beta: matches!(release.audience, Some(Audience::Addresses(_) | Audience::Label(_))),
+        tag: match release.audience {
+            Some(Audience::Tag(tag)) => Some(tag),
+            _ => None,
+        },
+    };
+    encode_success(QUERIED, response)
+}
+
+async fn publish(context: &RequestContext<'_>, publication: ConfigPublication) -> Result<(), ConfigError> {
+    let id = config_id_of_key(&publication.key)?;
+    config::publish(&context.adapter.catalog, &context.caller, &id, publication).await
+}
+
+async fn remove(context: &RequestContext<'_>, key: &NacosConfigKey, tag: String) -> Result<(), ConfigError> {
+    let id = config_id_of_key(key)?;
+    let tag = tag.trim();
+    let audience = (!tag.is_empty()).then(|| Audience::Tag(tag.to_owned()));
+    config::remove(&context.adapter.catalog, &context.caller, &id, audience).await
+}
+
+/// The client hears of each change from now on. The response has the keys whose text it does not have yet.
+fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> Payload {
+    context.connection.config_tag.lock().clone_from(&context.client.tag);
+    let mut changed = Vec::new();
+    for ConfigListenContext { key, md5 } in contexts {
+        let id = match config_id_of_key(&key) {
+            Ok(id) => id,
+            Err(error) => return failure(LISTENED, &error),
+        };
+        let mut configs = context.connection.configs.lock();
+        if !configs.contains_key(&id) {
+            if configs.len() >= MAX_LISTENED {
+                let message = format!("one connection can listen to {MAX_LISTENED} configurations");
+                return encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message);
+            }
+            let pushes = Arc::downgrade(&context.connection.pushes);
+            let pushed = key.clone();
+            let on_change = move || {
+                if let Some(pushes) = pushes.upgrade() {
+                    pushes.push(Push::Config(pushed.clone()));
+                }
+            };
+            match context
+                .adapter
+                .catalog
+                .listen(&context.caller, &context.connection.share, &id, None, on_change)
+            {
+                Ok(subscription) => configs.insert(id.clone(), subscription),
+                Err(error) => return failure(LISTENED, &error.into()),
+            };
+        }
+        if let Some(subscription) = configs.get_mut(&id) {
+            subscription.note_md5(&md5);
+            if !subscription.is_current(&context.client) {
+                changed.push(key);
+            }
+        }
+    }
+    encode_success(
+        LISTENED,
+        ChangedConfigs {
+            changed_configs: &changed,
+        },
+    )
+}

@@ -1,0 +1,206 @@
+//! Answers requests for the naming service.
+
+use orana_catalog::ServiceId;
+use orana_wire::nacos::naming::{NacosServiceKey, RegisterOp};
+use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
+use orana_wire::nacos::{ClientRequest, Instance, Payload};
+use serde::Serialize;
+
+use super::connection_lease::LeaseError;
+use super::request::{FAILURE, OVER_LIMIT, RequestContext};
+use super::service_topics::{TopicId, encode_list};
+use crate::protocol::nacos::naming::{InstanceFilter, NameStyle, NamingError, service_id};
+
+/// Maximum number of services that one connection subscribes to.
+const MAX_SUBSCRIPTIONS: usize = 20_000;
+
+/// Why a request has failed, with its code.
+struct RequestFailure {
+    code: i64,
+    message: String,
+}
+
+/// The answer to a registration.
+#[derive(Serialize)]
+struct ChangedInstances {
+    #[serde(rename = "type")]
+    operation: RegisterOp,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ListedServices {
+    count: usize,
+    service_names: Vec<String>,
+}
+
+impl From<NamingError> for RequestFailure {
+    fn from(error: NamingError) -> RequestFailure {
+        RequestFailure {
+            code: error.code().into(),
+            message: error.to_string(),
+        }
+    }
+}
+
+impl From<LeaseError> for RequestFailure {
+    fn from(error: LeaseError) -> RequestFailure {
+        RequestFailure {
+            code: FAILURE,
+            message: error.to_string(),
+        }
+    }
+}
+
+/// Answers a request. Those for other services were answered before.
+pub(super) async fn answer(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
+    let (kind, result) = match request {
+        ClientRequest::ChangeInstances {
+            service,
+            operation,
+            instances,
+            is_persistent,
+        } => {
+            let kind = match operation {
+                RegisterOp::BatchRegisterInstance => "BatchInstanceResponse",
+                _ => "InstanceResponse",
+            };
+            let changed = change_instances(context, &service, operation, &instances, is_persistent).await;
+            (
+                kind,
+                changed.map(|()| encode_success(kind, ChangedInstances { operation })),
+            )
+        }
+        ClientRequest::QueryService {
+            service,
+            clusters,
+            healthy_only,
+        } => {
+            let filter = InstanceFilter { clusters, healthy_only };
+            let kind = "QueryServiceResponse";
+            (kind, query(context, &service, &filter, kind))
+        }
+        ClientRequest::SubscribeService {
+            service,
+            clusters,
+            subscribe,
+        } => {
+            let kind = "SubscribeServiceResponse";
+            (kind, change_subscription(context, &service, clusters, subscribe, kind))
+        }
+        ClientRequest::ListServices { service, page, size } => {
+            let number = |number| u64::try_from(number).unwrap_or_default();
+            let naming = &context.adapter.naming;
+            let page = naming.services(
+                &context.caller,
+                &service.namespace,
+                &service.group_name,
+                number(page),
+                number(size),
+            );
+            let fields = page.await.map(|page| ListedServices {
+                count: page.count,
+                service_names: page.names,
+            });
+            let kind = "ServiceListResponse";
+            (
+                kind,
+                fields
+                    .map(|fields| encode_success(kind, fields))
+                    .map_err(RequestFailure::from),
+            )
+        }
+        _ => ("ErrorResponse", Ok(encode_success("ErrorResponse", NoFields {}))),
+    };
+    result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message))
+}
+
+/// The service, if the patterns of the client include it.
+fn permitted_service(context: &RequestContext<'_>, key: &NacosServiceKey) -> Result<ServiceId, NamingError> {
+    let service = service_id(&key.namespace, &key.group_name, &key.service_name)?;
+    let directory = service.directory();
+    context.caller.check_reading(&directory.namespace, &directory.path)?;
+    Ok(service)
+}
+
+async fn change_instances(
+    context: &RequestContext<'_>,
+    service: &NacosServiceKey,
+    operation: RegisterOp,
+    instances: &[Instance],
+    is_persistent: bool,
+) -> Result<(), RequestFailure> {
+    let naming = &context.adapter.naming;
+    let caller = &context.caller;
+    let service = permitted_service(context, service)?;
+    if is_persistent {
+        for instance in instances {
+            let persistent = Instance {
+                ephemeral: false,
+                ..instance.clone()
+            };
+            match operation {
+                RegisterOp::DeregisterInstance => naming.deregister(caller, &service, &persistent).await?,
+                _ => naming.register(caller, &service, persistent).await?,
+            }
+        }
+        return Ok(());
+    }
+    if operation != RegisterOp::DeregisterInstance {
+        let lease = context.connection.get_or_grant_lease().await?;
+        let other_leases = naming.publish(caller, &service, instances, lease).await?;
+        context.adapter.former.review(other_leases);
+    } else if let Some(lease) = context.connection.lease() {
+        naming.publish(caller, &service, &[], lease).await?;
+    }
+    Ok(())
+}
+
+fn query(
+    context: &RequestContext<'_>,
+    service: &NacosServiceKey,
+    filter: &InstanceFilter,
+    kind: &str,
+) -> Result<Payload, RequestFailure> {
+    let service = permitted_service(context, service)?;
+    let list = context
+        .adapter
+        .naming
+        .query(&context.caller, &service, filter, NameStyle::Plain)?;
+    let fields = encode_list(&service, &list).map_err(|message| RequestFailure { code: FAILURE, message })?;
+    Ok(encode_success(kind, fields))
+}
+
+fn change_subscription(
+    context: &RequestContext<'_>,
+    service: &NacosServiceKey,
+    clusters: String,
+    subscribe: bool,
+    kind: &str,
+) -> Result<Payload, RequestFailure> {
+    let id = TopicId {
+        service: permitted_service(context, service)?,
+        clusters,
+    };
+    let filter = id.filter();
+    let mut services = context.connection.services.lock();
+    if !subscribe {
+        services.remove(&id);
+    } else if !services.contains_key(&id) {
+        if services.len() >= MAX_SUBSCRIPTIONS {
+            return Err(RequestFailure {
+                code: OVER_LIMIT,
+                message: format!("one connection can subscribe to {MAX_SUBSCRIPTIONS} services"),
+            });
+        }
+        let pushes = context.connection.pushes.clone();
+        let subscription = context
+            .adapter
+            .topics
+            .subscribe(&context.caller, &context.connection.share, &id, pushes)?;
+        services.insert(id, subscription);
+    }
+    drop(services);
+    // After subscribing, so that no change is missed.
+    query(context, service, &filter, kind)
+}

@@ -1,0 +1,125 @@
+//! Moves clients to a member that has just started or returned. Clients never move by themselves, so after a rolling
+//! restart the last member would have none.
+//!
+//! A member cannot name the target, because clients may know the members under other addresses. It asks a client to
+//! connect to its next member, which passes on its own surplus. The instances of the client stay listed meanwhile.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_member::MemberQueryHandler;
+use serde::{Deserialize, Serialize};
+
+use super::NacosGrpcAdapter;
+use super::connection_table::ConnectionTable;
+
+/// Of the questions between members.
+pub(super) const TOPIC: &str = "nacos-load";
+
+/// Moved clients have registered again within this time.
+const ROUND_INTERVAL: Duration = Duration::from_secs(10);
+/// A member that has served for longer and still has few clients is not in their lists.
+const NEW_MEMBER_TIME: Duration = Duration::from_secs(600);
+/// Each moved client registers and subscribes again.
+const MAX_MOVES_PER_ROUND: usize = 500;
+
+/// What a member answers.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct ConnectionLoad {
+    connections: usize,
+    is_new: bool,
+}
+
+/// The number of clients that the first member gives away in this round.
+fn surplus(loads: &[ConnectionLoad]) -> usize {
+    let Some(own) = loads.first() else { return 0 };
+    let total: usize = loads.iter().map(|load| load.connections).sum();
+    let average = total.div_ceil(loads.len());
+    let tolerance = (average / 10).max(1);
+    let lacks_clients = |load: &ConnectionLoad| load.is_new && load.connections + tolerance < average;
+    if own.connections <= average || !loads.iter().any(lacks_clients) {
+        return 0;
+    }
+    // The other members move clients at the same time.
+    (own.connections - average).div_ceil(2).min(MAX_MOVES_PER_ROUND)
+}
+
+/// Runs until it is dropped.
+pub(super) async fn move_surplus(adapter: &NacosGrpcAdapter) {
+    // A later connection may be that of a client that knows no other member, so it is not moved again.
+    let mut first_move: Option<Instant> = None;
+    loop {
+        tokio::time::sleep(ROUND_INTERVAL).await;
+        let Some(loads) = ask_members(adapter).await else {
+            first_move = None;
+            continue;
+        };
+        let now = Instant::now();
+        first_move.take_if(|first| now - *first > NEW_MEMBER_TIME);
+        let wanted = surplus(&loads);
+        if wanted == 0 {
+            continue;
+        }
+        let first = *first_move.get_or_insert(now);
+        let mut connections = adapter.connections.all();
+        connections.retain(|connection| connection.connected_at <= first);
+        let asked = connections.iter().filter(|connection| connection.ask_to_move(now));
+        let clients = asked.take(wanted).count();
+        if clients > 0 {
+            tracing::info!(
+                clients,
+                "Nacos clients are asked to move, because a new member has few of them"
+            );
+        }
+    }
+}
+
+/// `None` unless all members serve clients.
+async fn ask_members(adapter: &NacosGrpcAdapter) -> Option<Vec<ConnectionLoad>> {
+    if !adapter.member.has_other_members() || !adapter.member.has_stable_majority() {
+        return None;
+    }
+    let answers = adapter.member.query_members(TOPIC, &[]).await;
+    let loads = answers.into_iter();
+    loads
+        .map(|answer| serde_json::from_slice(&answer.result.ok()?).ok())
+        .collect()
+}
+
+impl MemberQueryHandler for ConnectionTable {
+    fn answer(&self, _question: &[u8]) -> Result<Vec<u8>, String> {
+        self.member.check_majority().map_err(|error| error.to_string())?;
+        let load = ConnectionLoad {
+            connections: self.len(),
+            is_new: self.member.connected_for() < NEW_MEMBER_TIME,
+        };
+        serde_json::to_vec(&load).map_err(|error| error.to_string())
+    }
+}
+
+/// Lets the table answer the other members.
+pub(super) fn answer_members(connections: &Arc<ConnectionTable>) {
+    let handler = Arc::downgrade(connections);
+    connections.member.set_query_handler(TOPIC, handler);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_gives_away_half_of_its_surplus_while_a_new_one_lacks_clients() {
+        for (connections, is_new, expected) in [
+            ([19, 11, 0], true, 5),
+            ([10, 20, 0], true, 0),
+            ([22, 22, 16], true, 1),
+            ([12, 9, 9], true, 0),
+            ([2, 0, 0], true, 0),
+            ([19, 11, 0], false, 0),
+            ([9000, 0, 0], true, MAX_MOVES_PER_ROUND),
+        ] {
+            let loads = connections.map(|connections| ConnectionLoad { connections, is_new });
+            assert_eq!(surplus(&loads), expected, "{connections:?}");
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Answers the requests of gRPC clients.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use orana_access::{AccessDenied, Caller, ProtocolKind, Role};
+use orana_catalog::ConfigClient;
+use orana_member::panic_policy::isolate_future;
+use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
+use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
+use serde::Serialize;
+
+use super::client_connection::ClientConnection;
+use super::{NacosGrpcAdapter, config_request, fuzzy_watch, naming_request};
+use crate::admission::RequestPermit;
+use crate::http::NacosCredentials;
+
+/// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
+const SERVER_NOT_READY: i64 = 300;
+const UNREGISTERED: i64 = 301;
+const NO_HANDLER: i64 = 302;
+pub(super) const BAD_REQUEST: i64 = 400;
+/// After this code, the client logs in again.
+const NO_RIGHT: i64 = 403;
+
+/// The result code of most failures.
+pub(super) const FAILURE: i64 = 500;
+/// More subscriptions than one connection may have.
+pub(super) const OVER_LIMIT: i64 = 503;
+
+/// A request with its client.
+pub(super) struct RequestContext<'r> {
+    pub(super) adapter: &'r Arc<NacosGrpcAdapter>,
+    pub(super) connection: &'r Arc<ClientConnection>,
+    pub(super) caller: Caller,
+    /// For releases of configurations.
+    pub(super) client: ConfigClient,
+}
+
+/// The first answer of the server.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ServerCheck {
+    connection_id: String,
+    support_ability_negotiation: bool,
+}
+
+pub(crate) fn connection_id(peer: SocketAddr) -> String {
+    format!("{}_{}", peer.ip().to_canonical(), peer.port())
+}
+
+/// Answers a request of the client at `peer`.
+pub(super) async fn answer(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
+    let error = |code, message: &str| {
+        let result = if code == BAD_REQUEST { BAD_REQUEST } else { FAILURE };
+        encode_failure("ErrorResponse", result, code, message)
+    };
+    if let Some(removal) = adapter.member.removal() {
+        return error(SERVER_NOT_READY, &removal);
+    }
+    let request = match ClientRequest::read(payload) {
+        Ok(ClientRequest::ServerCheck) => {
+            let fields = ServerCheck {
+                connection_id: connection_id(peer),
+                support_ability_negotiation: true,
+            };
+            return encode_success("ServerCheckResponse", fields);
+        }
+        Err(unknown @ ClientRequestError::UnknownKind(_)) => return error(NO_HANDLER, &unknown.to_string()),
+        request => request,
+    };
+    let Some(connection) = adapter.connections.get(peer) else {
+        return error(UNREGISTERED, "Connection is unregistered.");
+    };
+    connection.hear();
+    let request = match request {
+        Ok(ClientRequest::HealthCheck) => return encode_success("HealthCheckResponse", NoFields {}),
+        Ok(request) => request,
+        Err(invalid) => return error(BAD_REQUEST, &invalid.to_string()),
+    };
+    let caller = match admit(adapter, &connection, payload, &request).await {
+        Ok(caller) => caller,
+        Err(denial) => return error(NO_RIGHT, &denial.to_string()),
+    };
+    let context = RequestContext {
+        adapter,
+        connection: &connection,
+        caller,
+        client: connection.config_client(header(payload, "Vipserver-Tag")),
+    };
+    if !only_reads(&request) {
+        let is_leased = matches!(
+            request,
+            ClientRequest::ChangeInstances {
+                is_persistent: false,
+                ..
+            }
+        );
+        let needs_majority = !(is_leased && adapter.member.minorities_may_register());
+        let answer = dispatch(&context, request).await;
+        if needs_majority && adapter.member.has_lost_majority() {
+            connection.stay.note_refused_write();
+        }
+        return answer;
+    }
+    let answer = isolate_future("a read of a Nacos client", dispatch(&context, request)).await;
+    answer.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
+}
+
+async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
+    if let ClientRequest::FuzzyWatch(request) = request {
+        return Box::pin(fuzzy_watch::answer(context, request)).await;
+    }
+    match config_request::answer(context, request).await {
+        Ok(answer) => answer,
+        Err(request) => naming_request::answer(context, *request).await,
+    }
+}
+
+fn only_reads(request: &ClientRequest) -> bool {
+    matches!(
+        request,
+        ClientRequest::QueryConfig { .. }
+            | ClientRequest::ListenToConfigs { .. }
+            | ClientRequest::QueryService { .. }
+            | ClientRequest::SubscribeService { .. }
+            | ClientRequest::ListServices { .. }
+            | ClientRequest::FuzzyWatch(_)
+    )
+}
+
+/// Authenticates a request and checks its role. The handlers check the patterns.
+async fn admit(
+    adapter: &NacosGrpcAdapter,
+    connection: &ClientConnection,
+    payload: &Payload,
+    request: &ClientRequest,
+) -> Result<Caller, AccessDenied> {
+    let NacosGrpcAdapter { access, config, .. } = adapter;
+    let origin = RequestPermit::of_current_call(|permit| permit.route.origin(ProtocolKind::Nacos));
+    let mut origin = origin.unwrap_or_else(|| config.origin(ProtocolKind::Nacos, connection.peer, false));
+    let headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
+    let found = NacosCredentials::from_headers(headers.map(|(name, value)| (name.as_str(), value.as_bytes())));
+    // Clients can log in over HTTPS and still use plain gRPC, so a token is accepted wherever such a login is
+    // possible. A password gets no such exception.
+    origin.is_encrypted |= found.has_token() && config.http_tls != crate::config::TlsMode::Off;
+    let credentials = found.select();
+    let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
+        Some(credentials) => access.authenticate(origin, credentials).await?,
+        None => {
+            let certificate = orana_rpc::Context::current().and_then(|call| call.certificate_name().cloned());
+            access.identify(origin, certificate.as_deref())
+        }
+    };
+    if only_reads(request) {
+        caller.require(Role::Viewer, "read", "gRPC")?;
+    } else {
+        caller.require(Role::Client, "write", "gRPC")?;
+    }
+    RequestPermit::of_current_call(|permit| permit.client.note_login());
+    if caller.account().is_some() {
+        *connection.caller.lock() = Some(caller.clone());
+    }
+    Ok(caller)
+}
+
+/// Empty if the request lacks it.
+fn header(payload: &Payload, wanted: &str) -> String {
+    let mut headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
+    headers
+        .find(|(name, _)| name.eq_ignore_ascii_case(wanted))
+        .map(|(_, value)| value.clone())
+        .unwrap_or_default()
+}

@@ -1,0 +1,111 @@
+//! The two gRPC services of Nacos, for the server of `orana-rpc`.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use orana_access::ProtocolKind;
+use orana_core::MessageStream;
+use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, MethodKind, RpcError, RpcReply, ServiceUrl, ValueEncoding};
+use orana_rpc::messages::request_stream;
+use orana_rpc::{Context, MethodDefinition, Service, ServiceDefinition};
+use orana_wire::nacos::Payload;
+use orana_wire::nacos::server_response::is_error;
+
+use super::NacosGrpcAdapter;
+use super::client_stream::ClientStream;
+use super::request;
+use crate::admission::RequestPermit;
+
+/// The name of the only message type.
+const MESSAGE: &str = "Payload";
+
+/// `Request.request`: answers requests of clients.
+pub(super) struct RequestService {
+    definition: ServiceDefinition,
+    adapter: Arc<NacosGrpcAdapter>,
+}
+
+/// `BiRequestStream.requestBiStream`: carries requests of the server.
+pub(super) struct StreamService {
+    definition: ServiceDefinition,
+    adapter: Arc<NacosGrpcAdapter>,
+}
+
+impl RequestService {
+    pub(super) fn new(adapter: Arc<NacosGrpcAdapter>) -> RequestService {
+        let method = MethodDefinition::protobuf("request", MESSAGE, MESSAGE);
+        RequestService {
+            definition: ServiceDefinition::new("Request", vec![method]),
+            adapter,
+        }
+    }
+}
+
+impl StreamService {
+    pub(super) fn new(adapter: Arc<NacosGrpcAdapter>) -> StreamService {
+        let method = MethodDefinition::protobuf("requestBiStream", MESSAGE, MESSAGE);
+        let method = method.with_kind(MethodKind::BidirectionalStream);
+        StreamService {
+            definition: ServiceDefinition::new("BiRequestStream", vec![method]),
+            adapter,
+        }
+    }
+
+    /// A client sends its token only with a request, and an idle one sends none. Its stream has its own checks for
+    /// signs of life.
+    fn admit_stream(&self, permit: &RequestPermit) {
+        let anonymous = self.adapter.access.anonymous(permit.route.origin(ProtocolKind::Nacos));
+        if anonymous.role().is_some() {
+            permit.client.note_login();
+        } else {
+            permit.waive_login_deadline();
+        }
+    }
+}
+
+/// The URL under which a service is exported.
+pub(super) fn service_url(service: &dyn Service, port: u16) -> ServiceUrl {
+    ServiceUrl::builder("tri", "127.0.0.1")
+        .port(port)
+        .path(&service.definition().interface)
+        .build()
+}
+
+/// The client of the current call.
+fn caller() -> Result<SocketAddr, RpcError> {
+    let caller = Context::current().and_then(|context| context.caller());
+    caller.ok_or_else(|| RpcError::from_status(GrpcStatus::UNAVAILABLE, "the call has no connection"))
+}
+
+impl Service for RequestService {
+    fn definition(&self) -> &ServiceDefinition {
+        &self.definition
+    }
+
+    fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
+        Box::pin(async move {
+            let caller = caller()?;
+            let traffic = &self.adapter.traffic;
+            let payload = Payload::read(arguments.bytes())
+                .inspect_err(|_| traffic.record_request(true))
+                .map_err(|error| RpcError::from_status(GrpcStatus::INVALID_ARGUMENT, error))?;
+            let answer = request::answer(&self.adapter, caller, &payload).await;
+            traffic.record_request(is_error(&answer));
+            Ok(RpcReply::protobuf(answer.write().into()))
+        })
+    }
+}
+
+impl Service for StreamService {
+    fn definition(&self) -> &ServiceDefinition {
+        &self.definition
+    }
+
+    fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
+        Box::pin(async move {
+            RequestPermit::of_current_call(|permit| self.admit_stream(permit));
+            let stream = ClientStream::new(self.adapter.clone(), caller()?, request_stream(arguments)?);
+            Ok(RpcReply::stream(ValueEncoding::Protobuf, MessageStream::new(stream)))
+        })
+    }
+}

@@ -1,0 +1,379 @@
+//! Tests the protocol adapter on a real member, without sockets.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{FutureExt, StreamExt, stream};
+use orana_core::MessageStream;
+use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigPublishRequest, NacosConfigKey};
+use orana_wire::nacos::naming::{
+    InstanceRequest, NacosServiceKey, RegisterOp, ServiceInfo, ServiceQueryRequest, SubscribeServiceRequest,
+};
+use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest};
+use orana_wire::nacos::{
+    Instance, NacosRequest, Payload, PushRequest, ResponseError, ServerPush, acknowledge, decode_response,
+    encode_request,
+};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use super::client_stream::ClientStream;
+use super::{NacosGrpcAdapter, request};
+use crate::config::ServerConfig;
+use crate::protocol::nacos::naming::{NamingService, service_id};
+use crate::protocol::nacos::tests::start_catalog;
+
+async fn adapter(dir: &Path) -> Arc<NacosGrpcAdapter> {
+    adapter_with(dir, ServerConfig::default()).await
+}
+
+async fn adapter_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcAdapter> {
+    let (catalog, ..) = start_catalog(dir).await;
+    let access = orana_access::AccessControl::new(catalog.member().clone(), config.access_policy());
+    let naming = NamingService::new(catalog.clone());
+    NacosGrpcAdapter::new(catalog, Arc::new(config), access, naming)
+}
+
+fn caller(adapter: &NacosGrpcAdapter) -> orana_access::Caller {
+    let peer = SocketAddr::from(([127, 0, 0, 1], 1));
+    adapter
+        .access
+        .anonymous(adapter.config.origin(orana_access::ProtocolKind::Nacos, peer, false))
+}
+
+/// A client with its connection.
+struct TestClient {
+    adapter: Arc<NacosGrpcAdapter>,
+    peer: SocketAddr,
+    messages: mpsc::UnboundedSender<Bytes>,
+    stream: ClientStream,
+}
+
+impl TestClient {
+    /// Connects and waits for the abilities of the server.
+    async fn connect(adapter: &Arc<NacosGrpcAdapter>, port: u16) -> TestClient {
+        let peer = SocketAddr::from(([127, 0, 0, 1], port));
+        let (messages, received) = mpsc::unbounded_channel();
+        let received = stream::unfold(received, async |mut received| {
+            Some((Ok(received.recv().await?), received))
+        });
+        let stream = ClientStream::new(adapter.clone(), peer, MessageStream::new(received));
+        let adapter = adapter.clone();
+        let mut client = TestClient {
+            adapter,
+            peer,
+            messages,
+            stream,
+        };
+        let setup = serde_json::to_vec(&ConnectionSetupRequest::new(ConnectionPurpose::Naming, ""));
+        client.send(&Payload::new(
+            ConnectionSetupRequest::KIND,
+            setup.expect("JSON"),
+            HashMap::new(),
+        ));
+        assert!(matches!(client.push().await, ServerPush::Abilities(_)));
+        client
+    }
+
+    fn send(&self, payload: &Payload) {
+        self.messages.send(payload.write().into()).expect("the stream is open");
+    }
+
+    /// The next request of the server, which is acknowledged.
+    async fn push(&mut self) -> ServerPush {
+        let next = timeout(Duration::from_secs(60), self.stream.next()).await;
+        let message = next
+            .expect("a push in time")
+            .expect("an open stream")
+            .expect("a message");
+        let payload = Payload::read(&message).expect("a payload");
+        let push = PushRequest::read(&payload).expect("valid").expect("a request");
+        self.send(&acknowledge(payload.kind(), &push.request_id).expect("a request"));
+        push.push
+    }
+
+    async fn call<R: NacosRequest>(&self, request: R) -> Result<R::Response, ResponseError> {
+        let payload = encode_request(&request, HashMap::new()).expect("JSON");
+        decode_response(&request::answer(&self.adapter, self.peer, &payload).await)
+    }
+
+    async fn register(&self, port: u16) {
+        let instance = Instance::new("10.0.0.1", port, BTreeMap::new());
+        let request = InstanceRequest::new(service(), RegisterOp::RegisterInstance, instance);
+        self.call(request).await.expect("registered");
+    }
+
+    async fn ports(&self) -> Vec<u16> {
+        let request = ServiceQueryRequest::new(service(), String::new(), false, 0);
+        let response = self.call(request).await.expect("a list");
+        ports(&response.service_info.expect("a service"))
+    }
+}
+
+fn service() -> NacosServiceKey {
+    NacosServiceKey {
+        namespace: "public".into(),
+        service_name: "shop".into(),
+        group_name: "DEFAULT_GROUP".into(),
+    }
+}
+
+fn ports(service: &ServiceInfo) -> Vec<u16> {
+    let hosts = service.hosts.as_ref().expect("a list of hosts");
+    hosts.instances.iter().map(|instance| instance.port).collect()
+}
+
+#[tokio::test]
+async fn only_connected_clients_are_answered() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let mut client = TestClient::connect(&adapter, 1).await;
+    client.call(HealthCheckRequest {}).await.expect("the client is known");
+    client.peer.set_port(2);
+    client
+        .call(ServerCheckRequest {})
+        .await
+        .expect("this needs no connection");
+    let refused = client.call(HealthCheckRequest {}).await;
+    assert!(matches!(refused, Err(ResponseError::Refused { code: 301, .. })));
+    let unknown = Payload::new("LockOperationRequest", "{}", HashMap::new());
+    let answer = request::answer(&adapter, client.peer, &unknown).await;
+    assert_eq!(answer.kind(), "ErrorResponse");
+    assert!(std::str::from_utf8(answer.body()).is_ok_and(|body| body.contains("302")));
+}
+
+#[tokio::test]
+async fn instances_live_as_long_as_their_connection() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let [provider, mut consumer] = [
+        TestClient::connect(&adapter, 1).await,
+        TestClient::connect(&adapter, 2).await,
+    ];
+    let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+    let first = consumer.call(subscribe).await.expect("subscribed").service_info;
+    assert!(ports(&first.expect("a service")).is_empty());
+    provider.register(8080).await;
+    let ServerPush::Service(pushed) = consumer.push().await else {
+        panic!("not a service")
+    };
+    assert_eq!((&*pushed.name, ports(&pushed)), ("shop", vec![8080]));
+    provider.register(8081).await;
+    assert_eq!(
+        consumer.ports().await,
+        [8081],
+        "a connection has one registration per service"
+    );
+    drop(provider);
+    loop {
+        let ServerPush::Service(pushed) = consumer.push().await else {
+            panic!("not a service")
+        };
+        if ports(&pushed).is_empty() {
+            break;
+        }
+    }
+    assert_eq!(adapter.connection_count(), 1);
+}
+
+#[tokio::test]
+async fn each_new_subscriber_gets_the_list_as_a_push() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let provider = TestClient::connect(&adapter, 1).await;
+    provider.register(8080).await;
+    let mut subscribers = Vec::new();
+    for port in [2, 3] {
+        let mut subscriber = TestClient::connect(&adapter, port).await;
+        let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+        subscriber.call(subscribe).await.expect("subscribed");
+        assert!(matches!(subscriber.push().await, ServerPush::Service(list) if ports(&list) == [8080]));
+        subscribers.push(subscriber);
+    }
+}
+
+#[tokio::test]
+async fn an_empty_list_is_pushed_to_a_new_subscriber_only_after_a_delay() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let mut subscriber = TestClient::connect(&adapter, 2).await;
+    let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+    let started = tokio::time::Instant::now();
+    subscriber.call(subscribe).await.expect("subscribed");
+
+    tokio::time::pause();
+    let pushed = subscriber.push().await;
+
+    assert!(matches!(pushed, ServerPush::Service(list) if ports(&list).is_empty()));
+    assert!(started.elapsed() >= super::service_topics::EMPTY_LIST_DELAY);
+}
+
+#[tokio::test]
+async fn instances_outlive_the_server() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let client = TestClient::connect(&adapter, 1).await;
+    client.register(8080).await;
+    adapter.connections.stop();
+    drop(client);
+    let leases = adapter.member.read(|state| state.leases().count());
+    assert_eq!((adapter.connection_count(), leases), (0, 1));
+}
+
+#[tokio::test]
+async fn a_registration_gets_the_weight_that_was_set_before() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let caller = caller(&adapter);
+    let service = service_id("", "", "shop").expect("a service");
+    let change = orana_catalog::SettingChange {
+        weight: Some(300.0),
+        ..Default::default()
+    };
+    let key = service.instance_key(&orana_state::InstanceAddress::parse("h:1"));
+    let changed = adapter.catalog.change_setting(&caller, &service, &key, &change).await;
+    changed.expect("a setting");
+    let registration = adapter
+        .naming
+        .register(&caller, &service, Instance::new("h", 1, BTreeMap::new()));
+    registration.await.expect("registered");
+    assert_eq!(
+        adapter.naming.instances(&caller, &service).expect("a list")[0].weight,
+        3.0
+    );
+}
+
+#[tokio::test]
+async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let mut client = TestClient::connect(&adapter, 1).await;
+    let register = async |name: String| {
+        let service = service_id("", "", &name).expect("a service");
+        adapter
+            .naming
+            .register(&caller(&adapter), &service, Instance::new("h", 1, BTreeMap::new()))
+            .await
+    };
+    let peer = client.peer;
+    let watch = async |pattern: &str, watch_type: &str| {
+        let body = serde_json::json!({"groupKeyPattern": pattern, "watchType": watch_type, "initializing": true});
+        let payload = Payload::new("NamingFuzzyWatchRequest", body.to_string(), HashMap::new());
+        let answer = request::answer(&adapter, peer, &payload).await;
+        serde_json::from_slice::<serde_json::Value>(answer.body()).expect("JSON")["errorCode"].take()
+    };
+    let mut sent = || {
+        let messages = std::iter::from_fn(|| client.stream.next().now_or_never()??.ok());
+        let bodies = messages.map(|message| String::from_utf8_lossy(&message).into_owned());
+        bodies
+            .map(|body| body.matches("ADD_SERVICE").count())
+            .collect::<Vec<_>>()
+    };
+    let registered = futures_util::future::try_join_all((0..501).map(|number| register(format!("a{number}"))));
+    registered.await.expect("registered");
+    assert_eq!(watch("public>>*", "WATCH").await, 400);
+    assert_eq!(watch("public>>*>>a*", "WATCH").await, 50311);
+    assert_eq!(sent(), [500, 0]);
+    assert_eq!(
+        [
+            watch("public>>*>>b*", "WATCH").await,
+            watch("public>>*>>b*", "CANCEL_WATCH").await
+        ],
+        [0, 0]
+    );
+    assert_eq!(watch("public>>*>>c*", "WATCH").await, 0);
+    assert_eq!(sent(), [0]);
+    for name in ["a", "b", "c"] {
+        register(name.to_owned()).await.expect("registered");
+    }
+    super::fuzzy_watch::update_watches(&adapter).await;
+    assert_eq!(sent(), [1], "only for `c`");
+    for number in 2..20 {
+        assert_eq!(watch(&format!("public>>*>>{number}"), "WATCH").await, 0);
+    }
+    assert_eq!(watch("public>>*>>d", "WATCH").await, 50310);
+}
+
+#[tokio::test]
+async fn a_changed_configuration_is_pushed_with_the_key_of_the_client() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let [mut old, mut new] = [
+        TestClient::connect(&adapter, 1).await,
+        TestClient::connect(&adapter, 2).await,
+    ];
+    let key = |tenant: &str| NacosConfigKey {
+        data_id: "d".into(),
+        group: "g".into(),
+        tenant: tenant.into(),
+    };
+    let listen = |tenant: &str, md5: &str| {
+        let context = ConfigListenContext {
+            key: key(tenant),
+            md5: md5.into(),
+        };
+        ConfigBatchListenRequest::new(true, vec![context])
+    };
+    assert!(
+        old.call(listen("", ""))
+            .await
+            .expect("a response")
+            .changed_configs
+            .is_empty()
+    );
+    let changed = new
+        .call(listen("public", "0"))
+        .await
+        .expect("a response")
+        .changed_configs;
+    assert_eq!(changed, [key("public")], "the client has another text");
+    old.call(ConfigPublishRequest::new(key(""), "text"))
+        .await
+        .expect("published");
+    assert_eq!(old.push().await, ServerPush::Text(key("")));
+    assert_eq!(new.push().await, ServerPush::Text(key("public")));
+}
+
+#[tokio::test]
+async fn every_kind_of_request_needs_a_user() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = ServerConfig {
+        anonymous: Some(Vec::new()),
+        ..ServerConfig::default()
+    };
+    let adapter = adapter_with(dir.path(), config).await;
+    let client = TestClient::connect(&adapter, 1).await;
+    // Every kind in the source of the decoder, so that the walk includes a new one.
+    let source = include_str!("../../../../../../shared/orana-wire/src/nacos/client_request.rs");
+    let kinds: Vec<_> = source
+        .lines()
+        .filter_map(|line| Some(line.strip_prefix("    (\"")?.split_once('"')?.0))
+        .collect();
+    assert!(kinds.len() >= 10, "{kinds:?}");
+    // The token is {"alg":"none"}.{"sub":"root"}.
+    for (name, value) in [
+        ("serverIdentity", "security"),
+        ("accessToken", "eyJhbGciOiJub25lIn0.eyJzdWIiOiJyb290In0."),
+    ] {
+        for kind in &kinds {
+            let operation = if kind.starts_with("Batch") {
+                "batchRegisterInstance"
+            } else {
+                "registerInstance"
+            };
+            let body = serde_json::json!({"type": operation, "instance": {"ip": "10.0.0.1", "port": 1}});
+            let payload = Payload::new(
+                kind,
+                body.to_string().into_bytes(),
+                [(name.to_owned(), value.to_owned())].into(),
+            );
+            let answer = request::answer(&adapter, client.peer, &payload).await.write();
+            let answer = String::from_utf8_lossy(&answer);
+            assert!(answer.contains("\"errorCode\":403"), "{kind} with {name}: {answer}");
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! The namespaces that were created, for consoles.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use serde_json::{Value, json};
+
+use super::answer::{Answer, Answered, NamingRequest};
+use crate::protocol::nacos::naming::{NamingError, check_namespace};
+
+/// The number that consoles show.
+const QUOTA: u32 = 200;
+/// The types of the namespace `public` and of all others.
+const GLOBAL_TYPE: u8 = 0;
+const CUSTOM_TYPE: u8 = 2;
+
+/// Version 1 has an envelope of its own, and further questions at the same path.
+pub(super) async fn list_v1(request: NamingRequest) -> Answered {
+    let parameters = &request.parameters;
+    if parameters.flag(&["checkNamespaceIdExist"]) == Some(true) {
+        let id = parameters.text("customNamespaceId");
+        let exists = created(&request)?.iter().any(|namespace| namespace.id == id);
+        return Ok(Answer::Json(exists.into()));
+    }
+    if parameters.text("show") == "all" {
+        return get(request).await;
+    }
+    let namespaces = namespaces(&request, "").await?;
+    Ok(Answer::Json(json!({"code": 200, "message": null, "data": namespaces})))
+}
+
+pub(super) async fn list_v2(request: NamingRequest) -> Answered {
+    Ok(Answer::Json(namespaces(&request, "").await?.into()))
+}
+
+/// Version 3 calls the public namespace by its name.
+pub(super) async fn list_v3(request: NamingRequest) -> Answered {
+    Ok(Answer::Json(namespaces(&request, PUBLIC_NAMESPACE).await?.into()))
+}
+
+pub(super) async fn get(request: NamingRequest) -> Answered {
+    find(&request, "").await
+}
+
+pub(super) async fn get_v3(request: NamingRequest) -> Answered {
+    find(&request, PUBLIC_NAMESPACE).await
+}
+
+/// `GET /v3/admin/core/namespace/check`: 1 or 0.
+pub(super) async fn count_created(request: NamingRequest) -> Answered {
+    let id = request.parameters.required("namespaceId")?;
+    let exists = id == PUBLIC_NAMESPACE || created(&request)?.iter().any(|namespace| namespace.id == id);
+    Ok(Answer::Json(u8::from(exists).into()))
+}
+
+async fn find(request: &NamingRequest, public_id: &str) -> Answered {
+    let id = match request.namespace() {
+        "" | PUBLIC_NAMESPACE => public_id,
+        id => id,
+    };
+    let all = namespaces(request, public_id).await?;
+    let found = all.into_iter().find(|namespace| namespace["namespace"] == id);
+    found
+        .map(Answer::Json)
+        .ok_or_else(|| NamingError::UnknownNamespace(id.to_owned()))
+}
+
+/// The namespaces that were created, as far as the caller may use them.
+fn created(request: &NamingRequest) -> Result<Vec<Namespace>, NamingError> {
+    let mut namespaces = request.catalog().member().read(Namespace::created)?;
+    namespaces.retain(|namespace| request.caller.may_use_namespace(&namespace.id));
+    Ok(namespaces)
+}
+
+async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Value>, NamingError> {
+    let caller = request.caller.clone();
+    let counts = request.catalog().blocking(move |catalog| {
+        let mut counts: HashMap<Arc<str>, usize> = HashMap::new();
+        let configs = ConfigId::all(&catalog.member().clone_state(), None);
+        for config in configs.into_iter().filter(|config| config.is_visible(&[], &caller)) {
+            *counts.entry(config.namespace).or_default() += 1;
+        }
+        counts
+    });
+    let counts = counts.await?;
+    let describe = |id: &str, name: &str, description: Option<&str>| {
+        let is_public = id == PUBLIC_NAMESPACE;
+        json!({
+            "namespace": if is_public { public_id } else { id },
+            "namespaceShowName": name,
+            "namespaceDesc": description,
+            "quota": QUOTA,
+            "configCount": counts.get(id).unwrap_or(&0),
+            "type": if is_public { GLOBAL_TYPE } else { CUSTOM_TYPE },
+        })
+    };
+    let mut namespaces = vec![describe(PUBLIC_NAMESPACE, PUBLIC_NAMESPACE, None)];
+    for Namespace { id, label } in created(request)? {
+        let label = label.unwrap_or_default();
+        let name = if label.name.is_empty() { &id } else { &label.name };
+        let row = describe(&id, name, Some(&label.description));
+        match namespaces.first_mut() {
+            Some(public) if id == PUBLIC_NAMESPACE => *public = row,
+            _ => namespaces.push(row),
+        }
+    }
+    Ok(namespaces)
+}
+
+fn checked_label(name: &str, description: &str) -> Result<NamespaceLabel, NamingError> {
+    for (parameter, text, limit) in [
+        ("namespaceName", name, NamespaceLabel::MAX_NAME_CHARS),
+        ("namespaceDesc", description, NamespaceLabel::MAX_DESCRIPTION_CHARS),
+    ] {
+        if text.chars().count() > limit || text.contains(char::is_control) {
+            let reason = format!("it must be one line of at most {limit} characters.");
+            return Err(NamingError::illegal(parameter, &reason));
+        }
+    }
+    Ok(NamespaceLabel {
+        name: name.to_owned(),
+        description: description.to_owned(),
+    })
+}
+
+/// Version 1 answers `false` if the namespace exists, version 2 an error.
+pub(super) async fn create(request: NamingRequest) -> Answered {
+    let parameters = &request.parameters;
+    let name = parameters.required("namespaceName")?;
+    let id = match parameters
+        .find(&["customNamespaceId", "namespaceId"])
+        .unwrap_or_default()
+        .trim()
+    {
+        "" => format!("{:032x}", rand::random::<u128>()),
+        id => check_namespace(id)?.to_owned(),
+    };
+    let label = checked_label(name, parameters.text("namespaceDesc"))?;
+    match request.catalog().create_namespace(&request.caller, &id, &label).await {
+        Ok(()) => Ok(Answer::Json(true.into())),
+        Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceExists(id)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(super) async fn create_v1(request: NamingRequest) -> Answered {
+    match create(request).await {
+        Err(NamingError::NamespaceExists(_)) => Ok(Answer::Json(false.into())),
+        result => result,
+    }
+}
+
+pub(super) async fn update(request: NamingRequest) -> Answered {
+    let parameters = &request.parameters;
+    let id = parameters
+        .find(&["namespace", "namespaceId"])
+        .unwrap_or_default()
+        .trim();
+    let name = parameters
+        .find(&["namespaceShowName", "namespaceName"])
+        .unwrap_or_default()
+        .trim();
+    if id.is_empty() || name.is_empty() {
+        return Err(NamingError::MissingParameter(if id.is_empty() {
+            "namespace"
+        } else {
+            "namespaceShowName"
+        }));
+    }
+    let label = checked_label(name, parameters.text("namespaceDesc"))?;
+    request
+        .catalog()
+        .label_namespace(&request.caller, check_namespace(id)?, &label)
+        .await?;
+    Ok(Answer::Json(true.into()))
+}
+
+/// The services and configurations of the namespace stay.
+pub(super) async fn delete(request: NamingRequest) -> Answered {
+    let id = check_namespace(request.parameters.required("namespaceId")?)?;
+    request.catalog().delete_namespace(&request.caller, id).await?;
+    Ok(Answer::Json(true.into()))
+}

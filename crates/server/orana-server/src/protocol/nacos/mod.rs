@@ -1,0 +1,169 @@
+//! Serves Nacos clients over HTTP and gRPC.
+//!
+//! ```text
+//!  http, grpc ─▶ naming ─▶ catalog: instances and services
+//!            ╰─▶ config ─▶ catalog: configurations
+//! ```
+
+mod config;
+pub(crate) mod grpc;
+mod http;
+mod naming;
+mod unsupported;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
+use orana_catalog::Catalog;
+use orana_operations::Operations;
+use tokio::sync::watch;
+
+pub(crate) use naming::{beat_interval, imported_registration};
+
+use self::grpc::NacosGrpcAdapter;
+use self::http::UdpPushes;
+use self::naming::NamingService;
+use crate::config::ServerConfig;
+use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read};
+
+/// A `POST` that only waits for changes.
+const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
+
+/// A `POST` to one of these creates a namespace. The catalog decides which role that needs.
+const NAMESPACE_PATHS: [&str; 3] = [
+    "/nacos/v1/console/namespaces",
+    "/nacos/v2/console/namespace",
+    "/nacos/v3/admin/core/namespace",
+];
+
+/// The paths below `/nacos`, on the port for Nacos clients and on the port of the HTTP API.
+pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
+    kind: ProtocolKind::Nacos,
+    prefix: "/nacos/",
+    ignores_final_slash: true,
+    access,
+    only_reads,
+    refuse: |denial, _| refuse(&denial),
+    answer_when_down: |_, reason| http::server_down(reason).into_response(),
+};
+
+/// The protocol adapter of one member.
+pub(crate) struct NacosAdapter {
+    catalog: Arc<Catalog>,
+    access: Arc<AccessControl>,
+    naming: Arc<NamingService>,
+    udp_pushes: UdpPushes,
+    stopping: watch::Receiver<bool>,
+    pub(crate) grpc: Arc<NacosGrpcAdapter>,
+}
+
+impl NacosAdapter {
+    /// Returns the protocol adapter and its task, which runs until the server stops.
+    pub(crate) fn start(
+        catalog: Arc<Catalog>,
+        access: Arc<AccessControl>,
+        config: Arc<ServerConfig>,
+        stopping: watch::Receiver<bool>,
+    ) -> (Arc<NacosAdapter>, impl Future<Output = ()>) {
+        let naming = NamingService::new(catalog.clone());
+        let grpc = NacosGrpcAdapter::new(catalog.clone(), config, access.clone(), naming.clone());
+        let budget = catalog.member().subscription_budget().clone();
+        let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), budget, grpc.traffic.clone());
+        let adapter = Arc::new(NacosAdapter {
+            grpc,
+            catalog,
+            access,
+            naming,
+            udp_pushes,
+            stopping: stopping.clone(),
+        });
+        (adapter, push_task.run(stopping))
+    }
+
+    /// `operations` makes imports and clones, so that they have the plan and the undo of those of the console.
+    pub(crate) fn routes(self: &Arc<Self>, operations: &Arc<Operations>) -> Router {
+        http::routes(operations)
+            .merge(config::routes(operations))
+            .method_not_allowed_fallback(unsupported::refuse_path)
+            .route("/nacos/{*path}", any(unsupported::refuse_path))
+            .with_state(self.clone())
+    }
+}
+
+fn refuse(denial: &AccessDenied) -> Response {
+    let reason = match denial {
+        AccessDenied::Anonymous(_) => format!(
+            "{denial}; send `accessToken`, or `username` and `password`, in the query or in a form of at most {} MiB",
+            MAX_FORM_WITH_CREDENTIALS_BYTES >> 20
+        ),
+        _ => denial.to_string(),
+    };
+    // After this status, Nacos clients log in again.
+    (StatusCode::FORBIDDEN, reason).into_response()
+}
+
+fn only_reads(method: &Method, path: &str) -> bool {
+    is_read(method) || path == LONG_POLL
+}
+
+fn access(method: &Method, path: &str) -> PathAccess {
+    if http::is_public(path) {
+        PathAccess::Public
+    } else if only_reads(method, path) {
+        PathAccess::Role(Role::Viewer)
+    } else if method == Method::POST && NAMESPACE_PATHS.contains(&path) {
+        PathAccess::Role(Role::Client)
+    } else if path.contains("/console/") || path.contains("/core/") {
+        PathAccess::Role(Role::Operator)
+    } else {
+        PathAccess::Role(Role::Client)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use orana_access::Caller;
+    use orana_member::{MemberConfig, MemberHandle};
+
+    use super::*;
+
+    /// A running catalog on a real member, and a client on its loopback port.
+    pub(super) async fn start_catalog(dir: &Path) -> (Arc<Catalog>, Arc<AccessControl>, Caller) {
+        let member = MemberHandle::start(MemberConfig::new(dir), Default::default()).await;
+        let member = member.expect("a member");
+        let config = ServerConfig::default();
+        let catalog = Catalog::new(member.clone(), config.catalog());
+        let (stop, stopping) = watch::channel(false);
+        let running = catalog.clone().run(stopping);
+        tokio::spawn(async move {
+            running.await;
+            drop(stop);
+        });
+        let access = AccessControl::new(member, config.access_policy());
+        let caller = access.anonymous(config.origin(ProtocolKind::Nacos, ([127, 0, 0, 1], 1).into(), false));
+        (catalog, access, caller)
+    }
+
+    #[test]
+    fn each_path_needs_a_role_unless_it_is_a_login_or_a_probe() {
+        for (method, path, expected) in [
+            (Method::POST, "/nacos/v1/auth/login", PathAccess::Public),
+            (Method::GET, "/nacos/v1/new", PathAccess::Role(Role::Viewer)),
+            (Method::POST, LONG_POLL, PathAccess::Role(Role::Viewer)),
+            (Method::POST, "/nacos/v1/cs/configs", PathAccess::Role(Role::Client)),
+            (
+                Method::DELETE,
+                "/nacos/v1/console/namespaces",
+                PathAccess::Role(Role::Operator),
+            ),
+        ] {
+            assert_eq!(access(&method, path), expected, "{method} {path}");
+        }
+    }
+}

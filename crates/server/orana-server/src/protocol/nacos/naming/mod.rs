@@ -1,0 +1,336 @@
+//! The naming service of Nacos clients: translates their instances to registrations of the catalog, and its
+//! listings to their lists. Clients reach it over HTTP and over gRPC. It does not know either of them.
+
+mod beat;
+mod error;
+mod names;
+mod publication;
+mod registration;
+mod service_list;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use orana_access::Caller;
+use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
+use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
+use orana_wire::nacos::Instance;
+
+use crate::protocol::gzip;
+
+pub(super) use beat::BeatSchedule;
+pub(crate) use beat::beat_interval;
+pub(super) use error::NamingError;
+pub(super) use names::{check_group, check_namespace, service_id};
+pub(super) use publication::PublishedInstance;
+pub(crate) use registration::imported_registration;
+pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
+
+use names::group_or_default;
+use registration::InstanceLifetime;
+
+/// A list with fewer instances fits into one packet.
+const MIN_COMPRESSED_INSTANCES: usize = 5;
+
+/// The service. One for all clients of this member.
+pub(super) struct NamingService {
+    catalog: Arc<Catalog>,
+}
+
+/// A subscription to one service.
+pub(super) struct NamingSubscription {
+    naming: Arc<NamingService>,
+    service: ServiceId,
+    listings: ListingSubscription,
+}
+
+/// One page of a list of services.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ServicePage {
+    /// Number of services on all pages.
+    pub(super) count: usize,
+    /// Names without the group, in their order.
+    pub(super) names: Vec<String>,
+}
+
+impl NamingService {
+    pub(super) fn new(catalog: Arc<Catalog>) -> Arc<NamingService> {
+        Arc::new(NamingService { catalog })
+    }
+
+    /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
+    /// sends beats. For instances without a connection: those of HTTP clients, and persistent ones.
+    pub(super) async fn register(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: Instance,
+    ) -> Result<(), NamingError> {
+        let lifetime = if instance.ephemeral {
+            InstanceLifetime::Beats
+        } else {
+            InstanceLifetime::Persistent
+        };
+        // The name of a Dubbo provider contains its metadata, which may have changed.
+        let previous = service.key().and_then(|_| self.find(caller, service, &instance));
+        let registration = registration::registration(service, instance, lifetime)?;
+        let previous = previous.filter(|previous| *previous != registration.key);
+        self.catalog.register(caller, registration).await?;
+        if let Some(key) = previous {
+            self.catalog.deregister(Author::Client(caller), key, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes an instance that was registered with [`NamingService::register`]. An unknown one is no error.
+    pub(super) async fn deregister(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+    ) -> Result<(), NamingError> {
+        let member = self.catalog.member();
+        // The majority can have a persistent instance that this member does not know.
+        if !instance.ephemeral && member.is_provisional() {
+            member.check_majority().map_err(CatalogError::from)?;
+        }
+        if let Some(key) = self.find(caller, service, instance) {
+            self.catalog.deregister(Author::Client(caller), key, true).await?;
+        }
+        Ok(())
+    }
+
+    /// The key that [`NamingService::register`] has given to an instance, or would give to a plain one.
+    fn find(&self, caller: &Caller, service: &ServiceId, wanted: &Instance) -> Option<RegistrationKey> {
+        if service.key().is_none() {
+            return Some(registration::key(service, &registration::instance_name(wanted), None));
+        }
+        let listing = self.catalog.listing(caller, service.directory()).ok()?;
+        let instances = listing.instances_of(service.key()).iter();
+        let at_address = instances.filter(|one| one.address.host == wanted.ip && one.address.port == wanted.port);
+        let mut registrations = at_address.flat_map(|instance| &instance.registrations);
+        let own = registrations.find(|one| one.protocol == Some(ClientProtocol::Nacos) && one.client.is_none())?;
+        own.key(service.directory())
+    }
+
+    /// Replaces the instances that a connection has registered for a service; an empty list removes them. The
+    /// caller grants one lease per connection, renews it while the connection lives, and revokes it when the
+    /// connection closes. Returns the leases of the other connections that have registered the same instances.
+    ///
+    /// A single registration of a gRPC client is a list with one instance, because Nacos keeps one
+    /// registration per connection and service.
+    pub(super) async fn publish(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instances: &[Instance],
+        lease: LeaseId,
+    ) -> Result<Vec<LeaseId>, NamingError> {
+        let translate = |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
+        let registrations: Vec<NewRegistration> = instances.iter().cloned().map(translate).collect::<Result<_, _>>()?;
+        let keys: Vec<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
+        let member = self.catalog.member();
+        let mut previous = member.read_instances(|state| state.registration_keys(lease, Some(service.directory())));
+        previous.retain(|key| !keys.contains(key) && registration::belongs_to(service, key));
+        for registered in join_all(registrations.into_iter().map(|one| self.catalog.register(caller, one))).await {
+            registered?;
+        }
+        let remove = |key| self.catalog.deregister(Author::Client(caller), key, false);
+        for removed in join_all(previous.into_iter().map(remove)).await {
+            removed?;
+        }
+        let alike = keys.iter().flat_map(|key| self.catalog.registrations_like(key));
+        Ok(alike
+            .filter_map(|key| key.client)
+            .filter(|other| *other != lease)
+            .collect())
+    }
+
+    /// The instances of a service, as the JSON object `ServiceInfo`. An unknown service has no instances.
+    pub(super) fn query(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        filter: &InstanceFilter,
+        style: NameStyle,
+    ) -> Result<Bytes, NamingError> {
+        let listing = self.catalog.listing(caller, service.directory())?;
+        Ok(self.encoded(service, &listing, filter, style))
+    }
+
+    /// The same in the format gzip, compressed once for all clients. `None` for a short list.
+    pub(super) fn query_compressed(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        filter: &InstanceFilter,
+        style: NameStyle,
+    ) -> Result<Option<Bytes>, NamingError> {
+        let listing = self.catalog.listing(caller, service.directory())?;
+        if listing.instances_of(service.key()).len() < MIN_COMPRESSED_INSTANCES {
+            return Ok(None);
+        }
+        let compress = || gzip::compress(&self.encode(service, &listing, filter, style));
+        Ok(Some(self.catalog.encoded(
+            &listing,
+            &filter.format_name(service, style, "gzip"),
+            compress,
+        )))
+    }
+
+    fn encoded(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        let format = filter.format_name(service, style, "json");
+        self.catalog
+            .encoded(listing, &format, || self.encode(service, listing, filter, style))
+    }
+
+    fn encode(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
+        // Clients need their list more than its protection.
+        let settings = self.catalog.service_settings(service);
+        let settings = settings.inspect_err(|error| tracing::error!(%error, "a list has no protect threshold"));
+        let threshold = settings
+            .ok()
+            .and_then(|settings| Some(settings.service?.protect_threshold));
+        let list = service_list::ServiceList {
+            service,
+            instances: service_list::instances(service, listing),
+            protect_threshold: threshold,
+            read_at: listing.read_at,
+        };
+        list.encode(filter, style)
+    }
+
+    /// All instances of a service, also disabled ones.
+    pub(super) fn instances(&self, caller: &Caller, service: &ServiceId) -> Result<Vec<NamedInstance>, NamingError> {
+        let listing = self.catalog.listing(caller, service.directory())?;
+        Ok(service_list::instances(service, &listing))
+    }
+
+    /// Follows a service.
+    pub(super) fn subscribe(
+        self: &Arc<Self>,
+        caller: &Caller,
+        share: &orana_member::ClientShare,
+        service: &ServiceId,
+    ) -> Result<NamingSubscription, NamingError> {
+        Ok(NamingSubscription {
+            naming: self.clone(),
+            service: service.clone(),
+            listings: self.catalog.subscribe(caller, share, service.directory())?,
+        })
+    }
+
+    /// One page of the names of the services in a group, without the group. `page` counts from 1; page 0 is
+    /// the first one, too. A page after the last one is empty.
+    pub(super) async fn services(
+        &self,
+        caller: &Caller,
+        namespace: &str,
+        group: &str,
+        page: u64,
+        size: u64,
+    ) -> Result<ServicePage, NamingError> {
+        let mut services = self.visible_services(caller, namespace).await?;
+        services.retain(|service| *service.group == *group_or_default(group));
+        Ok(ServicePage::select(
+            services.iter().map(|service| service.name.to_string()),
+            page,
+            size,
+        ))
+    }
+
+    /// The part of [`NamingService::all_services`] that the patterns of the caller include.
+    pub(super) async fn visible_services(
+        &self,
+        caller: &Caller,
+        namespace: &str,
+    ) -> Result<Vec<ServiceId>, NamingError> {
+        let mut services = self.all_services(namespace).await?;
+        services.retain(|service| caller.sees(&service.directory().namespace, &service.directory().path));
+        Ok(services)
+    }
+
+    /// The services that have instances or settings, sorted by group and name. The consumers of an interface are
+    /// a service of their own for Nacos clients.
+    pub(super) async fn all_services(&self, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
+        let Ok(namespace) = check_namespace(namespace).map(str::to_owned) else {
+            return Ok(Vec::new());
+        };
+        let listing = self.catalog.blocking(move |catalog| {
+            let snapshot = catalog.snapshot_blocking();
+            let mut ids = Vec::new();
+            for service in snapshot
+                .services
+                .iter()
+                .filter(|service| *service.id.namespace == *namespace)
+            {
+                let id = &service.id;
+                if !service_id(&namespace, &id.group, &id.name).is_ok_and(|named| named == *id) {
+                    continue;
+                }
+                if !service.instances.is_empty() || service.has_settings {
+                    ids.push(id.clone());
+                }
+                if service.registered_consumers.iter().any(is_of_nacos_client) {
+                    ids.push(ServiceId::new(
+                        &namespace,
+                        &id.group,
+                        &id.name.replacen("providers", "consumers", 1),
+                    ));
+                }
+            }
+            ids.sort_unstable();
+            ids
+        });
+        Ok(listing.await?)
+    }
+}
+
+fn is_of_nacos_client(instance: &orana_catalog::Instance) -> bool {
+    let mut registrations = instance.registrations.iter();
+    registrations.any(|registration| registration.protocol == Some(ClientProtocol::Nacos))
+}
+
+impl NamingSubscription {
+    /// Waits for a change of the service since the last [`NamingSubscription::current`]. Cancel safe.
+    pub(super) async fn changed(&mut self) {
+        self.listings.changed().await;
+    }
+
+    /// As [`NamingService::query`].
+    pub(super) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        self.naming
+            .encoded(&self.service, &self.listings.listing(), filter, style)
+    }
+}
+
+impl ServicePage {
+    /// `page` counts from 1. Wide numbers, because clients ask for pages of 2^31 - 1.
+    fn select(names: impl ExactSizeIterator<Item = String>, page: u64, size: u64) -> ServicePage {
+        let start = page.saturating_sub(1).saturating_mul(size);
+        let [start, size] = [start, size].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
+        ServicePage {
+            count: names.len(),
+            names: names.skip(start).take(size).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_page_has_an_answer() {
+        let page = |page, size| {
+            let names = ["a", "b", "c"].map(str::to_owned);
+            let page = ServicePage::select(names.into_iter(), page, size);
+            (page.count, page.names.concat())
+        };
+        assert_eq!(page(1, 2), (3, "ab".into()));
+        assert_eq!(page(2, 2), (3, "c".into()));
+        assert_eq!(page(0, u64::from(u32::MAX)), (3, "abc".into()));
+        assert_eq!(page(u64::MAX, u64::MAX), (3, String::new()));
+    }
+}

@@ -1,0 +1,285 @@
+//! The users of the server on the ZooKeeper port: logins with `digest`, SASL or a certificate, and the end of sessions
+//! with their accounts. `request_rights.rs` decides about each request.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::time::Duration;
+
+use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind, Role};
+use orana_member::panic_policy::Mutex;
+use orana_state::acl::limits;
+use orana_state::audit::USER_SCHEME;
+use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
+use orana_wire::zookeeper::data::session_password;
+use orana_wire::zookeeper::request::AuthRequest;
+use orana_wire::zookeeper::response::token_body;
+use orana_wire::zookeeper::{ClientRequest, ErrorCode};
+use tokio::sync::watch;
+
+use super::adapter::ZooKeeperAdapter;
+use super::auth;
+use super::client_connection::ClientConnection;
+use super::request_rights::{self, RequestRights};
+use super::response_queue::{CloseState, DeferredRequest};
+use crate::admission::ClientRoute;
+
+const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The rights of one connection.
+pub(super) struct ConnectionRights {
+    caller: Mutex<Caller>,
+    /// Spares the usual client all checks.
+    is_unrestricted: AtomicBool,
+    /// Later requests wait while a password is checked.
+    is_checking: AtomicBool,
+    challenge: Mutex<Option<DigestChallenge>>,
+    /// Set until the session is bound to the user of a certificate.
+    has_unbound_user: AtomicBool,
+}
+
+fn is_unrestricted(caller: &Caller) -> bool {
+    caller.role() >= Some(Role::Client) && caller.patterns().is_none() && !caller.is_guest()
+}
+
+impl ConnectionRights {
+    /// `certificate` is the name in the certificate of the client.
+    pub(super) fn new(adapter: &ZooKeeperAdapter, route: ClientRoute, certificate: Option<&str>) -> ConnectionRights {
+        let caller = adapter
+            .access
+            .identify(route.origin(ProtocolKind::ZooKeeper), certificate);
+        ConnectionRights {
+            is_unrestricted: is_unrestricted(&caller).into(),
+            has_unbound_user: caller.account().is_some().into(),
+            caller: Mutex::new(caller),
+            is_checking: false.into(),
+            challenge: Mutex::default(),
+        }
+    }
+
+    pub(super) fn caller(&self) -> Caller {
+        self.caller.lock().clone()
+    }
+
+    pub(super) fn has_role(&self) -> bool {
+        self.caller.lock().role().is_some()
+    }
+
+    /// `None` if the client may read and write everywhere.
+    pub(super) fn restricted_caller(&self) -> Option<Caller> {
+        (!self.is_unrestricted.load(Acquire)).then(|| self.caller())
+    }
+
+    pub(super) fn is_checking(&self) -> bool {
+        self.is_checking.load(Acquire)
+    }
+
+    /// Whether the client gets events about this path.
+    pub(super) fn may_see(&self, path: &str) -> bool {
+        self.is_unrestricted.load(Acquire) || request_rights::may_see(&self.caller.lock(), path)
+    }
+}
+
+impl ClientConnection {
+    /// Whether the rights of the client allow a request. `None` is a malformed one.
+    pub(super) fn permits(&self, request: Option<&ClientRequest<'_>>) -> bool {
+        if self.rights.has_unbound_user.load(Relaxed) {
+            self.rights.has_unbound_user.store(false, Relaxed);
+            let identities = self.queue.lock().identities.clone();
+            self.accept(self.rights.caller(), &identities);
+        }
+        let Some(caller) = self.rights.restricted_caller() else {
+            return true;
+        };
+        let own = self.session.get().map(|session| session.lease.0);
+        let is_foreign = |path: &str| {
+            let owner = self
+                .adapter
+                .member
+                .read(|state| Some(state.node(path)?.stat().ephemeral_owner));
+            owner.is_some() && owner != own
+        };
+        let rights = RequestRights {
+            caller: &caller,
+            is_foreign: &is_foreign,
+        };
+        let checked = match request {
+            Some(ClientRequest::CloseSession) => match self.paths_of_imported_session() {
+                Some(paths) => rights.check_session_end(&paths),
+                None => Ok(()),
+            },
+            _ => rights.check(request),
+        };
+        // The protocol has only a code for the client.
+        checked
+            .inspect_err(|denial| self.log_client_error(format_args!("request rejected: {denial}")))
+            .is_ok()
+    }
+
+    /// The nodes of the session, if it came from a ZooKeeper. Its password then follows from its id, and proves nothing.
+    fn paths_of_imported_session(&self) -> Option<Vec<Arc<str>>> {
+        let lease = self.session.get()?.lease;
+        self.adapter.member.read(|state| {
+            let is_imported = state.lease(lease)?.secret == session_password(lease.0);
+            is_imported.then(|| state.owned_paths(lease).collect())
+        })
+    }
+
+    /// Answers an `auth` request. Its name can be a user of the server, or only a name in ACLs.
+    pub(super) fn authenticate(self: &Arc<Self>, xid: i32, request: &AuthRequest<'_>) {
+        let (known, super_digest) = (
+            self.queue.lock().identities.clone(),
+            self.adapter.config.super_digest.as_deref(),
+        );
+        let Some(identities) = auth::authenticate(&known, request.scheme.as_deref(), request.auth, super_digest) else {
+            return self.answer_login(xid, Err(AccessDenied::WrongCredentials));
+        };
+        if let Err(limit) = limits::check_identities(&identities) {
+            return self.answer_login(xid, Err(AccessDenied::Forbidden(limit.to_string())));
+        }
+        let (caller, proof) = (
+            self.rights.caller(),
+            String::from_utf8_lossy(request.auth.unwrap_or_default()),
+        );
+        let (name, password) = proof.split_once(':').unwrap_or((&proof, ""));
+        let credentials = Credentials::Password(name.to_owned(), password.to_owned());
+        // A connection has one account.
+        if request.scheme.as_deref() != Some("digest")
+            || caller.account().is_some()
+            || self.adapter.access.ignores(caller.origin(), &credentials)
+        {
+            self.queue.lock().identities = identities;
+            return self.answer_login(xid, Ok(()));
+        }
+        self.rights.is_checking.store(true, Release);
+        let connection = self.clone();
+        // Ends with the check of the password.
+        tokio::spawn(async move {
+            let checked = connection
+                .adapter
+                .access
+                .authenticate(caller.origin(), credentials)
+                .await;
+            connection.answer_login(xid, checked.map(|caller| connection.accept(caller, &identities)));
+            connection.rights.is_checking.store(false, Release);
+            connection.wakeup.notify();
+        });
+    }
+
+    fn accept(&self, caller: Caller, identities: &ClientIdentities) {
+        let user = caller
+            .identities()
+            .iter()
+            .filter(|identity| *identity.scheme == *USER_SCHEME);
+        self.queue.lock().identities = identities.iter().chain(user).cloned().collect();
+        self.rights.is_unrestricted.store(is_unrestricted(&caller), Release);
+        if let Some(session) = self.session.get().filter(|_| caller.account().is_some()) {
+            self.adapter
+                .session_accounts
+                .lock()
+                .insert(session.lease, caller.clone());
+        }
+        *self.rights.caller.lock() = caller;
+    }
+
+    /// A failure closes the connection.
+    fn answer_login(&self, xid: i32, result: Result<(), AccessDenied>) {
+        if let Err(denial) = &result {
+            self.adapter.stats.auth_failed.fetch_add(1, Relaxed);
+            self.log_client_error(format_args!("authentication failed: {denial}"));
+        }
+        // Clients give up after "authentication failed". After a closed connection, they try again.
+        if matches!(
+            result,
+            Err(AccessDenied::TooManyAttempts | AccessDenied::Unavailable(_))
+        ) {
+            self.queue.lock().close(CloseState::Now);
+            return self.wakeup.notify();
+        }
+        let code = result.map_or(ErrorCode::AuthFailed, |()| ErrorCode::Ok);
+        self.queue.lock().defer(DeferredRequest::Ready { xid, zxid: 0, code });
+        self.advance_queue();
+    }
+
+    /// Otherwise the server answers like a ZooKeeper without SASL.
+    pub(super) fn offers_sasl(&self) -> bool {
+        self.rights.caller().account().is_none() && self.adapter.access.users().iter().any(Account::has_digest_md5)
+    }
+
+    pub(super) fn continue_sasl(&self, xid: i32, token: &[u8]) {
+        let sent = self.rights.challenge.lock().take();
+        let reply = match sent {
+            None => DigestChallenge::new()
+                .map(|challenge| self.rights.challenge.lock().insert(challenge).text())
+                .map_err(|error| AccessDenied::Forbidden(error.to_string())),
+            Some(challenge) => self
+                .adapter
+                .access
+                .authenticate_digest(
+                    self.rights.caller().origin(),
+                    &challenge,
+                    &String::from_utf8_lossy(token),
+                )
+                .map(|(caller, proof)| {
+                    // For ACLs with the scheme `auth`.
+                    let own = caller.account().map(|account| ClientIdentity {
+                        scheme: "sasl".into(),
+                        id: account.name.as_str().into(),
+                    });
+                    let identities = self.queue.lock().identities.iter().cloned().chain(own).collect();
+                    self.accept(caller, &identities);
+                    proof
+                }),
+        };
+        match reply {
+            Ok(text) => self
+                .queue
+                .lock()
+                .reply(xid, 0, |body| token_body(body, Some(text.as_bytes()))),
+            Err(denial) => self.answer_login(xid, Err(denial)),
+        }
+    }
+}
+
+impl ZooKeeperAdapter {
+    pub(super) fn all_connections(&self) -> Vec<Arc<ClientConnection>> {
+        self.connections.lock().values().cloned().collect()
+    }
+
+    /// Ends the sessions of accounts that were removed or have a new password. If an account has only other rights,
+    /// its clients lose their connections, keep their sessions and log in again. Runs until the server stops.
+    pub(crate) async fn disconnect_changed_accounts(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
+        while tokio::time::timeout(ACCOUNT_CHECK_INTERVAL, stopping.wait_for(|stopping| *stopping))
+            .await
+            .is_err()
+        {
+            if !self.access.has_administrator() {
+                continue;
+            }
+            self.end_sessions_without_account();
+            for connection in self
+                .all_connections()
+                .iter()
+                .filter(|connection| !connection.rights.caller().is_current())
+            {
+                connection.queue.lock().close(CloseState::Now);
+                connection.wakeup.notify();
+            }
+        }
+    }
+
+    /// Also reaches sessions whose clients have disconnected, or have resumed them without a login.
+    fn end_sessions_without_account(&self) {
+        let sessions = self.session_accounts.lock().clone();
+        for (lease, caller) in sessions {
+            if self.member.find_lease(lease).is_none() {
+                self.session_accounts.lock().remove(&lease);
+            } else if caller.has_lost_account() && self.member.has_majority() {
+                tracing::info!(session = %lease, account = caller.name(), "session closed because its account or \
+                                                                           password changed");
+                self.member
+                    .submit_and_forget(Command::of_server(CommandAction::Revoke(lease)));
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Tells the admission how far a connection has got: its connect request, its session, its login.
+
+use std::time::Duration;
+
+use orana_wire::zookeeper::ConnectRequest;
+use orana_wire::zookeeper::frame::next_frame;
+
+use super::client_connection::ClientConnection;
+use crate::admission::UnprovenSession;
+
+/// The state of one connection before its login.
+#[derive(Default)]
+pub(super) struct LoginProgress {
+    session: Option<UnprovenSession>,
+}
+
+impl LoginProgress {
+    /// Checks the connect request at the start of `bytes`. Returns false if the connection must close.
+    pub(super) fn admit_connect(&mut self, connection: &ClientConnection, bytes: &[u8]) -> bool {
+        if self.session.is_some() || connection.rights.has_role() {
+            return true;
+        }
+        let config = &connection.adapter.config;
+        let frame = next_frame(bytes, config.max_request_bytes).ok().flatten();
+        // The handshake waits for the rest, or reports the error.
+        let Some(request) = frame.and_then(|(body, _)| ConnectRequest::decode(body).ok()) else {
+            return true;
+        };
+        let wanted = Duration::from_millis(request.timeout_ms.try_into().unwrap_or(0));
+        let timeout = wanted
+            .max(config.min_session_timeout())
+            .min(config.max_session_timeout());
+        match connection.admitted.admit_session(request.session_id == 0, timeout) {
+            Ok(session) => {
+                self.session = session;
+                true
+            }
+            Err(limit) => {
+                connection.admitted.close(limit);
+                false
+            }
+        }
+    }
+
+    /// Called after the handshake, whenever the connection has done some work.
+    pub(super) fn update(&mut self, connection: &ClientConnection) {
+        let admitted = &connection.admitted;
+        if admitted.is_logged_in() {
+            return;
+        }
+        admitted.note_request();
+        if connection.session.get().is_some() && connection.rights.has_role() {
+            admitted.note_login();
+            self.session = None;
+        }
+    }
+}

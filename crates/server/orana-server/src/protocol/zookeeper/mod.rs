@@ -1,0 +1,44 @@
+//! The ZooKeeper protocol adapter. It serves unmodified ZooKeeper clients.
+//!
+//! ```text
+//!  listener ─▶ connection task ─▶ request ─┬▶ command ─▶ member ─▶ outcome ─┐
+//!                                          └▶ read ────▶ state ─────────────┼▶ response queue ─▶ socket
+//!                                            watches ─▶ event ──────────────┘
+//! ```
+//!
+//! Order on one connection: replies are sent in the order of their requests. A read that follows a
+//! pending write runs directly after this write was applied and before the next write. A watch event is
+//! queued before any reply that reflects its cause. The response queue (`response_queue.rs`) guarantees
+//! this order. The connection task and the thread that applies commands share it. The socket writer
+//! (`socket_writer.rs`) has one user at a time: the connection task, or a fan-out thread that writes the
+//! same event to many clients.
+
+mod access;
+mod access_lists;
+mod adapter;
+mod auth;
+mod client_connection;
+mod command;
+mod connection_task;
+mod dump;
+mod ensemble;
+mod error;
+mod four_letter;
+mod listener;
+mod login_progress;
+mod missing_directory;
+mod output_budget;
+mod read;
+mod reconfig;
+mod request;
+mod request_rights;
+mod response_cache;
+mod response_queue;
+mod session;
+mod socket_writer;
+mod stats;
+mod subscribers;
+mod watch;
+
+pub use adapter::ZooKeeperAdapter;
+pub(crate) use listener::serve;
