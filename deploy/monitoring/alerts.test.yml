@@ -36,34 +36,34 @@ tests:
           - {value: 1, labels: '{alertname="OranaMemberMissing", severity="warning", job="orana"}'}
 
   # An election is silent, and so is a cluster beside it.
-  - name: OranaMajorityLost
+  - name: OranaQuorumLost
     interval: 1m
     input_series:
-      - {series: 'orana_majority_connected{job="orana", instance="a"}', values: 1x3 0 1x4 0x10}
-      - {series: 'orana_majority_connected{job="orana", instance="b"}', values: 1x3 0 1x4 0x10}
-      - {series: 'orana_majority_connected{job="other", instance="c"}', values: 1x20}
+      - {series: 'orana_has_quorum{job="orana", instance="a"}', values: 1x3 0 1x4 0x10}
+      - {series: 'orana_has_quorum{job="orana", instance="b"}', values: 1x3 0 1x4 0x10}
+      - {series: 'orana_has_quorum{job="other", instance="c"}', values: 1x20}
     promql_expr_test:
       - {eval_time: 4m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 12m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaMajorityLost", severity="critical", job="orana"}'}
+          - {value: 1, labels: '{alertname="OranaQuorumLost", severity="critical", job="orana"}'}
 
   # A member that was removed is silent.
-  - name: OranaMemberCutOff
+  - name: OranaMemberIsolated
     interval: 1m
     input_series:
-      - {series: 'orana_majority_connected{job="orana", instance="a"}', values: 1x9 0x10}
+      - {series: 'orana_has_quorum{job="orana", instance="a"}', values: 1x9 0x10}
       - {series: 'orana_up{job="orana", instance="a"}', values: 1x20}
-      - {series: 'orana_majority_connected{job="orana", instance="b"}', values: 1x20}
-      - {series: 'orana_majority_connected{job="orana", instance="c"}', values: 0x20}
+      - {series: 'orana_has_quorum{job="orana", instance="b"}', values: 1x20}
+      - {series: 'orana_has_quorum{job="orana", instance="c"}', values: 0x20}
       - {series: 'orana_up{job="orana", instance="c"}', values: 0x20}
     promql_expr_test:
       - {eval_time: 9m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 12m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaMemberCutOff", severity="warning", job="orana", instance="a"}'}
+          - {value: 1, labels: '{alertname="OranaMemberIsolated", severity="warning", job="orana", instance="a"}'}
 
   # Two restarts are silent.
   - name: OranaMemberRestarts
@@ -234,7 +234,7 @@ tests:
           - {value: 1, labels: '{alertname="OranaBackupMissing", severity="warning", job="never"}'}
 
   # A client that returns at once is silent.
-  - name: OranaExpiryHeldBack
+  - name: OranaSelfPreservationActive
     interval: 1m
     input_series:
       - {series: 'orana_suspect_leases{job="orana", instance="a"}', values: 0 3 0x7 12x10}
@@ -243,7 +243,7 @@ tests:
       - eval_time: 12m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaExpiryHeldBack", severity="warning", job="orana"}'}
+          - {value: 1, labels: '{alertname="OranaSelfPreservationActive", severity="warning", job="orana"}'}
 
   # The open files of other programs do not count.
   - name: OranaConnectionsNearLimit

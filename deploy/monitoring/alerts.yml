@@ -22,18 +22,18 @@ groups:
           summary: '{{ $value }} of the members of {{ $labels.job }} cannot be reached.'
           runbook: docs/operate/monitoring.md#oranamembermissing
 
-      - alert: OranaMajorityLost
-        expr: max by (cluster, namespace, job) (orana_majority_connected) == 0
+      - alert: OranaQuorumLost
+        expr: max by (cluster, namespace, job) (orana_has_quorum) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.job }} has lost quorum. Writes have stopped, except for provisional registrations.'
           runbook: docs/operate/monitoring.md#oranamajoritylost
 
-      - alert: OranaMemberCutOff
+      - alert: OranaMemberIsolated
         expr: |
-          orana_majority_connected == 0 and orana_up == 1
-          and on (cluster, namespace, job) orana_majority_connected == 1
+          orana_has_quorum == 0 and orana_up == 1
+          and on (cluster, namespace, job) orana_has_quorum == 1
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -150,7 +150,7 @@ groups:
 
   - name: orana-clients
     rules:
-      - alert: OranaExpiryHeldBack
+      - alert: OranaSelfPreservationActive
         expr: max by (cluster, namespace, job) (orana_suspect_leases) > 0
         for: 1m
         labels: {severity: warning}

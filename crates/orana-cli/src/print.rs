@@ -165,10 +165,8 @@ fn align_columns<R: AsRef<[String]>>(headings: Option<&[&str]>, rows: &[R]) -> S
 /// The color of a state, by its first word.
 fn verdict_style(verdict: &str) -> Style {
     match verdict.split(' ').next().unwrap_or_default() {
-        "ok" | "up" | "in_force" | "done" | "yes" => Style::new().green(),
-        "degraded" | "suspect" | "starting" | "drained" | "switched_off" | "no_match" | "warning" => {
-            Style::new().yellow()
-        }
+        "ok" | "up" | "active" | "done" | "yes" => Style::new().green(),
+        "degraded" | "suspect" | "starting" | "drained" | "disabled" | "no_match" | "warning" => Style::new().yellow(),
         "blocked" | "no" | "no_provider" | "unhealthy" | "invalid" | "misplaced" | "refused" | "danger" => {
             Style::new().red()
         }

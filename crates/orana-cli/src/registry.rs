@@ -21,7 +21,7 @@ use crate::output_args::OutputArgs;
 use crate::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all, query_applications,
 };
-use crate::server_args::SILENCE_TIMEOUT;
+use crate::server_args::IDLE_TIMEOUT;
 use crate::service_name::ServiceName;
 use crate::source_args::SourceArgs;
 use crate::{print, suggestion};
@@ -298,7 +298,7 @@ pub(crate) fn credentials(url: &ServiceUrl) -> Option<(String, String)> {
 /// Adds a short timeout, and turns the cache file off.
 pub(crate) fn for_one_command(url: &ServiceUrl) -> ServiceUrl {
     let url = url.edit().set("file-cache", "false");
-    url.set_if_absent("timeout", SILENCE_TIMEOUT.as_millis()).build()
+    url.set_if_absent("timeout", IDLE_TIMEOUT.as_millis()).build()
 }
 
 /// The query URL for all entries of a service in `categories`.

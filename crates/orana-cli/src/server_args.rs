@@ -28,9 +28,9 @@ use crate::server_target::{Credentials, ServerAddress, ServerTarget};
 use crate::tls_args::{TlsArgs, client_of_url, load_client};
 
 /// After this time without a sign of life, each command gives up on a server or a registry.
-pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The part of [`SILENCE_TIMEOUT`] after which a waiting command asks whether the server lives.
+/// The part of [`IDLE_TIMEOUT`] after which a waiting command asks whether the server lives.
 const PROBE_DELAY: Duration = Duration::from_secs(1);
 
 /// Timeout for the answer of a server that lives. It is longer than the server lets a request wait.
@@ -191,7 +191,7 @@ impl ServerArgs {
         Ok(send_encoded(&api, api.encode(request)?)?.decode()?)
     }
 
-    /// Runs requests to their end, unless the server is silent for [`SILENCE_TIMEOUT`].
+    /// Runs requests to their end, unless the server is silent for [`IDLE_TIMEOUT`].
     pub(crate) fn wait<T>(&self, requests: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
         let api = self.api(ANSWER_TIMEOUT)?;
         block_on(unless_silent(&api, requests))
@@ -229,7 +229,7 @@ impl ServerArgs {
             credentials: Credentials::Anonymous,
             allows_plain: false,
         };
-        let api = connect(&target)?.with_timeout(SILENCE_TIMEOUT);
+        let api = connect(&target)?.with_timeout(IDLE_TIMEOUT);
         block_on(async {
             api.stream(Method::GET, "/health/ready", Bytes::new()).await?;
             Ok(())
@@ -358,13 +358,13 @@ pub(crate) async fn unless_silent<T>(
 
 /// Probes the server until a probe times out.
 async fn detect_silence(api: &ApiClient) -> CommandError {
-    let probe = api.clone().with_timeout(SILENCE_TIMEOUT - PROBE_DELAY);
+    let probe = api.clone().with_timeout(IDLE_TIMEOUT - PROBE_DELAY);
     loop {
         sleep(PROBE_DELAY).await;
         if let Err(error) = probe.exchange(Method::GET, "/health/live", Bytes::new()).await
             && matches!(error.failure, ClientFailure::Http(HttpError::TimedOut(_)))
         {
-            return api.error("", HttpError::TimedOut(SILENCE_TIMEOUT)).into();
+            return api.error("", HttpError::TimedOut(IDLE_TIMEOUT)).into();
         }
     }
 }
@@ -391,7 +391,7 @@ pub(crate) fn registry_client(url: &ServiceUrl, address: &str) -> Result<ApiClie
 fn http_settings() -> HttpSettings {
     HttpSettings {
         timeout: CHANGE_TIMEOUT,
-        connect_timeout: SILENCE_TIMEOUT,
+        connect_timeout: IDLE_TIMEOUT,
         max_response_bytes: MAX_RESPONSE_BYTES,
         tls: None,
         connections: ConnectionMode::OnePerRequest,

@@ -191,7 +191,7 @@ pub(crate) fn all_pages<E: Endpoint, T>(
 /// What the consumers of a service get.
 pub(crate) fn service_state(service: &Service) -> String {
     match service.state {
-        ServiceState::Degraded => format!("degraded ({} of {})", service.taking_calls, service.providers),
+        ServiceState::Degraded => format!("degraded ({} of {})", service.serving, service.providers),
         ServiceState::Blocked => "blocked by a rule".to_owned(),
         ServiceState::NoProvider => "no provider".to_owned(),
         other => other.to_string(),
@@ -222,12 +222,12 @@ pub(crate) fn service_notes(service: &Service) -> Vec<String> {
 /// The health of an instance with its reason.
 pub(crate) fn health(process: &Process) -> String {
     let mut text = process.state.to_string();
-    match (&process.switched_off_by, &process.reason) {
+    match (&process.disabled_by, &process.reason) {
         (Some(user), _) => text.push_str(&format!(" by {user}")),
         (None, Some(reason)) => text.push_str(&format!(" ({reason})")),
         (None, None) => {}
     }
-    if let Some(at) = process.switched_off_at {
+    if let Some(at) = process.disabled_at {
         text.push_str(&format!(" at {}", Time(at).text()));
     }
     if process.provisional {

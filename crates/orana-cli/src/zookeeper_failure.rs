@@ -20,7 +20,7 @@ pub(crate) async fn within<T>(
 ) -> Result<T, ConnectionError> {
     timeout(limit, step)
         .await
-        .unwrap_or(Err(ConnectionError::Silent(limit)))
+        .unwrap_or(Err(ConnectionError::Unresponsive(limit)))
 }
 
 /// The error for a connection to `address` that could not be opened, or has ended.

@@ -116,9 +116,9 @@ fn a_switch_is_explained_and_audited_and_belongs_to_one_application() {
         clients.register_in_eureka(&eureka_instance("cart", 1))?;
 
         for process in processes(clients, "shop")? {
-            ensure!(process.state == InstanceState::SwitchedOff, "{process:?}");
+            ensure!(process.state == InstanceState::Disabled, "{process:?}");
             ensure!(
-                process.switched_off_by.is_some() && process.switched_off_at.is_some(),
+                process.disabled_by.is_some() && process.disabled_at.is_some(),
                 "{process:?}"
             );
         }
@@ -126,7 +126,7 @@ fn a_switch_is_explained_and_audited_and_belongs_to_one_application() {
         let audit = clients.operate(&ListAudit::default())?.entries;
         let switches: Vec<_> = audit
             .iter()
-            .filter(|entry| entry.action == "switch off")
+            .filter(|entry| entry.action == "disable instance")
             .map(|entry| &entry.subject)
             .collect();
         ensure!(switches == ["127.0.0.1:2 of shop", "127.0.0.1:1 of shop"], "{audit:?}");

@@ -75,7 +75,7 @@ fn dubbo_instances_of_nacos_and_of_zookeeper_serve_the_consumers_of_both() {
 }
 
 #[tier(interop)]
-fn a_provider_with_two_registries_stays_when_either_one_is_switched_off() {
+fn a_provider_with_two_registries_stays_when_either_one_is_disabled() {
     with_cluster("registered-twice", 3, |scenario, cluster| {
         let registries = [
             cluster.registry("zookeeper", |ports| ports.zookeeper),

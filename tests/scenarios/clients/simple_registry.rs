@@ -36,7 +36,7 @@ const LIST_DELAY: Duration = Duration::from_secs(5);
 const SESSION: Duration = Duration::from_secs(6);
 /// The session timeout of silent clients. Applications must reconnect within it after a restart of the
 /// server.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The Dubbo release of an application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -191,7 +191,7 @@ fn applications_on_the_zookeeper_port_and_on_the_dubbo_port_see_each_other() {
 #[tier(releases)]
 fn after_a_restart_all_applications_reconnect_and_a_paused_provider_is_removed() {
     run_scenario("simple-registry-restart", 3, |scenario| {
-        let timeout = SILENCE_TIMEOUT.as_secs();
+        let timeout = IDLE_TIMEOUT.as_secs();
         let mut registry = RegistryServer::start(scenario, &[("dubbo-session-timeout", &format!("{timeout}s"))])?;
         let (java27, java26) = (
             registry.application(scenario, OldRelease::Java27),
@@ -217,7 +217,7 @@ fn after_a_restart_all_applications_reconnect_and_a_paused_provider_is_removed()
         let start = Instant::now();
         // The registrations survive the restart, and the reconnected applications own them.
         let tree = registry.tree()?;
-        eventually(SILENCE_TIMEOUT, || {
+        eventually(IDLE_TIMEOUT, || {
             let owners = owners(&tree)?;
             ensure!(owners.len() == 2, "registered now: {owners:?}");
             ensure!(
@@ -227,15 +227,15 @@ fn after_a_restart_all_applications_reconnect_and_a_paused_provider_is_removed()
             Ok(())
         })?;
         eprintln!("both were back {:?} after the restart", start.elapsed());
-        thread::sleep((SILENCE_TIMEOUT + Duration::from_secs(1)).saturating_sub(start.elapsed()));
+        thread::sleep((IDLE_TIMEOUT + Duration::from_secs(1)).saturating_sub(start.elapsed()));
         wait_registered(&tree, &ports, Duration::from_secs(1))?;
         consumer.ensure_no_failures()?;
 
         // A paused provider keeps its connection open but sends nothing.
         first.peer.process().pause()?;
-        let forgotten = wait_registered(&tree, &[second.port], SILENCE_TIMEOUT + REACTION_TIMEOUT)?;
+        let forgotten = wait_registered(&tree, &[second.port], IDLE_TIMEOUT + REACTION_TIMEOUT)?;
         eprintln!("a provider that hangs was forgotten after {forgotten:?}");
-        ensure!(forgotten > SILENCE_TIMEOUT / 2, "forgotten after {forgotten:?} already");
+        ensure!(forgotten > IDLE_TIMEOUT / 2, "forgotten after {forgotten:?} already");
         first.peer.process().resume()?;
         wait_registered(&tree, &ports, REGISTRATION_TIMEOUT)?;
         consumer.wait_answered_by(&ports)?;

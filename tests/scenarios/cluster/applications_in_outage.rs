@@ -15,7 +15,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::sdk::programs::BuiltProgram;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, run_scenario, scenario_size, tier};
 
-const PATIENCE: Duration = Duration::from_secs(180);
+const MAX_WAIT: Duration = Duration::from_secs(180);
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The outage goes on for this time after the last start. It is longer than the lease of a Nacos client.
 const MIN_OUTAGE_CALLS: Duration = Duration::from_secs(20);
@@ -32,7 +32,7 @@ const NETFLIX: JavaProgram = JavaProgram {
 };
 
 #[tier(interop, endurance)]
-fn spring_cloud_applications_start_and_are_called_without_a_majority() {
+fn spring_cloud_applications_start_and_are_called_without_quorum() {
     run_scenario("outage-spring", 2, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let config = [
@@ -47,16 +47,16 @@ fn spring_cloud_applications_start_and_are_called_without_a_majority() {
         let mut netflix = start_netflix(scenario, &cluster)?;
         let mut alibaba = start_alibaba(scenario, &cluster)?;
         // Nacos' client draws four members for its first read. If all are down, its listener gets the text later.
-        eventually(PATIENCE, || {
-            let greeting = alibaba.request("PROPERTY greeting", "VALUE", PATIENCE)?;
+        eventually(MAX_WAIT, || {
+            let greeting = alibaba.request("PROPERTY greeting", "VALUE", MAX_WAIT)?;
             ensure!(greeting.ends_with("hello"), "the configuration is missing: {greeting}");
             Ok(())
         })?;
         // The client of Eureka fetches its lists every 30 s.
         for name in ["netflix", "alibaba"] {
-            eventually(PATIENCE, || {
+            eventually(MAX_WAIT, || {
                 thread::sleep(CHECK_INTERVAL);
-                let found = netflix.request(name, "END", PATIENCE)?;
+                let found = netflix.request(name, "END", MAX_WAIT)?;
                 ensure!(found.ends_with('1'), "Spring Cloud Netflix does not find `{name}`");
                 Ok(())
             })?;
@@ -64,8 +64,8 @@ fn spring_cloud_applications_start_and_are_called_without_a_majority() {
         outage.pass(&mut cluster, || {
             for caller in [&mut netflix, &mut alibaba] {
                 // A failed call ends its program.
-                caller.request("CALL netflix 1", "CALLED", PATIENCE)?;
-                caller.request("CALL alibaba 1", "CALLED", PATIENCE)?;
+                caller.request("CALL netflix 1", "CALLED", MAX_WAIT)?;
+                caller.request("CALL alibaba 1", "CALLED", MAX_WAIT)?;
             }
             Ok(())
         })
@@ -73,14 +73,14 @@ fn spring_cloud_applications_start_and_are_called_without_a_majority() {
 }
 
 #[tier(interop, endurance)]
-fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_a_majority() {
+fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_quorum() {
     run_scenario("outage-dubbo-sdk", 2, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let dubbo = dubbo_on_nacos(scenario, &cluster);
         let program = sdk_program();
         let sdk = DubboApplication::from_program(scenario, &program, cluster.registry("orana", |ports| ports.http));
-        dubbo.start_provider("shop")?.ready()?.peer.stop(PATIENCE)?;
-        sdk.start_provider("stock")?.ready()?.peer.stop(PATIENCE)?;
+        dubbo.start_provider("shop")?.ready()?.peer.stop(MAX_WAIT)?;
+        sdk.start_provider("stock")?.ready()?.peer.stop(MAX_WAIT)?;
 
         let survivor = cluster.members.roles()?.0[0];
         let outage = Outage::begin(&mut cluster, survivor)?;
@@ -99,7 +99,7 @@ fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_a_majori
 
 /// The mapping from an interface to its applications is a configuration, which they cannot publish.
 #[tier(interop)]
-fn new_applications_of_dubbo_and_the_sdk_are_called_by_their_interface_without_a_majority() {
+fn new_applications_of_dubbo_and_the_sdk_are_called_by_their_interface_without_quorum() {
     run_scenario("outage-dubbo-new", 2, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let dubbo = dubbo_on_nacos(scenario, &cluster);
@@ -148,12 +148,12 @@ impl Outage {
         // The leases of Eureka last 90 s, the others at most 30 s.
         let aftermath = Duration::from_secs(scenario_size("AFTERMATH_SECONDS", 35, 130)? as u64);
         let ports = cluster.ports[self.survivor];
-        let expected = taking_calls(ports)?;
+        let expected = serving(ports)?;
         eprintln!("    after {:.1?}: {expected:?}", self.began.elapsed());
         let mut observe = |end: Instant| -> Result<()> {
             while Instant::now() < end {
                 call()?;
-                let found = taking_calls(ports)?;
+                let found = serving(ports)?;
                 // The SDK registers a new application when it has published the mapping.
                 let is_complete = expected.iter().all(|service| found.contains(service));
                 ensure!(is_complete, "after {:.1?}: {found:?}", self.began.elapsed());
@@ -168,11 +168,11 @@ impl Outage {
 
         cluster.members.restart(&self.lost)?;
         observe(Instant::now() + aftermath).context("after the return of the majority")?;
-        let expected = taking_calls(ports)?;
+        let expected = serving(ports)?;
         for ports in &cluster.ports {
             let status = AdminClient::new(ports.http).get("status")?;
             ensure!(status["provisional"].is_null(), "{status}");
-            let found = taking_calls(*ports)?;
+            let found = serving(*ports)?;
             ensure!(found == expected, "a member lists {found:?}");
         }
         Ok(())
@@ -180,11 +180,11 @@ impl Outage {
 }
 
 /// Each service with providers that are serving, and their number.
-fn taking_calls(ports: ProtocolPorts) -> Result<Vec<(String, u64)>> {
+fn serving(ports: ProtocolPorts) -> Result<Vec<(String, u64)>> {
     let list = AdminClient::new(ports.http).get("services")?;
     let mut services = Vec::new();
     for service in list["services"].as_array().context("a list")? {
-        let count = service["taking_calls"].as_u64().context("a number")?;
+        let count = service["serving"].as_u64().context("a number")?;
         if count > 0 {
             services.push((service["id"].as_str().context("an id")?.to_owned(), count));
         }
@@ -259,6 +259,6 @@ fn start_spring(
     ];
     arguments.extend_from_slice(settings);
     let mut peer = scenario.start_program(program, name, &arguments)?;
-    peer.wait_for("READY", PATIENCE)?;
+    peer.wait_for("READY", MAX_WAIT)?;
     Ok(peer)
 }

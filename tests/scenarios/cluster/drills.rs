@@ -116,12 +116,12 @@ fn a_frozen_leader_is_replaced_and_returns() {
         let mut frozen = waiting.stop()?;
         frozen.push(moving);
         finish(cluster, frozen)?;
-        ensure_silent_leader_was_replaced(longest)
+        ensure_unresponsive_leader_was_replaced(longest)
     });
 }
 
 /// The scenarios keep the leader away for five seconds. A write that waited as long had no other leader.
-fn ensure_silent_leader_was_replaced(longest: Duration) -> Result<()> {
+fn ensure_unresponsive_leader_was_replaced(longest: Duration) -> Result<()> {
     ensure!(
         longest < Duration::from_secs(5),
         "a write waited for {longest:.1?}, until the leader returned"
@@ -143,7 +143,7 @@ fn a_leader_without_a_network_is_replaced_and_returns() {
             ensure!(cluster.server(leader).leading_term()?.is_none(), "two members lead");
             Ok(())
         })?;
-        ensure_silent_leader_was_replaced(finish(cluster, writing.stop()?)?)
+        ensure_unresponsive_leader_was_replaced(finish(cluster, writing.stop()?)?)
     });
 }
 
@@ -191,7 +191,7 @@ fn a_connection_cannot_write_after_its_session_has_moved() {
 }
 
 #[tier(interop)]
-fn without_a_majority_reads_continue_and_no_session_ends() {
+fn without_quorum_reads_continue_and_no_session_ends() {
     run_cluster("cluster-minority", |_, cluster| {
         for leader_remains in [false, true] {
             let (followers, leader) = cluster.roles()?;

@@ -17,16 +17,16 @@ use orana_tests::{
 const LOCK: &str = "/lock";
 const REGISTRATION: &str = "/dubbo/a.Service/providers/dubbo%3A%2F%2F127.0.0.1%3A1%2Fa.Service";
 const HOLDER_SESSION_MS: i32 = 4_000;
-const PATIENCE: Duration = Duration::from_secs(60);
+const MAX_WAIT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy)]
-enum CutMember {
+enum IsolatedMember {
     Leader,
     Follower,
 }
 
 #[derive(Clone, Copy)]
-enum CutKind {
+enum PartitionKind {
     Drop,
     Reject,
 }
@@ -60,7 +60,7 @@ fn is_served(client: &mut RawClient, port: u16, timeout_ms: i32) -> Result<bool>
 }
 
 fn wait_until_expired(port: u16, session: SessionKey) -> Result<()> {
-    let answer = eventually(PATIENCE, || {
+    let answer = eventually(MAX_WAIT, || {
         match RawClient::open(port, &ConnectOptions::resume(HOLDER_SESSION_MS, session)) {
             Err(RawError::Closed) => bail!("the member has no quorum yet"),
             answer => Ok(answer),
@@ -70,25 +70,25 @@ fn wait_until_expired(port: u16, session: SessionKey) -> Result<()> {
     Ok(())
 }
 
-fn cut_off_the_holder(name: &str, member: CutMember, kind: CutKind) {
+fn isolate_the_holder(name: &str, member: IsolatedMember, kind: PartitionKind) {
     run_cluster_with(name, PeerNetwork::start, |_, cluster, network| {
         let (followers, leader) = cluster.roles()?;
         let cut = match member {
-            CutMember::Leader => leader,
-            CutMember::Follower => followers[0],
+            IsolatedMember::Leader => leader,
+            IsolatedMember::Follower => followers[0],
         };
         let port = cluster.server(cut).port();
-        let majority_port = cluster.server(followers[1]).port();
+        let quorum_port = cluster.server(followers[1]).port();
         let mut provider = owner_of(REGISTRATION, port, SESSION_MS)?;
         let mut holder = owner_of(LOCK, port, HOLDER_SESSION_MS)?;
         match kind {
-            CutKind::Drop => network.drop_packets_of(cut)?,
-            CutKind::Reject => network.close_connections_of(cut),
+            PartitionKind::Drop => network.drop_packets_of(cut)?,
+            PartitionKind::Reject => network.close_connections_of(cut),
         }
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             // The holder keeps renewing its session as well as it can.
             let _ = is_served(&mut holder, port, HOLDER_SESSION_MS);
-            ensure!(is_lock_free(majority_port), "the majority has not ended the session");
+            ensure!(is_lock_free(quorum_port), "the majority has not ended the session");
             Ok(())
         })?;
         ensure!(
@@ -96,7 +96,7 @@ fn cut_off_the_holder(name: &str, member: CutMember, kind: CutKind) {
             "the lock has two holders"
         );
         ensure!(is_served(&mut provider, port, SESSION_MS)?, "a provider cannot read");
-        if matches!(kind, CutKind::Drop) {
+        if matches!(kind, PartitionKind::Drop) {
             network.repair();
             wait_until_expired(port, holder.session())?;
         }
@@ -110,14 +110,14 @@ fn a_follower_that_receives_no_log_does_not_serve_an_expired_holder() {
     run_cluster_with("lock-one-way", PeerNetwork::start, |_, cluster, network| {
         let (followers, leader) = cluster.roles()?;
         let port = cluster.server(followers[0]).port();
-        let majority_port = cluster.server(leader).port();
+        let quorum_port = cluster.server(leader).port();
         let mut holder = owner_of(LOCK, port, HOLDER_SESSION_MS)?;
         network.reject_connections_to(followers[0]);
-        eventually(PATIENCE, || {
-            ensure!(is_lock_free(majority_port), "the majority has not ended the session");
+        eventually(MAX_WAIT, || {
+            ensure!(is_lock_free(quorum_port), "the majority has not ended the session");
             Ok(())
         })?;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             ensure!(
                 !is_served(&mut holder, port, HOLDER_SESSION_MS)?,
                 "the lock has two holders"
@@ -129,22 +129,22 @@ fn a_follower_that_receives_no_log_does_not_serve_an_expired_holder() {
 
 #[tier(quick)]
 fn a_follower_whose_packets_are_dropped_does_not_serve_the_holder() {
-    cut_off_the_holder("lock-follower-drop", CutMember::Follower, CutKind::Drop);
+    isolate_the_holder("lock-follower-drop", IsolatedMember::Follower, PartitionKind::Drop);
 }
 
 #[tier(quick)]
 fn a_follower_whose_packets_are_rejected_does_not_serve_the_holder() {
-    cut_off_the_holder("lock-follower-reject", CutMember::Follower, CutKind::Reject);
+    isolate_the_holder("lock-follower-reject", IsolatedMember::Follower, PartitionKind::Reject);
 }
 
 #[tier(quick)]
 fn a_leader_whose_packets_are_dropped_does_not_serve_the_holder() {
-    cut_off_the_holder("lock-leader-drop", CutMember::Leader, CutKind::Drop);
+    isolate_the_holder("lock-leader-drop", IsolatedMember::Leader, PartitionKind::Drop);
 }
 
 #[tier(quick)]
 fn a_leader_whose_packets_are_rejected_does_not_serve_the_holder() {
-    cut_off_the_holder("lock-leader-reject", CutMember::Leader, CutKind::Reject);
+    isolate_the_holder("lock-leader-reject", IsolatedMember::Leader, PartitionKind::Reject);
 }
 
 #[tier(quick)]
@@ -157,17 +157,17 @@ fn kazoo_is_suspended_before_another_client_gets_its_lock() {
         let (followers, leader) = cluster.roles()?;
         let mut address_of = |member| format!("127.0.0.1:{}", cluster.server(member).port());
         let mut holder = scenario.start_program(&program, "holder", &[address_of(followers[0])])?;
-        holder.wait_for("LOCKED", PATIENCE)?;
+        holder.wait_for("LOCKED", MAX_WAIT)?;
         let mut successor = scenario.start_program(&program, "successor", &[address_of(leader)])?;
 
         network.drop_packets_of(followers[0])?;
-        successor.wait_for("LOCKED", PATIENCE)?;
-        let state = holder.request("state", "STATE ", PATIENCE)?;
+        successor.wait_for("LOCKED", MAX_WAIT)?;
+        let state = holder.request("state", "STATE ", MAX_WAIT)?;
         ensure!(state == "SUSPENDED", "the first holder is {state}");
 
         network.repair();
-        eventually(PATIENCE, || {
-            let state = holder.request("state", "STATE ", PATIENCE)?;
+        eventually(MAX_WAIT, || {
+            let state = holder.request("state", "STATE ", MAX_WAIT)?;
             ensure!(state == "LOST", "the first holder is still {state}");
             Ok(())
         })
@@ -181,7 +181,7 @@ fn a_member_does_not_answer_the_holder_after_a_pause() {
         let port = cluster.server(followers[0]).port();
         let mut holder = owner_of(LOCK, port, HOLDER_SESSION_MS)?;
         cluster.pause(followers[0])?;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             ensure!(is_lock_free(cluster.server(leader).port()), "the session has not ended");
             Ok(())
         })?;
@@ -197,7 +197,7 @@ fn a_member_does_not_answer_the_holder_after_a_pause() {
 }
 
 #[tier(quick)]
-fn a_member_that_starts_alone_resumes_the_holder_only_with_a_majority() {
+fn a_member_that_starts_alone_resumes_the_holder_only_with_a_quorum() {
     run_cluster("lock-start", ServerProduct::Orana, |_, cluster| {
         let port = cluster.server(0).port();
         let mut holder = owner_of(LOCK, port, SESSION_MS)?;
@@ -207,7 +207,7 @@ fn a_member_that_starts_alone_resumes_the_holder_only_with_a_majority() {
             "nothing has confirmed the session"
         );
         cluster.restart(&[1])?;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             ensure!(is_served(&mut holder, port, SESSION_MS)?, "the session is not resumed");
             Ok(())
         })?;

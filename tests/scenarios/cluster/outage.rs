@@ -44,7 +44,7 @@ fn configure(cluster: &mut TestCluster, settings: &[(&str, Vec<String>)]) -> Res
 }
 
 #[tier(interop)]
-fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
+fn new_clients_read_without_quorum_and_keep_their_session_after_it() {
     run_cluster("outage-readers", |_, cluster| {
         configure(
             cluster,
@@ -118,7 +118,7 @@ fn new_clients_read_without_a_majority_and_keep_their_session_after_it() {
 }
 
 #[tier(interop)]
-fn new_consumers_start_without_a_majority_and_register_after_it() {
+fn new_consumers_start_without_quorum_and_register_after_it() {
     run_scenario("outage-consumers", 3, |scenario| {
         let mut cluster = TestCluster::start(scenario, ServerProduct::Orana, 3, cluster_drill::TICK)?;
         let addresses = cluster.addresses();
@@ -159,13 +159,13 @@ fn new_consumers_start_without_a_majority_and_register_after_it() {
 #[tier(basic)]
 fn clients_are_not_sent_to_members_that_are_just_returning() {
     /// The time for which a client without a lease stays at a member whose peers may have quorum.
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const MAX_WAIT: Duration = Duration::from_secs(5);
     run_scenario("outage-return", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         cluster.members.terminate(1)?;
         cluster.members.terminate(2)?;
         let connection = NacosConnection::open(cluster.ports[0].nacos)?;
-        std::thread::sleep(PATIENCE);
+        std::thread::sleep(MAX_WAIT);
         connection.call(&HealthCheckRequest {})?;
 
         let started = Instant::now();
@@ -175,7 +175,7 @@ fn clients_are_not_sent_to_members_that_are_just_returning() {
             Ok(())
         })?;
         let is_served = connection.call(&HealthCheckRequest {}).is_ok();
-        ensure!(is_served || started.elapsed() >= PATIENCE, "the client was sent away");
+        ensure!(is_served || started.elapsed() >= MAX_WAIT, "the client was sent away");
         Ok(())
     });
 }
@@ -208,7 +208,7 @@ fn a_resumed_session_belongs_to_its_latest_connection() {
 }
 
 #[tier(interop)]
-fn new_clients_read_while_the_majority_is_frozen() {
+fn new_clients_read_while_the_quorum_is_frozen() {
     run_cluster("outage-frozen", |_, cluster| {
         let mut waits = Vec::new();
         // The median, because the limit leaves little room for a pause of the host.

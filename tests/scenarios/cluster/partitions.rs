@@ -24,25 +24,25 @@ use orana_wire::nacos::setup::HealthCheckRequest;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-const PATIENCE: Duration = Duration::from_secs(45);
+const MAX_WAIT: Duration = Duration::from_secs(45);
 /// Longer than a member without quorum keeps any client that has not come back.
 const STAY: Duration = Duration::from_secs(12);
 const SESSION_MS: i32 = 20_000;
 
 #[derive(Clone, Copy, Debug)]
-enum CutKind {
+enum PartitionKind {
     Drop,
     Reject,
     /// The member reaches the others, but they do not reach it.
     OneWay,
 }
 
-impl CutKind {
-    fn cut_off(self, network: &PeerNetwork, member: usize) -> Result<()> {
+impl PartitionKind {
+    fn isolate(self, network: &PeerNetwork, member: usize) -> Result<()> {
         match self {
-            CutKind::Drop => network.drop_packets_of(member)?,
-            CutKind::Reject => network.reject_packets_of(member)?,
-            CutKind::OneWay => network.reject_connections_to(member),
+            PartitionKind::Drop => network.drop_packets_of(member)?,
+            PartitionKind::Reject => network.reject_packets_of(member)?,
+            PartitionKind::OneWay => network.reject_connections_to(member),
         }
         Ok(())
     }
@@ -109,14 +109,14 @@ fn served(subscribers: &mut [(&'static str, IsServed)]) -> Vec<&'static str> {
 /// Gets the number of a member, and the function that cuts it off.
 type PartitionTest = fn(&TestScenario, &ProtocolCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>;
 
-fn for_each_cut(name: &str, jvms: usize, test: PartitionTest) {
+fn for_each_partition(name: &str, jvms: usize, test: PartitionTest) {
     thread::scope(|scope| {
-        for kind in [CutKind::Drop, CutKind::Reject, CutKind::OneWay] {
+        for kind in [PartitionKind::Drop, PartitionKind::Reject, PartitionKind::OneWay] {
             scope.spawn(move || {
                 run_scenario(&format!("{name}-{kind:?}"), jvms, |scenario| {
                     let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
                     let member = cluster.members.roles()?.0[0];
-                    test(scenario, &cluster, member, &|| kind.cut_off(&network, member))
+                    test(scenario, &cluster, member, &|| kind.isolate(&network, member))
                 });
             });
         }
@@ -124,8 +124,8 @@ fn for_each_cut(name: &str, jvms: usize, test: PartitionTest) {
 }
 
 #[tier(quick)]
-fn every_subscriber_and_every_renewal_is_sent_away_once() {
-    for_each_cut("partition", 0, |_, cluster, member, cut_off| {
+fn every_subscriber_and_every_renewal_is_shed_once() {
+    for_each_partition("partition", 0, |_, cluster, member, isolated| {
         let ports = cluster.ports[member];
         let clients = ProtocolClients::new(ports)?;
         let nacos_instance = [("serviceName", "shop"), ("ip", HOST), ("port", "1")];
@@ -136,8 +136,8 @@ fn every_subscriber_and_every_renewal_is_sent_away_once() {
         let mut subscribers = connect_all(ports)?;
         ensure!(served(&mut subscribers).len() == SUBSCRIBERS.len());
 
-        cut_off()?;
-        eventually(PATIENCE, || {
+        isolate()?;
+        eventually(MAX_WAIT, || {
             let staying = served(&mut subscribers);
             ensure!(staying.is_empty(), "{staying:?} stay at the member");
             Ok(())
@@ -188,7 +188,7 @@ fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
 
         network.repair();
         // The writes of a member keep their order, so nothing older is in flight after this one.
-        eventually(PATIENCE, || isolated.nacos("POST cs/configs", &config("marker", "1")))?;
+        eventually(MAX_WAIT, || isolated.nacos("POST cs/configs", &config("marker", "1")))?;
         let (_, content) = isolated.try_nacos("GET cs/configs", "", &[("dataId", "limit"), ("group", "SHOP")])?;
         ensure!(content == "3", "the content is `{content}` again");
         Ok(())
@@ -197,16 +197,16 @@ fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
 
 #[tier(interop)]
 fn a_drain_names_the_member_that_it_cannot_ask() {
-    for_each_cut("partition-drain", 0, |_, cluster, member, cut_off| {
+    for_each_partition("partition-drain", 0, |_, cluster, member, isolated| {
         let api = AdminClient::new(cluster.ports[cluster.members.roles()?.1].http);
         let instance = json!({"service": "shop", "address": "127.0.0.1:1", "ttl": "1h"});
         api.expect(201, "POST /v1/instances", instance)?;
         let line = "GET /v1/events?topics=service:shop";
         let _subscriber = waiting_request(cluster.ports[member].http, line, "", "")?;
-        cut_off()?;
+        isolate()?;
         let printed = api.command("drain 127.0.0.1:1 --force")?;
         let status = api.get("drains/127.0.0.1:1?wait=5s")?;
-        let silent = status["silent_members"].as_array().context("a list")?;
+        let silent = status["unresponsive_members"].as_array().context("a list")?;
         ensure!(silent.len() == 1 && status["safe"] == false, "{status}");
         ensure!(!printed.contains("safe to stop"), "{printed}");
         Ok(())
@@ -214,13 +214,13 @@ fn a_drain_names_the_member_that_it_cannot_ask() {
 }
 
 #[tier(releases)]
-fn real_clients_follow_the_majority() {
-    for_each_cut("partition-clients", 3, |scenario, cluster, member, cut_off| {
+fn real_clients_follow_the_quorum() {
+    for_each_partition("partition-clients", 3, |scenario, cluster, member, isolated| {
         let nacos = cluster.addresses(|ports| ports.nacos);
-        let majority = ProtocolClients::new(cluster.ports[cluster.members.roles()?.1])?;
+        let quorum = ProtocolClients::new(cluster.ports[cluster.members.roles()?.1])?;
         let publish = |text| {
             let fields = [("dataId", "shop.yaml"), ("group", "G"), ("content", text)];
-            majority.nacos("POST cs/configs", &fields)
+            quorum.nacos("POST cs/configs", &fields)
         };
         publish("before")?;
         let mut namings = Vec::new();
@@ -256,14 +256,14 @@ fn real_clients_follow_the_majority() {
             watches.push((registry, application, watch));
         }
 
-        cut_off()?;
+        isolate()?;
         publish("during")?;
         let instance = json!({"service": "shop", "address": "127.0.0.1:3", "ttl": "1h"});
-        majority.http("POST /v1/instances", &instance.to_string())?;
+        quorum.http("POST /v1/instances", &instance.to_string())?;
         let since = Instant::now();
         // Longer than the lease of a Nacos instance.
         while since.elapsed() < Duration::from_secs(40) {
-            let list = majority.ports.nacos_list("shop")?;
+            let list = quorum.ports.nacos_list("shop")?;
             let healthy = list.iter().filter(|host| host["healthy"] == true).count();
             ensure!(healthy == 3, "after {:.1?}: {list:?}", since.elapsed());
             thread::sleep(Duration::from_millis(200));

@@ -120,7 +120,7 @@ impl BackgroundInstances {
     }
 
     /// Switches an instance off, as an operator does.
-    pub(super) fn switch_off(&self, service: &str, port: u16) -> Result<()> {
+    pub(super) fn disable(&self, service: &str, port: u16) -> Result<()> {
         let port = port.to_string();
         let fields = [
             ("serviceName", service),

@@ -6,7 +6,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{JavaProgram, http, run_scenario, tier};
 use serde_json::Value;
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 use super::background_instances::{BackgroundInstances, Protocol};
 use super::spring::{DiscoveryClient, SpringApplication};
 
@@ -48,7 +48,7 @@ fn monitor_instances(name: &str, client: DiscoveryClient, other_protocol: Protoc
         let search = background_instances.add("search", other_protocol)?;
         wait_until_up(&admin, "search", &[search])?;
 
-        background_instances.switch_off("shop", background_instances.shop[0])?;
+        background_instances.disable("shop", background_instances.shop[0])?;
         wait_until_up(&admin, "shop", &background_instances.shop[1..])
     });
 }
@@ -59,7 +59,7 @@ fn wait_until_up(admin: &SpringApplication, service: &str, ports: &[u16]) -> Res
         .map(|port| format!("http://{HOST}:{port}/actuator/health UP"))
         .collect();
     expected.sort();
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let (status, body) = http::request(admin.port, "GET", "/instances", "Accept: application/json\r\n", "")?;
         ensure!(status == 200, "{status} {body}");
         let mut monitored = Vec::new();

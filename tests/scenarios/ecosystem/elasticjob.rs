@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, run_scenario, tier};
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 use super::background_instances::SharedServer;
 
 const WORKER: JavaProgram = JavaProgram {
@@ -36,7 +36,7 @@ fn each_shard_has_one_worker_while_workers_come_and_go() {
         // The first worker leads, so the others must elect one before they get its shards.
         workers.remove(0).process().kill()?;
         wait_for_even_shares(&mut workers)?;
-        workers.remove(0).finish(PATIENCE)?;
+        workers.remove(0).finish(MAX_WAIT)?;
         wait_for_even_shares(&mut workers)?;
         server.ensure_background_instances_undisturbed()
     });
@@ -44,13 +44,13 @@ fn each_shard_has_one_worker_while_workers_come_and_go() {
 
 fn start_worker(scenario: &TestScenario, server: &SharedServer, name: &str) -> Result<InteropProcess> {
     let mut worker = scenario.start_program(&WORKER, name, &[server.address(), SHARDS.to_string()])?;
-    worker.wait_for("READY", PATIENCE)?;
+    worker.wait_for("READY", MAX_WAIT)?;
     Ok(worker)
 }
 
 /// Waits until each shard runs at exactly one worker, and all workers have equally many.
 fn wait_for_even_shares(workers: &mut [InteropProcess]) -> Result<()> {
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         take_shares(workers)?;
         sleep(OBSERVED_TIME);
         let shares = take_shares(workers)?;
@@ -66,7 +66,7 @@ fn wait_for_even_shares(workers: &mut [InteropProcess]) -> Result<()> {
 fn take_shares(workers: &mut [InteropProcess]) -> Result<Vec<Vec<usize>>> {
     let mut shares = Vec::new();
     for worker in workers {
-        let answer = worker.request("", "RAN", PATIENCE)?;
+        let answer = worker.request("", "RAN", MAX_WAIT)?;
         let share: Result<Vec<usize>, _> = answer.split_whitespace().map(str::parse).collect();
         shares.push(share?);
     }

@@ -7,7 +7,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{JavaProgram, http, run_scenario, tier};
 use serde_json::Value;
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 use super::background_instances::{BackgroundInstances, Protocol};
 use super::spring::{DiscoveryClient, SpringApplication};
 
@@ -94,7 +94,7 @@ fn route_through_a_gateway(name: &str, program: &JavaProgram, client: DiscoveryC
         wait_until_answered_by(&gateway, "/search/books", &[search])?;
 
         for port in &background_instances.shop[1..] {
-            background_instances.switch_off("shop", *port)?;
+            background_instances.disable("shop", *port)?;
         }
         wait_until_answered_by(&gateway, "/store/basket", &background_instances.shop[..1])
     });
@@ -102,7 +102,7 @@ fn route_through_a_gateway(name: &str, program: &JavaProgram, client: DiscoveryC
 
 /// Waits until a series of requests succeeds, and reaches exactly the instances with these sorted ports.
 fn wait_until_answered_by(gateway: &SpringApplication, path: &str, expected: &[u16]) -> Result<()> {
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let mut ports = BTreeSet::new();
         for _ in 0..REQUESTS {
             let (status, body) = http::request(gateway.port, "GET", path, "", "")?;

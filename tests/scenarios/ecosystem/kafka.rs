@@ -7,7 +7,7 @@ use orana_tests::kafka::{BrokerSetup, KafkaBroker, KafkaClient, KafkaCluster};
 use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 use super::background_instances::SharedServer;
 
 /// Kafka's default.
@@ -43,7 +43,7 @@ fn no_record_is_lost_when_the_controller_and_then_the_registry_are_killed() {
         // The controller learns of both changes through its watches.
         client.create_topic("refunds", 2, 2)?;
         client.delete_topic("refunds")?;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             let topics = tree.children("/kafka/brokers/topics")?;
             ensure!(topics == ["orders"] && client.topics()? == ["orders"], "{topics:?}");
             Ok(())
@@ -65,7 +65,7 @@ fn wait_for_cluster(client: &mut KafkaClient, controller: u32, brokers: &[u32]) 
         controller,
         brokers: brokers.to_vec(),
     };
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let cluster = client.cluster()?;
         ensure!(cluster == expected, "{cluster:?}, not {expected:?}");
         Ok(())

@@ -21,12 +21,12 @@ use orana_tests::InteropProcess;
 use orana_tests::scenario::eventually;
 
 /// Limit for one step on a busy host.
-const PATIENCE: Duration = Duration::from_secs(180);
+const MAX_WAIT: Duration = Duration::from_secs(180);
 
 /// Repeats a command until the peer answers it with `OK` and `expected`.
 fn wait_for_answer(peer: &mut InteropProcess, command: &str, expected: &str) -> Result<()> {
-    eventually(PATIENCE, || {
-        let answer = peer.request(command, "OK ", PATIENCE)?;
+    eventually(MAX_WAIT, || {
+        let answer = peer.request(command, "OK ", MAX_WAIT)?;
         ensure!(answer == expected, "`{command}` gives `{answer}`, not `{expected}`");
         Ok(())
     })

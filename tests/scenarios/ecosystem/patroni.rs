@@ -5,7 +5,7 @@ use orana_tests::peer_network::PeerNetwork;
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, PythonProgram, TestScenario, TreeClient, run_scenario, tier};
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 use super::background_instances::{BackgroundInstances, SharedServer};
 
 const MACHINE: PythonProgram = PythonProgram {
@@ -44,26 +44,26 @@ fn the_replica_takes_over_from_a_killed_primary() {
 }
 
 #[tier(interop)]
-fn a_primary_at_a_follower_that_is_cut_off_steps_down_first() {
-    cut_off_the_primary("patroni-follower-cut", |followers, _| followers[0]);
+fn a_primary_at_a_follower_that_is_isolated_steps_down_first() {
+    isolate_the_primary("patroni-follower-cut", |followers, _| followers[0]);
 }
 
 #[tier(interop)]
-fn a_primary_at_a_leader_that_is_cut_off_steps_down_first() {
-    cut_off_the_primary("patroni-leader-cut", |_, leader| leader);
+fn a_primary_at_a_leader_that_is_isolated_steps_down_first() {
+    isolate_the_primary("patroni-leader-cut", |_, leader| leader);
 }
 
 /// The primary reaches only the member that `choose` selects from the followers and the leader. That member keeps
 /// running without the others.
-fn cut_off_the_primary(name: &str, choose: fn(&[usize], usize) -> usize) {
+fn isolate_the_primary(name: &str, choose: fn(&[usize], usize) -> usize) {
     run_scenario(name, 0, |scenario| {
         let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
         let (followers, leader) = cluster.members.roles()?;
         let background_instances = BackgroundInstances::register(cluster.ports[followers[1]])?;
         let cut = choose(&followers, leader);
-        let mut majority = cluster.members.addresses();
-        let minority = majority.remove(cut);
-        let (mut primary, mut replica) = start_databases(scenario, &minority, &majority.join(","))?;
+        let mut quorum = cluster.members.addresses();
+        let minority = quorum.remove(cut);
+        let (mut primary, mut replica) = start_databases(scenario, &minority, &quorum.join(","))?;
 
         network.drop_packets_of(cut)?;
         replica.wait_until_writable()?;
@@ -72,7 +72,7 @@ fn cut_off_the_primary(name: &str, choose: fn(&[usize], usize) -> usize) {
         network.repair();
         replica.execute("create table after_fail_over ()")?;
         let mut were_two_primaries = false;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             were_two_primaries |= primary.accepts_write()?;
             primary.execute("select count(*) from after_fail_over")
         })
@@ -86,11 +86,11 @@ fn cut_off_the_primary(name: &str, choose: fn(&[usize], usize) -> usize) {
 /// Starts a primary and its replica, each with its addresses of the registry. Both have the first order.
 fn start_databases(scenario: &TestScenario, of_primary: &str, of_replica: &str) -> Result<(Database, Database)> {
     let mut primary = Database::start(scenario, "primary", of_primary)?;
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         primary.execute("create table if not exists orders (id int)")
     })?;
     let mut replica = Database::start(scenario, "replica", of_replica)?;
-    eventually(PATIENCE, || replica.execute("select count(*) from orders"))?;
+    eventually(MAX_WAIT, || replica.execute("select count(*) from orders"))?;
     primary.execute("insert into orders values (1)")?;
     replica.wait_for_first_order()?;
     Ok((primary, replica))
@@ -106,7 +106,7 @@ impl Database {
 
     /// Returns the first value of the result.
     fn execute(&mut self, statement: &str) -> Result<String> {
-        let answer = self.peer.request(statement, "SQL ", PATIENCE)?;
+        let answer = self.peer.request(statement, "SQL ", MAX_WAIT)?;
         let value = answer
             .strip_prefix("ok")
             .with_context(|| format!("`{statement}`: {answer}"))?;
@@ -114,15 +114,15 @@ impl Database {
     }
 
     fn accepts_write(&mut self) -> Result<bool> {
-        Ok(self.peer.request("insert into orders values (0)", "SQL ", PATIENCE)? == "ok")
+        Ok(self.peer.request("insert into orders values (0)", "SQL ", MAX_WAIT)? == "ok")
     }
 
     fn wait_until_writable(&mut self) -> Result<()> {
-        eventually(PATIENCE, || self.execute("insert into orders values (0)")).map(drop)
+        eventually(MAX_WAIT, || self.execute("insert into orders values (0)")).map(drop)
     }
 
     fn wait_for_first_order(&mut self) -> Result<()> {
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             let count = self.execute("select count(*) from orders where id = 1")?;
             ensure!(count == "1", "the first order is missing");
             Ok(())

@@ -6,7 +6,7 @@ use orana_tests::{InteropProcess, JavaProgram, TestScenario, TreeClient, run_sce
 use serde_json::json;
 
 use super::background_instances::{BackgroundInstances, SharedServer};
-use super::{PATIENCE, wait_for_answer};
+use super::{MAX_WAIT, wait_for_answer};
 
 const SOURCES: JavaProgram = JavaProgram {
     project: "seata",
@@ -120,6 +120,6 @@ fn nacos_source(source: &str, background_instances: &BackgroundInstances) -> Vec
 fn start_both(scenario: &TestScenario, settings: &[String]) -> Result<(InteropProcess, InteropProcess)> {
     let mut coordinator = scenario.start_program(&SOURCES, "coordinator", settings)?;
     let client = scenario.start_program(&SOURCES, "client", settings)?;
-    coordinator.request("REGISTER 8091", "OK ", PATIENCE)?;
+    coordinator.request("REGISTER 8091", "OK ", MAX_WAIT)?;
     Ok((coordinator, client))
 }

@@ -9,7 +9,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, TreeClient, run_scenario, tier};
 use serde_json::json;
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 use super::background_instances::{BackgroundInstances, SharedServer};
 
 const APPLICATION: JavaProgram = JavaProgram {
@@ -70,7 +70,7 @@ fn the_sources_for_nacos_and_zookeeper_follow_one_configuration() {
 /// Starts an application with a data source. The first argument also names the peer.
 fn start(scenario: &TestScenario, source: &[&str]) -> Result<InteropProcess> {
     let mut application = scenario.start_program(&APPLICATION, &format!("source-{}", source[0]), source)?;
-    application.wait_for("READY", PATIENCE)?;
+    application.wait_for("READY", MAX_WAIT)?;
     Ok(application)
 }
 
@@ -80,10 +80,10 @@ fn rules_that_block(resource: &str) -> String {
 }
 
 fn wait_until_blocked(application: &mut InteropProcess, expected: &[&str]) -> Result<()> {
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let mut blocked = Vec::new();
         for resource in RESOURCES {
-            if application.request(resource, "CALL ", PATIENCE)? == "blocked" {
+            if application.request(resource, "CALL ", MAX_WAIT)? == "blocked" {
                 blocked.push(resource);
             }
         }

@@ -5,7 +5,7 @@ use orana_tests::protocol_clients::HOST;
 use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario};
 
-use super::PATIENCE;
+use super::MAX_WAIT;
 
 /// The discovery client of an application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl SpringApplication {
         let settings = discovery.iter().map(String::as_str).chain(settings.iter().copied());
         arguments.extend(settings.map(|setting| format!("--{setting}")));
         let mut peer = scenario.start_program(program, program.project, &arguments)?;
-        peer.wait_for("READY", PATIENCE)?;
+        peer.wait_for("READY", MAX_WAIT)?;
         Ok(SpringApplication { port, peer })
     }
 }

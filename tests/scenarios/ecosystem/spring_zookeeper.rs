@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::background_instances::{BackgroundInstances, DUBBO_APPLICATION, SharedServer};
 use super::spring::{DiscoveryClient, SpringApplication};
-use super::{PATIENCE, wait_for_answer};
+use super::{MAX_WAIT, wait_for_answer};
 
 const APPLICATION: JavaProgram = JavaProgram {
     project: "springzookeeper",
@@ -93,7 +93,7 @@ fn wait_until_listed(
     eureka_status: &str,
 ) -> Result<()> {
     let ports = background_instances.clients.ports;
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let nacos = ports.nacos_list(APPLICATION.project)?;
         ensure!(nacos.len() == nacos_instances, "Nacos lists {nacos:?}");
         let eureka = ports.eureka_list(APPLICATION.project)?;

@@ -29,7 +29,7 @@ fn the_status_of_spring_cloud_zookeeper_reaches_the_other_protocols() {
     run_scenario("spring-status", 0, |scenario| {
         let (_server, background_instances) = BackgroundInstances::with_server(scenario)?;
         let ports = background_instances.clients.ports;
-        for (status, takes_calls) in [
+        for (status, is_serving) in [
             ("UP", true),
             ("OUT_OF_SERVICE", false),
             ("up", true),
@@ -40,11 +40,11 @@ fn the_status_of_spring_cloud_zookeeper_reaches_the_other_protocols() {
                 .tree
                 .put("/services/search/spring-1", &spring_node("search", 1, status))?;
             ensure!(
-                ports.nacos_list("search")?.len() == usize::from(takes_calls),
+                ports.nacos_list("search")?.len() == usize::from(is_serving),
                 "Nacos for `{status}`"
             );
             let eureka = ports.eureka_list("search")?;
-            ensure!((eureka[0]["status"] == "UP") == takes_calls, "Eureka for `{status}`");
+            ensure!((eureka[0]["status"] == "UP") == is_serving, "Eureka for `{status}`");
             ensure!(background_instances.tree.children("/services/search")? == ["spring-1"]);
         }
         Ok(())

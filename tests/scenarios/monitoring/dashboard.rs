@@ -184,7 +184,7 @@ fn prometheus_reads_secured_clusters_and_answers_each_query() {
         ensure!(dashboard.choices(&prometheus, "job", "")? == json!(["orana", "orana-single"]));
         ensure!(dashboard.choices(&prometheus, "namespace", "")? == json!(["test"]));
 
-        for (member, alert) in [(2, "OranaMemberMissing"), (1, "OranaMajorityLost"), (0, "OranaDown")] {
+        for (member, alert) in [(2, "OranaMemberMissing"), (1, "OranaQuorumLost"), (0, "OranaDown")] {
             three.cluster.members.kill(&[member])?;
             wait_for_alert(&prometheus, &format!("{alert} orana"))?;
         }

@@ -148,7 +148,7 @@ fn a_eureka_server_answers_its_probes() {
 }
 
 #[tier(interop)]
-fn probes_pass_without_a_majority_and_only_liveness_passes_after_a_removal() {
+fn probes_pass_without_quorum_and_only_liveness_passes_after_a_removal() {
     run_scenario("probes-cluster", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let first = AdminClient::new(cluster.ports[0].http);

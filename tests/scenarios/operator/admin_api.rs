@@ -106,7 +106,7 @@ fn providers_that_register_by_application_count_once() {
         wait_for(&api, &provided, json!({"providers": 1}))?;
         wait_for(&api, &missing, json!({"state": "no_provider"}))?;
         register("10.0.0.2", "a1")?;
-        wait_for(&api, &provided, json!({"providers": 2, "taking_calls": 2}))?;
+        wait_for(&api, &provided, json!({"providers": 2, "serving": 2}))?;
         wait_for(&api, &format!("{provided}/instances"), json!({"total": 2}))?;
         wait_for(&api, &missing, json!({"state": "unknown"}))?;
 
@@ -116,7 +116,7 @@ fn providers_that_register_by_application_count_once() {
         register("10.0.0.2", "b2")?;
         wait_for(&api, &missing, json!({"state": "no_provider"}))?;
         api.expect(201, "POST /v1/drains", json!({"address": "10.0.0.1"}))?;
-        wait_for(&api, &provided, json!({"providers": 2, "taking_calls": 1}))
+        wait_for(&api, &provided, json!({"providers": 2, "serving": 1}))
     });
 }
 
@@ -164,7 +164,7 @@ fn operate(scenario: &TestScenario, members: usize) -> Result<()> {
     wait_for(
         &api,
         &format!("services/{STOCK}::"),
-        json!({"providers": 2, "taking_calls": 1}),
+        json!({"providers": 2, "serving": 1}),
     )?;
     wait_for(
         &api,
@@ -332,7 +332,7 @@ fn check_drain(api: &AdminClient, tree: &TreeClient, ports: ProtocolPorts) -> Re
     api.command("drain 10.0.0.2:20880 --force --for 1s")?;
     api.command("drain 10.0.0.1 --end")?;
     wait_for(api, "drains", json!({"total": 0}))?;
-    wait_for(api, &format!("services/{STOCK}::"), json!({"taking_calls": 2}))
+    wait_for(api, &format!("services/{STOCK}::"), json!({"serving": 2}))
 }
 
 fn check_drain_in_other_lists(api: &AdminClient, ports: ProtocolPorts) -> Result<()> {

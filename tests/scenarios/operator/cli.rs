@@ -75,7 +75,7 @@ fn check_services(scenario: &TestScenario) -> Result<()> {
     let cart = json!({
         "interface": "com.shop.Cart", "group": null, "version": "1.0.0", "providers": 2, "consumers": 1,
         "id": "com.shop.Cart:1.0.0:", "namespace": "public", "registry_group": "DEFAULT_GROUP",
-        "state": "ok", "taking_calls": 2,
+        "state": "ok", "serving": 2,
     });
     ensure!(list["services"] == json!([cart]), "{out}");
 

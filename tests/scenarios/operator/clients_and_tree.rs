@@ -122,14 +122,14 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
             ),
         )?;
 
-        let in_dev = "nacos grpc: registers cart takes_calls, subscribes misspelt missing";
+        let in_dev = "nacos grpc: registers cart serving, subscribes misspelt missing";
         let expected = [
             "dubbo connection: subscribes org.example.Stock:: current",
-            "eureka poll: registers report takes_calls, subscribes_to_all",
+            "eureka poll: registers report serving, subscribes_to_all",
             "http stream: subscribes report current",
             in_dev,
             "nacos poll: subscribes report current, listens shop.yaml current",
-            "zookeeper session: registers org.example.Stock:: takes_calls, subscribes org.example.Stock:: current, \
+            "zookeeper session: registers org.example.Stock:: serving, subscribes org.example.Stock:: current, \
              listens shop.yaml current, owns /lock",
         ];
         eventually(TIMEOUT, || {
@@ -178,8 +178,8 @@ fn each_kind_of_client_on_each_member_is_listed_with_what_it_holds() {
 }
 
 #[tier(quick)]
-fn the_list_of_clients_names_a_silent_member_and_keeps_the_registrations_of_its_sessions() {
-    run_scenario("clients-silent", 0, |scenario| {
+fn the_list_of_clients_names_an_unresponsive_member_and_keeps_the_registrations_of_its_sessions() {
+    run_scenario("clients-unresponsive", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &LONG_SESSIONS)?;
         let operator = ProtocolClients::new(cluster.ports[0])?;
         let mut session = RawClient::connect(cluster.ports[2].zookeeper, 600_000)?;
@@ -198,7 +198,7 @@ fn the_list_of_clients_names_a_silent_member_and_keeps_the_registrations_of_its_
         })?;
         cluster.members.kill(&[2])?;
         let list = operator.operate(&ListClients::default())?;
-        ensure!(list.silent_members.len() == 1, "{list:?}");
+        ensure!(list.unresponsive_members.len() == 1, "{list:?}");
         ensure!(
             list.clients
                 .iter()

@@ -144,7 +144,7 @@ fn pages_and_commands_show_the_numbers_of_the_api() {
         register_stock(&cluster, &entries)?;
         let api = AdminClient::new(cluster.ports[0].http);
         let service = api.get(&STOCK_PAGE[1..])?;
-        ensure_fields(&service, json!({"providers": 3, "taking_calls": 2}))?;
+        ensure_fields(&service, json!({"providers": 3, "serving": 2}))?;
 
         let command = |arguments: &str| Ok::<Value, anyhow::Error>(serde_json::from_str(&api.command(arguments)?)?);
         for (side, list) in [("providers", "instance list"), ("consumers", "service consumers")] {

@@ -137,7 +137,7 @@ fn the_state_of_a_service_includes_its_rules() {
         registry.register_nodes(&Vec::from_iter(
             providers.chain((1..=9).map(|number| consumer(number, ""))),
         ))?;
-        registry.wait_for(SERVICE, json!({"state": "ok", "taking_calls": 3, "consumers": 9}))?;
+        registry.wait_for(SERVICE, json!({"state": "ok", "serving": 3, "consumers": 9}))?;
 
         let route = json!({"intent": "route", "service": STOCK, "then": "region=nowhere", "force": true});
         let change = api.expect(201, "POST /v1/changes", route)?;
@@ -161,9 +161,9 @@ fn the_state_of_a_service_includes_its_rules() {
             "POST /v1/changes",
             json!({"intent": "disable", "service": STOCK, "address": "10.0.0.3"}),
         )?;
-        let degraded = json!({"state": "degraded", "providers": 3, "taking_calls": 2});
+        let degraded = json!({"state": "degraded", "providers": 3, "serving": 2});
         ensure_fields(&api.get("services")?["services"][0], degraded)?;
-        let disabled = json!([{"address": "10.0.0.3:20880", "state": "switched_off", "takes_calls": false}]);
+        let disabled = json!([{"address": "10.0.0.3:20880", "state": "disabled", "serving": false}]);
         ensure_fields(
             &api.get(&format!("{SERVICE}/instances"))?["instances"],
             disabled.clone(),
@@ -193,11 +193,11 @@ fn all_pages_count_alike() {
             }
         }
 
-        let counts = json!({"state": "degraded", "providers": 2, "taking_calls": 1, "consumers": 1});
+        let counts = json!({"state": "degraded", "providers": 2, "serving": 1, "consumers": 1});
         registry.wait_for(SERVICE, counts.clone())?;
         ensure_fields(&api.get("services?q=stock")?["services"][0], counts)?;
         ensure_fields(&api.get(&format!("{SERVICE}/consumers"))?, json!({"total": 1}))?;
-        let instances = json!({"total": 2, "instances": [{"state": "switched_off"}, {"state": "up"}]});
+        let instances = json!({"total": 2, "instances": [{"state": "disabled"}, {"state": "up"}]});
         ensure_fields(&api.get(&format!("{SERVICE}/instances"))?, instances)?;
         let ignored = api.get(SERVICE)?["ignored"].take();
         ensure!(
@@ -244,10 +244,10 @@ fn an_operator_switches_an_instance_off_and_changes_its_weight() {
         let off = change(json!({"enabled": false, "reason": "test"}))?;
         ensure_fields(
             &off,
-            json!({"state": "switched_off", "takes_calls": false, "switched_off_by": "127.0.0.1"}),
+            json!({"state": "disabled", "serving": false, "disabled_by": "127.0.0.1"}),
         )?;
         ensure!(registry.ports.nacos_list("shop")?.len() == 1);
-        let entry = json!({"action": "switch off", "reason": "test", "namespaces": ["public"]});
+        let entry = json!({"action": "disable instance", "reason": "test", "namespaces": ["public"]});
         ensure_fields(&api.get("audit")?["entries"][0], entry)?;
 
         ensure_fields(
@@ -403,14 +403,14 @@ fn a_change_and_a_journal_keep_to_their_namespace() {
         let registry = Registry::start(scenario, &[])?;
         let api = &registry.api;
         registry.register_in_nacos("ip=127.0.0.2&port=80&namespaceId=dev")?;
-        let switch_off = json!({"enabled": false});
-        let refusal = api.expect(404, "PUT /v1/services/shop/instances/127.0.0.2:80", &switch_off)?;
+        let disable = json!({"enabled": false});
+        let refusal = api.expect(404, "PUT /v1/services/shop/instances/127.0.0.2:80", &disable)?;
         ensure!(refusal.to_string().contains("specify the namespace `dev`"));
         api.expect(404, "DELETE /v1/services/shop", "")?;
         api.expect(
             200,
             "PUT /v1/services/shop@DEFAULT_GROUP@dev/instances/127.0.0.2:80",
-            &switch_off,
+            &disable,
         )?;
 
         registry.register_in_nacos("ip=127.0.0.3&port=80")?;

@@ -13,12 +13,12 @@ use serde_json::{Value, json};
 
 use super::console_pages::{RAW_TEXTS, crawl};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const MAX_WAIT: Duration = Duration::from_secs(60);
 const ENGLISH: &str = "";
 const CHINESE: &str = "Accept-Language: zh-CN\r\n";
 
 #[tier(basic)]
-fn operators_see_what_is_provisional_until_the_majority_returns() {
+fn operators_see_what_is_provisional_until_the_quorum_returns() {
     run_scenario("operator-provisional", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let anonymous = AdminClient::new(cluster.ports[0].http);
@@ -29,8 +29,8 @@ fn operators_see_what_is_provisional_until_the_majority_returns() {
         register(&api, "shop", 1, "1h")?;
         register(&api, "shop", 2, "1h")?;
         ensure!(api.get("status")?.get("provisional").is_none());
-        stop_majority(&mut cluster)?;
-        eventually(PATIENCE, || {
+        stop_quorum(&mut cluster)?;
+        eventually(MAX_WAIT, || {
             ensure_fields(&api.get("status")?, json!({"provisional": {"registrations": 0}}))
         })?;
 
@@ -47,7 +47,7 @@ fn operators_see_what_is_provisional_until_the_majority_returns() {
         check_console(&api)?;
 
         cluster.members.restart(&[1, 2])?;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             ensure!(api.get("status")?.get("provisional").is_none());
             Ok(())
         })?;
@@ -77,14 +77,17 @@ fn the_suspects_of_a_minority_are_listed_and_cannot_be_released() {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         register(&AdminClient::new(cluster.ports[1].http), "stock", 1, "15s")?;
-        eventually(PATIENCE, || api.get("services/stock"))?;
-        stop_majority(&mut cluster)?;
+        eventually(MAX_WAIT, || api.get("services/stock"))?;
+        stop_quorum(&mut cluster)?;
         let suspects = json!({"suspects": [{"address": "127.0.0.1:1", "listed": true}]});
-        eventually(PATIENCE, || ensure_fields(&api.get("suspects")?, suspects.clone()))?;
+        eventually(MAX_WAIT, || ensure_fields(&api.get("suspects")?, suspects.clone()))?;
         ensure_fields(&api.get("status")?, json!({"suspects": 1}))?;
         ensure!(metric(&api, "orana_suspect_leases")? == 1);
         let problems = api.get("now")?["problems"].to_string();
-        ensure!(!problems.contains("held_back"), "the clients are blamed: {problems}");
+        ensure!(
+            !problems.contains("self_preservation"),
+            "the clients are blamed: {problems}"
+        );
         api.expect(503, "POST /v1/suspects/release", json!({}))?;
         ensure_fields(&api.get("suspects")?, suspects)
     });
@@ -95,8 +98,8 @@ fn the_console_says_that_nothing_registers_if_provisional_registrations_are_off(
     run_scenario("operator-provisional-off", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[("provisional-registrations", "off")])?;
         let api = AdminClient::new(cluster.ports[0].http);
-        stop_majority(&mut cluster)?;
-        eventually(PATIENCE, || {
+        stop_quorum(&mut cluster)?;
+        eventually(MAX_WAIT, || {
             page_shows(&api, ENGLISH, "/cluster", "its clients can read but not write")
         })?;
         page_shows(
@@ -108,7 +111,7 @@ fn the_console_says_that_nothing_registers_if_provisional_registrations_are_off(
     });
 }
 
-fn stop_majority(cluster: &mut ProtocolCluster) -> Result<()> {
+fn stop_quorum(cluster: &mut ProtocolCluster) -> Result<()> {
     cluster.members.terminate(1)?;
     cluster.members.terminate(2)
 }
@@ -127,7 +130,7 @@ fn check_api(api: &AdminClient) -> Result<()> {
     ensure_fields(&api.get("cluster")?, changes)?;
     ensure_fields(
         &api.get("now")?,
-        json!({"problems": [{"kind": "no_majority", "count": 1}]}),
+        json!({"problems": [{"kind": "no_quorum", "count": 1}]}),
     )?;
     for name in ["", "_registrations", "_deregistrations"] {
         ensure!(metric(api, &format!("orana_provisional{name}"))? == 1, "{name}");
@@ -204,7 +207,7 @@ impl RevisionStream {
     }
 
     fn next_id(&mut self) -> Result<i64> {
-        self.0.get_ref().set_read_timeout(Some(PATIENCE))?;
+        self.0.get_ref().set_read_timeout(Some(MAX_WAIT))?;
         // The stream sends a comment every 15 s, so the timeout alone would never end the wait.
         for line in (&mut self.0).lines().take(30) {
             if let Some(id) = line?.strip_prefix("id:") {

@@ -249,7 +249,7 @@ fn a_set_up_that_cannot_work_fails_at_the_start() {
 }
 
 #[tier(basic)]
-fn calls_go_on_while_the_collector_is_missing_or_silent() {
+fn calls_go_on_while_the_collector_is_missing_or_unresponsive() {
     run_scenario("traces-no-collector", 0, |scenario| {
         // The exporter waits for its first answer far longer than the test, and the queue overflows.
         let variables = [

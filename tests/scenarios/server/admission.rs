@@ -115,8 +115,8 @@ fn all_ports_share_the_limits_of_connections() {
 }
 
 #[tier(basic)]
-fn silent_connections_give_way_to_clients() {
-    run_scenario("admission-silent", 0, |scenario| {
+fn unresponsive_connections_give_way_to_clients() {
+    run_scenario("admission-unresponsive", 0, |scenario| {
         let server = Server::start(scenario, &[("max-connections", "30"), ("handshake-timeout", "1h")])?;
         let mut served = Vec::new();
         for flooded in TestedPort::ALL {
@@ -433,7 +433,7 @@ fn clients_cannot_take_the_files_of_the_store() {
 }
 
 #[tier(quick)]
-fn silent_connections_to_the_peer_ports_keep_no_member_out() {
+fn unresponsive_connections_to_the_peer_ports_keep_no_member_out() {
     run_scenario("admission-peers", 0, |scenario| {
         allow_many_descriptors(4000)?;
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;

@@ -184,8 +184,8 @@ fn a_client_that_sends_one_byte_per_second_is_disconnected_after_the_handshake_t
 }
 
 #[tier(interop)]
-fn ten_thousand_silent_connections_do_not_affect_other_clients() {
-    run_scenario("hostile-silent", 0, |scenario| {
+fn ten_thousand_unresponsive_connections_do_not_affect_other_clients() {
+    run_scenario("hostile-unresponsive", 0, |scenario| {
         const CONNECTIONS: usize = 10_000;
         const ADDRESSES: usize = 50;
         allow_many_descriptors(CONNECTIONS as u64 + 200)?;

@@ -157,7 +157,7 @@ fn each_protocol_counts_its_connections_requests_errors_and_pushes() {
             }
             ensure!(after.of_protocol("logins_failed_total", "http")? == 1.0);
             ensure!(after.get("orana_instances{health=\"up\"}")? == 1.0);
-            ensure!(after.get("orana_instances{health=\"switched_off\"}")? == 1.0);
+            ensure!(after.get("orana_instances{health=\"disabled\"}")? == 1.0);
             let services = clients.operate(&GetOverview::default())?.services;
             ensure!(after.get("orana_services")? == services as f64 && after.get("orana_configs")? == 1.0);
             for name in [
@@ -266,7 +266,7 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
         ensure!(first_seen.subject == *lost && first_seen.at.is_some(), "{first_seen:?}");
 
         cluster.members.kill(&[2])?;
-        eventually(TIMEOUT, || problem(&clients, OpenProblemKind::NoMajority))?;
+        eventually(TIMEOUT, || problem(&clients, OpenProblemKind::NoQuorum))?;
         page_shows(
             ports,
             "/cluster",

@@ -62,7 +62,7 @@ fn with_server(name: &str, test: impl FnOnce(Client) -> Result<()>) {
 }
 
 #[tier(basic)]
-fn instances_live_by_their_beats() {
+fn instances_live_by_their_heartbeats() {
     with_server("nacos-beats", |client| {
         let beat = format!("{INSTANCE}/beat");
         let light = |port| [("serviceName", "shop"), ("ip", "10.0.0.1"), ("port", port)];

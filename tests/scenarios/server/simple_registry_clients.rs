@@ -329,7 +329,7 @@ fn a_stop_or_a_pause_of_the_server_removes_no_active_client() {
 }
 
 #[tier(interop)]
-fn silent_clients_and_clients_that_do_not_read_are_disconnected_without_effect_on_others() {
+fn unresponsive_clients_and_clients_that_do_not_read_are_disconnected_without_effect_on_others() {
     run_scenario("simple-rude", 0, |scenario| {
         let settings = [("dubbo-session-timeout", "3s"), ("max-out-queue-bytes", "4096")];
         let mut registry = RegistryServer::start(scenario, &settings)?;

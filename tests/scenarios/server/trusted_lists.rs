@@ -27,7 +27,7 @@ use tokio::runtime::{Builder, Runtime};
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 #[tier(interop)]
-fn clients_that_fall_silent_together_stay_listed_as_suspects() {
+fn clients_that_stop_responding_together_stay_listed_as_suspects() {
     on_one_and_three("mass-expiry", &[("mass-expiry-hold", "14s")], |cluster, near, far| {
         for port in 1..=6 {
             register(near, "never-renewed", port, "4s")?;
@@ -85,7 +85,7 @@ fn clients_that_fall_silent_together_stay_listed_as_suspects() {
 }
 
 #[tier(interop)]
-fn silent_connections_of_dubbo_clients_become_suspects() {
+fn unresponsive_connections_of_dubbo_clients_become_suspects() {
     on_one_and_three(
         "mass-expiry-dubbo",
         &[("dubbo-session-timeout", "15s")],
@@ -215,7 +215,7 @@ fn an_operator_releases_only_the_suspects_that_it_may_change() {
 fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
     on_one_and_three("disabled-instance", &[], |_, near, far| {
         let tree = TreeClient::new(format!("127.0.0.1:{}", far.zookeeper))?;
-        for (method, enabled, takes_calls) in [
+        for (method, enabled, is_serving) in [
             ("POST", true, true),
             ("PUT", false, false),
             ("POST", true, false),
@@ -229,7 +229,7 @@ fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
                     .iter()
                     .any(|instance| instance["status"] == "UP");
                 let is_listed = !tree.children("/services/shop")?.is_empty();
-                ensure!([is_up, is_listed] == [takes_calls; 2], "after {method} {form}");
+                ensure!([is_up, is_listed] == [is_serving; 2], "after {method} {form}");
                 Ok(())
             })?;
         }
@@ -238,7 +238,7 @@ fn an_instance_that_is_disabled_through_nacos_gets_no_calls_of_other_clients() {
 }
 
 #[tier(interop)]
-fn missed_beats_make_an_instance_unhealthy_only_for_nacos_and_only_without_another_lease() {
+fn missed_heartbeats_make_an_instance_unhealthy_only_for_nacos_and_only_without_another_lease() {
     on_one_and_three("missed-beats", &[], |_, near, far| {
         register(near, "shop", 1, "1h")?;
         let metadata = orana_core::percent::encode(

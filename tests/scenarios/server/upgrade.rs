@@ -137,8 +137,8 @@ impl GoldenData {
             "ip",
             expected,
         )?;
-        let switched_off = self.nacos(&format!("ns/instance?{cart}&ip={}&port=80", self.host(12)))?;
-        ensure_fields(&switched_off, json!({"enabled": false, "weight": 4.0}))?;
+        let disabled = self.nacos(&format!("ns/instance?{cart}&ip={}&port=80", self.host(12)))?;
+        ensure_fields(&disabled, json!({"enabled": false, "weight": 4.0}))?;
         let settings = json!({"protectThreshold": 0.25, "metadata": {"owner": "ada"}});
         ensure_fields(&self.nacos(&format!("ns/service?{cart}"))?, settings)?;
 

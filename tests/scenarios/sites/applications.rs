@@ -78,7 +78,7 @@ fn prove(name: &str, framework: Framework, protocol: RegistryProtocol) {
         proof.list_both(&local).context("with the policy `both`")?;
         proof.kill_local_provider(local).context("after the kill")?;
         proof.drain_remote_provider().context("during a remote drain")?;
-        proof.cut_restart_and_heal().context("around the cut")
+        proof.partition_restart_and_heal().context("around the cut")
     });
 }
 
@@ -196,7 +196,7 @@ impl<'a> SiteFixture<'a> {
     }
 
     /// `west` replaces its provider while `east` cannot hear of it.
-    fn cut_restart_and_heal(&mut self) -> Result<()> {
+    fn partition_restart_and_heal(&mut self) -> Result<()> {
         for link in &self.between_east_and_west {
             link.relay.cut();
         }

@@ -171,20 +171,20 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
 }
 
 #[tier(basic)]
-fn a_silent_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
-    run_scenario("sites-drain-silent", 0, |scenario| {
+fn an_unresponsive_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
+    run_scenario("sites-drain-unresponsive", 0, |scenario| {
         let mut east = start_site(scenario, "east", 1)?;
         let west = start_site(scenario, "west", 1)?;
         for address in ["10.1.0.1:80", "10.1.0.2:80", "10.1.0.3:80", "10.1.0.4:80"] {
             register(&east, "shop", address)?;
         }
         let link = follow(&west, &east, AddSite::default())?;
-        let is_silent = |status: &DrainStatus| has_follower(status, "west", FollowerDrainState::NoAnswer);
+        let is_unresponsive = |status: &DrainStatus| has_follower(status, "west", FollowerDrainState::NoAnswer);
 
         link.relay.cut();
         east.restart()?;
         east.command("drain 10.1.0.1:80")?;
-        let status = wait_for_drain(&east, "10.1.0.1:80", is_silent)?;
+        let status = wait_for_drain(&east, "10.1.0.1:80", is_unresponsive)?;
         ensure!(!status.safe);
         ensure_refused(&east, "drain 10.1.0.1:80 --wait --timeout 1s", "site west")?;
 
@@ -195,7 +195,7 @@ fn a_silent_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
         east.command("drain 10.1.0.2:80")?;
         let mut forged = json!({"follower": "west", "site": "east", "keep": "1s", "reports": reports});
         reader.expect(200, "POST /v1/site-drains", &forged)?;
-        ensure!(!wait_for_drain(&east, "10.1.0.1:80", is_silent)?.safe);
+        ensure!(!wait_for_drain(&east, "10.1.0.1:80", is_unresponsive)?.safe);
         // It has not confirmed this one, but holds it only for its `keep`.
         wait_for_drain(&east, "10.1.0.2:80", |status| {
             has_follower(status, "west", FollowerDrainState::Expired)
@@ -212,7 +212,7 @@ fn a_silent_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
 
         link.relay.cut();
         east.command("drain 10.1.0.3:80")?;
-        wait_for_drain(&east, "10.1.0.3:80", is_silent)?;
+        wait_for_drain(&east, "10.1.0.3:80", is_unresponsive)?;
         east.command("site forget west")?;
         wait_for_drain(&east, "10.1.0.3:80", |status| status.safe)?;
         ensure_refused(&east, "site forget west", "no site `west` follows")
@@ -220,7 +220,7 @@ fn a_silent_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
 }
 
 #[tier(basic)]
-fn a_drain_is_safe_when_the_copies_of_a_silent_follower_must_have_gone() {
+fn a_drain_is_safe_when_the_copies_of_an_unresponsive_follower_must_have_gone() {
     run_scenario("sites-drain-expired", 0, |scenario| {
         let east = start_site(scenario, "east", 1)?;
         let west = start_site(scenario, "west", 1)?;

@@ -29,8 +29,8 @@ const PERSISTENT_RECURSIVE: i32 = 1;
 enum Absence {
     Expired,
     Unhealthy,
-    MissedBeats,
-    SwitchedOff,
+    MissedHeartbeats,
+    Disabled,
     WithoutWeight,
     Drained,
 }
@@ -71,7 +71,7 @@ fn set_absence(sites: &mut TwoSites, service: &TestService, absence: Absence, is
         Absence::Expired | Absence::Unhealthy if !is_absent => {}
         Absence::Expired => instance["leaseInfo"]["durationInSecs"] = json!(1),
         Absence::Unhealthy => instance["status"] = json!("DOWN"),
-        Absence::MissedBeats if is_absent => {
+        Absence::MissedHeartbeats if is_absent => {
             let metadata = json!({
                 "preserved.heart.beat.interval": "500",
                 "preserved.heart.beat.timeout": "1000",
@@ -82,8 +82,8 @@ fn set_absence(sites: &mut TwoSites, service: &TestService, absence: Absence, is
                 .nacos_instance("POST", service, LOCAL, &[("metadata", &metadata.to_string())])?;
             return sites.local.deregister(service, Channel::Eureka, LOCAL);
         }
-        Absence::MissedBeats => {}
-        Absence::SwitchedOff => {
+        Absence::MissedHeartbeats => {}
+        Absence::Disabled => {
             change.enabled = Some(!is_absent);
             return sites.east.operate(&change).map(drop);
         }
@@ -112,13 +112,13 @@ fn set_absence(sites: &mut TwoSites, service: &TestService, absence: Absence, is
 }
 
 #[tier(basic)]
-fn another_site_takes_over_while_the_local_instance_takes_no_calls_and_operators_learn_why() {
+fn another_site_takes_over_while_the_local_instance_is_not_serving_and_operators_learn_why() {
     run_with_two_sites("site-absences", |sites| {
         for (absence, reason) in [
             (Absence::Expired, "site-leaves-absent"),
             (Absence::Unhealthy, "site-unhealthy"),
-            (Absence::MissedBeats, "site-silent"),
-            (Absence::SwitchedOff, "site-switched-off"),
+            (Absence::MissedHeartbeats, "site-missed-heartbeats"),
+            (Absence::Disabled, "site-disabled"),
             (Absence::WithoutWeight, "site-without-weight"),
             (Absence::Drained, "site-drained"),
         ] {
@@ -155,7 +155,7 @@ fn another_site_takes_over_while_the_last_local_provider_is_disconnected() {
         sites
             .local
             .wait_for(&service, |rows| rows.contains(&ListRow::remote()))?;
-        sites.expect_reason(&service.id(), "site-silent")?;
+        sites.expect_reason(&service.id(), "site-missed-heartbeats")?;
         let resumption = ConnectOptions::resume(SESSION_TIMEOUT_MS, session);
         let _resumed = RawClient::open(sites.east.ports().zookeeper, &resumption)?;
         sites.local.wait_for_ports(&service, &[LOCAL])

@@ -66,7 +66,7 @@ impl ClientsCommand {
             ..ListClients::default()
         })?;
         note_if_empty(list.page.total, namespace.as_deref());
-        for member in &list.silent_members {
+        for member in &list.unresponsive_members {
             print::note(format_args!("{member} is not responding, so its clients are missing"));
         }
         let headings = [

@@ -161,7 +161,7 @@ impl ClusterCommand {
             print::note("there is no leader: the server serves reads, but accepts no writes until quorum is restored");
         } else if cluster.members.iter().any(|member| member.reachable.is_none()) {
             print::note("the leader is not responding, so the list is incomplete");
-        } else if let Some((reachable, voters)) = lost_majority(cluster) {
+        } else if let Some((reachable, voters)) = lost_quorum(cluster) {
             print::note(format_args!(
                 "only {reachable} of {voters} voters are reachable: the server serves reads, but accepts no writes \
                  until quorum is restored"
@@ -227,7 +227,7 @@ fn has_disk_failed(cluster: &Cluster) -> bool {
 
 /// The number of reachable voters and of all voters, if there is no quorum. The last leader keeps its
 /// role.
-fn lost_majority(cluster: &Cluster) -> Option<(usize, usize)> {
+fn lost_quorum(cluster: &Cluster) -> Option<(usize, usize)> {
     let voters = || {
         cluster
             .members

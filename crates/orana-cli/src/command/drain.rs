@@ -144,7 +144,7 @@ impl DrainCommand {
         let rows = preview.services.iter().map(|service| {
             row([
                 &service.id,
-                &service.taking_calls,
+                &service.serving,
                 &service.remaining,
                 &service.taken_over_by,
                 &service.needs_force,

@@ -99,7 +99,7 @@ struct ServerService<'a> {
     /// Such as `DEFAULT_GROUP`. The field `group` is Dubbo's own.
     registry_group: &'a str,
     state: ServiceState,
-    taking_calls: usize,
+    serving: usize,
 }
 
 /// The services in one registry, for a table or JSON.
@@ -265,7 +265,7 @@ impl ServerService<'_> {
             namespace: &service.namespace,
             registry_group: &service.group,
             state: service.state,
-            taking_calls: service.taking_calls,
+            serving: service.serving,
         }
     }
 }

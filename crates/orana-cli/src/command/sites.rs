@@ -234,7 +234,7 @@ fn print_followers(followers: &[SiteFollower]) -> Result<(), CommandError> {
         row([
             &follower.name,
             &state.to_owned(),
-            &Time(follower.heard_at),
+            &Time(follower.last_contact_at),
             &follower.keep.to_string(),
             &follower.account,
         ])

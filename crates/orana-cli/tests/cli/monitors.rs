@@ -229,7 +229,7 @@ fn each_four_letter_word_has_the_fields_that_monitoring_tools_read() {
 }
 
 #[test]
-fn members_report_their_roles_and_the_loss_of_the_majority() {
+fn members_report_their_roles_and_the_loss_of_the_quorum() {
     let mut members = Server::start_cluster("monitors-cluster", 3, &["--http", "127.0.0.1:0"]);
     let word = |member: &Server, word: &str| exchange(member.address("zookeeper"), word);
     let mode = |member: &Server| {
@@ -293,10 +293,7 @@ fn members_report_their_roles_and_the_loss_of_the_majority() {
     let (code, reason) = get(survivor, "/health/writable");
     assert!(code == "503" && reason.contains("quorum lost"), "{code} {reason}");
     assert_eq!(
-        (
-            metric(survivor, "orana_up"),
-            metric(survivor, "orana_majority_connected")
-        ),
+        (metric(survivor, "orana_up"), metric(survivor, "orana_has_quorum")),
         ("1".into(), "0".into())
     );
 }

@@ -117,7 +117,7 @@ fn each_kind_of_error_has_its_exit_code() {
 fn service(interface: &str, providers: usize, consumers: usize) -> Value {
     json!({
         "id": format!("{interface}::"), "namespace": "public", "group": "DEFAULT_GROUP", "name": format!("{interface}::"),
-        "kind": "interface", "interface": interface, "providers": providers, "taking_calls": providers, "consumers": consumers,
+        "kind": "interface", "interface": interface, "providers": providers, "serving": providers, "consumers": consumers,
         "state": if providers == 0 { "no_provider" } else { "ok" },
         "provided_by": [], "called_by": [], "ignored": [], "rules": [],
     })
@@ -136,7 +136,7 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
     greeter["dubbo_group"] = json!("blue");
     greeter["version"] = json!("1.0.0");
     greeter["state"] = json!("degraded");
-    greeter["taking_calls"] = json!(1);
+    greeter["serving"] = json!(1);
     greeter["ignored"] = json!([{"name": "%9d%b", "reason": "its name has a broken escape"}]);
     let script = || {
         http(vec![page_of(
@@ -162,10 +162,10 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
     let expected = json!({"total": 2, "services": [
         {"interface": "com.a.Greeter", "group": "blue", "version": "1.0.0", "providers": 2, "consumers": 11,
             "id": "com.a.Greeter:1.0.0:blue", "namespace": "public", "registry_group": "DEFAULT_GROUP",
-            "state": "degraded", "taking_calls": 1},
+            "state": "degraded", "serving": 1},
         {"interface": "com.b.B", "group": null, "version": null, "providers": 0, "consumers": 1,
             "id": "com.b.B::", "namespace": "public", "registry_group": "DEFAULT_GROUP",
-            "state": "no_provider", "taking_calls": 0},
+            "state": "no_provider", "serving": 0},
     ]});
     assert_eq!(json(&out), expected);
 }
@@ -174,8 +174,8 @@ fn services_are_printed_as_a_table_or_as_one_json_document() {
 fn the_providers_of_a_server_have_their_health_and_their_exact_weight() {
     let instance = json!({
         "address": "10.0.0.1:80", "side": "provider", "application": "shop", "release": "", "protocol": "http",
-        "started_at": 0, "weight": 2.5, "state": "switched_off", "takes_calls": false, "switched_off_by": "ada",
-        "switched_off_at": 60_000, "registered_through": "nacos", "registrations": [], "namespace": "public",
+        "started_at": 0, "weight": 2.5, "state": "disabled", "serving": false, "disabled_by": "ada",
+        "disabled_at": 60_000, "registered_through": "nacos", "registrations": [], "namespace": "public",
         "parameters": {},
     });
     let services = page_of(
@@ -187,7 +187,7 @@ fn the_providers_of_a_server_have_their_health_and_their_exact_weight() {
     let (code, out, error) = orana(&["instance", "list", "a.Shop", "--server", &address]);
     assert_eq!((code, out.lines().count()), (0, 2), "{out}{error}");
     assert!(
-        out.contains(" 2.5 ") && out.ends_with("switched_off by ada at 1970-01-01T00:01:00Z\n"),
+        out.contains(" 2.5 ") && out.ends_with("disabled by ada at 1970-01-01T00:01:00Z\n"),
         "{out}"
     );
 }

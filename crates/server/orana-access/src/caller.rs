@@ -332,7 +332,7 @@ impl Caller {
     pub fn audit(&self, action: &str, subject: &str) {
         tracing::info!(by = self.name(), client = %self.origin().address, subject, "{action}");
         let member = &self.0.control.member;
-        if member.has_majority() {
+        if member.has_quorum() {
             member.submit_and_forget(audit_command(self, action, subject, "", false));
         }
     }

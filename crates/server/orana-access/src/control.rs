@@ -155,7 +155,7 @@ impl AccessControl {
     }
 
     pub(crate) fn write_if_possible(&self, command: Command) {
-        if self.member.has_capacity() && self.member.has_majority() {
+        if self.member.has_capacity() && self.member.has_quorum() {
             self.member.submit_and_forget(command);
         }
     }

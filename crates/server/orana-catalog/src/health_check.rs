@@ -125,7 +125,7 @@ impl Catalog {
         loop {
             tokio::select! {
                 now = tick.tick() => {
-                    if !self.member.has_majority() {
+                    if !self.member.has_quorum() {
                         instances.clear();
                     } else if now >= next_search {
                         next_search = now + SEARCH_INTERVAL;

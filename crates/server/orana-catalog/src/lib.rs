@@ -39,8 +39,8 @@ pub use config::{
 pub use error::{CatalogError, DamagedRecord};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
-    DEFAULT_WEIGHT, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT, NewRegistration,
-    Registration, SettingChange, StartPhase, SwitchCause, UnhealthyCause, copied_node_details, full_record, health,
+    DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT,
+    NewRegistration, Registration, SettingChange, StartPhase, UnhealthyCause, copied_node_details, full_record, health,
     listed, read_tree_node, session_tree_data, tree_data,
 };
 pub use namespace::{Namespace, NamespaceLabel};

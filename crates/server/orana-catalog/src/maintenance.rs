@@ -24,7 +24,7 @@ impl Catalog {
             tokio::time::sleep(interval).await;
             self.list_reads.prune(Instant::now());
             self.index.review_followed();
-            if !self.member.is_leader() || !self.member.has_majority() {
+            if !self.member.is_leader() || !self.member.has_quorum() {
                 empty_services = EmptyServices::default();
             } else if let Err(error) = self.remove_unused(&mut empty_services).await {
                 tracing::debug!(%error, "cannot remove empty services and old settings; retrying");

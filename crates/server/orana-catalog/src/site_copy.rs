@@ -83,7 +83,7 @@ impl DirectoryOffer {
                     if registration.is_protected || !is_copyable {
                         offer.skipped += 1;
                     } else {
-                        listed.push((instance, registration, health.takes_calls()));
+                        listed.push((instance, registration, health.is_serving()));
                     }
                 }
             }
@@ -93,8 +93,8 @@ impl DirectoryOffer {
                 InstanceKind::DubboProvider,
             ] {
                 let of_kind = listed.iter().filter(|(_, registration, _)| registration.kind == kind);
-                let has_live = of_kind.clone().any(|(.., takes_calls)| *takes_calls);
-                let offered = of_kind.filter(|(.., takes_calls)| *takes_calls || !has_live);
+                let has_live = of_kind.clone().any(|(.., is_serving)| *is_serving);
+                let offered = of_kind.filter(|(.., is_serving)| *is_serving || !has_live);
                 offer
                     .entries
                     .extend(offered.map(|(instance, registration, _)| OfferedEntry {

@@ -97,15 +97,15 @@ impl LinkRecord {
     }
 
     /// The last answer of a site that has stopped to answer, in milliseconds since 1970.
-    pub fn silent_since(state: &State, name: &str) -> Option<i64> {
+    pub fn unresponsive_since(state: &State, name: &str) -> Option<i64> {
         str::from_utf8(state.record(&[SILENCE_AREA, name])?.data)
             .ok()?
             .parse()
             .ok()
     }
 
-    /// The write that sets [`LinkRecord::silent_since`].
-    pub fn set_silent_since(name: &str, time: Option<i64>) -> RecordWrite {
+    /// The write that sets [`LinkRecord::unresponsive_since`].
+    pub fn set_unresponsive_since(name: &str, time: Option<i64>) -> RecordWrite {
         RecordWrite::new(&[SILENCE_AREA, name], time.map(|time| time.to_string().into()))
     }
 

@@ -70,7 +70,7 @@ pub struct SubscriberReport {
     /// For each directory of the question, sorted by protocol and address.
     pub by_directory: Vec<Vec<Arc<Subscriber>>>,
     /// The addresses of the members that did not answer.
-    pub silent_members: Vec<String>,
+    pub unresponsive_members: Vec<String>,
 }
 
 /// A client that follows a configuration.
@@ -363,10 +363,10 @@ impl Catalog {
             directories: directories.to_vec(),
             revision,
         };
-        let (answers, silent_members) = self.ask_members::<Following>(&question).await;
+        let (answers, unresponsive_members) = self.ask_members::<Following>(&question).await;
         SubscriberReport {
             by_directory: by_directory(answers, directories.len()),
-            silent_members,
+            unresponsive_members,
         }
     }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use orana_state::history::{ATTRIBUTE_AREA, CONFIG_AREA, attribute_write};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::setting::{InstanceKey, InstanceSetting, InstanceSwitch, ServingStatus, SettingWrite};
+use orana_state::setting::{InstanceKey, InstanceSetting, ServingStatus, SettingWrite, StatusOverride};
 use orana_state::{ClientProtocol, CommandAction, InstanceAddress, RecordWrite, ServiceDirectory, State, Zxid};
 use serde::{Deserialize, Serialize};
 
@@ -109,8 +109,8 @@ fn plan(state: &State) -> Result<Vec<CommandAction>, DamagedRecord> {
 
 type MovedSettings = BTreeMap<(ServiceDirectory, InstanceKey), InstanceSetting>;
 
-fn switch(status: ServingStatus, at: i64, holders: BTreeSet<String>) -> InstanceSwitch {
-    InstanceSwitch {
+fn status_override(status: ServingStatus, at: i64, holders: BTreeSet<String>) -> StatusOverride {
+    StatusOverride {
         status,
         by: UNKNOWN_USER.to_owned(),
         at,
@@ -145,9 +145,9 @@ fn move_nacos_settings(
                 }
             };
             let setting = InstanceSetting {
-                switch: former
+                status_override: former
                     .enabled
-                    .map(|enabled| switch(status(enabled), former.changed_at, BTreeSet::new())),
+                    .map(|enabled| status_override(status(enabled), former.changed_at, BTreeSet::new())),
                 weight: former.weight.map(|weight| weight * NACOS_WEIGHT_UNIT),
                 metadata: former.metadata,
                 ..InstanceSetting::default()
@@ -187,7 +187,11 @@ fn move_eureka_statuses(state: &State, moved: &mut MovedSettings, writes: &mut V
             let setting = moved
                 .entry((directory.clone(), InstanceKey::of_address(&address)))
                 .or_default();
-            setting.switch = Some(switch(status, record.changed_at, [entry.name.to_string()].into()));
+            setting.status_override = Some(status_override(
+                status,
+                record.changed_at,
+                [entry.name.to_string()].into(),
+            ));
         }
     }
     writes.extend(former.keys().map(|id| RecordWrite::new(&[area, kind, id], None)));

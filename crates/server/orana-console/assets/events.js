@@ -26,7 +26,7 @@ function replace(shown, fresh) {
 
 /** Returns whether rows were held back. */
 export function renew(page, movesRows) {
-  let isHeldBack = false;
+  let isDeferred = false;
   for (const shown of document.querySelectorAll('[data-live]')) {
     const fresh = page.querySelector(`[data-live="${CSS.escape(shown.dataset.live)}"]`);
     const isInUse = shown.querySelector('.menu[open], input:not([type=checkbox]):focus, textarea:focus');
@@ -36,14 +36,14 @@ export function renew(page, movesRows) {
       replace(shown, fresh);
       continue;
     }
-    isHeldBack = true;
+    isDeferred = true;
     for (const row of rowsOf(shown)) {
       const match = fresh.querySelector(`[data-row="${CSS.escape(row.dataset.row)}"]`);
       if (match?.cells.length === row.cells.length) replace(row, match);
     }
   }
   countSelection();
-  return isHeldBack;
+  return isDeferred;
 }
 
 export function followChanges() {

@@ -21,9 +21,8 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::contact::{MajorityContact, RenewalAnswer};
+use self::contact::{QuorumContact, RenewalAnswer};
 use self::formation::FormationStatus;
-use crate::diversion::ClientStays;
 use crate::error::StartError;
 use crate::membership::MemberRole;
 use crate::panic_policy::Mutex;
@@ -35,6 +34,7 @@ use crate::proposer::{ForwardRequest, Proposer};
 use crate::raft::{Leadership, RaftEngine, method};
 use crate::replica::Replica;
 use crate::restore::StartProgress;
+use crate::shedding::ConnectionTracker;
 
 pub(crate) use report::ConnectionCounter;
 pub use report::{ClusterReport, MemberAnswer, MemberLoad, MemberQueryHandler, MemberSummary};
@@ -96,9 +96,9 @@ pub(crate) struct ClusterMember {
     refuses_writes: AtomicBool,
     /// The last time at which that was so, or the start.
     outage_at: Mutex<Instant>,
-    pub(crate) stays: Arc<ClientStays>,
+    pub(crate) connections: Arc<ConnectionTracker>,
     /// `None` if the last report has found no quorum.
-    majority_contact: Mutex<Option<MajorityContact>>,
+    quorum_contact: Mutex<Option<QuorumContact>>,
     /// Set once this member was removed.
     removal: OnceLock<HandshakeRefusal>,
     /// Set once the protocol adapters exist.
@@ -122,7 +122,7 @@ impl PeerService for ClusterMember {
         match (own.cluster, other.cluster) {
             // Without contact to a quorum, or with only the beginning of the log, this member may not know
             // the latest members, and one of them may lead.
-            (Some(cluster), Some(_)) if self.has_majority() && self.has_joined() => {
+            (Some(cluster), Some(_)) if self.has_quorum() && self.has_joined() => {
                 match self.raft.find_in_members(other.member) {
                     Some((since, false)) => Err(HandshakeRefusal::Removed {
                         cluster,
@@ -164,7 +164,7 @@ impl PeerService for ClusterMember {
                 method::CHANGE => encode(&self.accept_change(decode(&body)?).await?),
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
-                method::HAS_MAJORITY => encode(&self.has_majority()),
+                method::HAS_QUORUM => encode(&self.has_quorum()),
                 method::QUERY => self.answer_query(body).await,
                 _ => Err(format!("unknown method {method}")),
             }
@@ -193,16 +193,16 @@ impl ClusterMember {
             is_leader_isolated: AtomicBool::new(false),
             refuses_writes: AtomicBool::new(false),
             outage_at: Mutex::new(Instant::now()),
-            stays: Arc::default(),
-            majority_contact: Mutex::default(),
+            connections: Arc::default(),
+            quorum_contact: Mutex::default(),
         }
     }
 
     /// Whether a majority of the members is connected, as far as this member knows.
-    pub(crate) fn has_majority(&self) -> bool {
+    pub(crate) fn has_quorum(&self) -> bool {
         match self.raft.leader() {
             _ if self.removal().is_some() => false,
-            Leadership::Own { .. } => self.raft.has_majority(),
+            Leadership::Own { .. } => self.raft.has_quorum(),
             Leadership::Other { .. } => !self.is_leader_isolated.load(Ordering::Relaxed),
             Leadership::Unknown => false,
         }
@@ -223,7 +223,7 @@ impl ClusterMember {
         }
         let members = self.raft.members();
         RenewalAnswer {
-            majority_age: self.raft.majority_age(),
+            quorum_age: self.raft.quorum_age(),
             ended,
             permit: Some(self.proposer.permit_issuer.issue(now)),
             receives_log: members
@@ -300,7 +300,7 @@ impl ClusterMember {
                 if let Ok(Ok(index)) = tokio::time::timeout(ANSWER_TIMEOUT, self.read_index()).await {
                     return Some(index);
                 }
-                let is_isolated = started.elapsed() > MAX_LEADER_WAIT && !self.has_majority() && self.is_voter();
+                let is_isolated = started.elapsed() > MAX_LEADER_WAIT && !self.has_quorum() && self.is_voter();
                 if (is_isolated && !self.is_excluded()) || self.removal().is_some() {
                     return None;
                 }

@@ -182,7 +182,7 @@ mod tests {
             wait_for_disk(&member, false).await;
             let refused = create(&member, "/refused").await;
             assert!(matches!(refused, Err(MemberError::DiskFailure(_))), "{refused:?}");
-            assert!(member.check_writable().is_err() && !member.has_majority());
+            assert!(member.check_writable().is_err() && !member.has_quorum());
             assert!(member.read(|state| state.node(&format!("/before-{round}")).is_some()));
 
             fs::rename(&away, &data).expect("the disk is back");

@@ -68,7 +68,7 @@ pub enum MemberError {
     NoLeader(String),
     /// This member has no contact to a quorum. The command had no effect.
     #[error("quorum lost; the request had no effect, send it to another member")]
-    NoMajority,
+    NoQuorum,
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
     Removed(HandshakeRefusal),

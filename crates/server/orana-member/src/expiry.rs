@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  expired ─┬─ alone, or enough instances remain ─▶ Expire
-//!           └─ otherwise ─▶ HoldBack ─▶ suspect ─┬─ the hold is over, or no list needs it ─▶ Expire
+//!           └─ otherwise ─▶ Preserve ─▶ suspect ─┬─ the hold is over, or no list needs it ─▶ Expire
 //!  lost connection ──────────────────────────────┴─ some lists have enough others ─▶ Hide
 //! ```
 
@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State, SuspicionCause};
 
 use crate::blocking::block_in_place;
-use crate::census::ServiceEpisodes;
 use crate::clock::unix_ms;
 use crate::error::MemberError;
+use crate::instance_counter::ServiceLossWindows;
 use crate::local_member::{LocalMember, MemberConfig};
 use crate::mass_expiry::MassExpiryDetector;
 use crate::replica::{Completion, IgnoreOutcome};
@@ -27,7 +27,7 @@ const REVIEW_PAUSE_FACTOR: u32 = 9;
 /// What the leader remembers between two sweeps.
 pub(crate) struct LeaseExpiry {
     detector: MassExpiryDetector,
-    episodes: ServiceEpisodes,
+    loss_windows: ServiceLossWindows,
     hold: Duration,
     next_review: Instant,
 }
@@ -37,7 +37,7 @@ impl LeaseExpiry {
         let mass_expiry = &config.mass_expiry;
         LeaseExpiry {
             detector: MassExpiryDetector::new(mass_expiry.clone()),
-            episodes: ServiceEpisodes::new(mass_expiry.min_remaining_percent, config.lost_connection_grace),
+            loss_windows: ServiceLossWindows::new(mass_expiry.min_remaining_percent, config.lost_connection_grace),
             hold: mass_expiry.hold,
             next_review: now,
         }
@@ -52,8 +52,12 @@ impl LeaseExpiry {
             self.next_review = now + started.elapsed() * REVIEW_PAUSE_FACTOR;
         }
         // All members show the instances of a silent client as unhealthy, and list those of a returned one.
-        for (lease, is_silent) in member.replica.lease_deadlines.changed_silences(now) {
-            let action = CommandAction::ReportSilence { lease, is_silent, term };
+        for (lease, has_missed_heartbeats) in member.replica.lease_deadlines.changed_silences(now) {
+            let action = CommandAction::ReportHeartbeatStatus {
+                lease,
+                has_missed_heartbeats,
+                term,
+            };
             submit(member, action, Arc::new(IgnoreOutcome));
         }
     }
@@ -76,7 +80,7 @@ impl LeaseExpiry {
         for lease in expired {
             tracing::debug!(%lease, "lease expired");
             let action = if held.contains(&lease) {
-                CommandAction::HoldBack { lease, term }
+                CommandAction::Preserve { lease, term }
             } else {
                 CommandAction::Expire { lease, term }
             };
@@ -93,28 +97,30 @@ impl LeaseExpiry {
     }
 
     fn select_held(&mut self, member: &LocalMember, expired: &[LeaseId], now: Instant) -> BTreeSet<LeaseId> {
-        let (overdue, clock_ms) = member.replica.lease_deadlines.overdue(now);
-        if !self.detector.may_select(&overdue) {
+        let (late, clock_ms) = member.replica.lease_deadlines.late(now);
+        if !self.detector.may_select(&late) {
             return BTreeSet::new();
         }
         block_in_place(|| {
             let state = member.replica.state.read().clone();
-            let mut held = self.detector.select(&state, expired, &overdue, clock_ms);
-            let mut census = self.episodes.census(&state, &overdue, clock_ms, unix_ms());
-            held.retain(|lease| census.judge(*lease).is_needed);
+            let mut held = self.detector.select(&state, expired, &late, clock_ms);
+            let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
+            held.retain(|lease| instance_counter.judge(*lease).is_needed);
             held
         })
     }
 
     fn review_suspicions(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
         let deadlines = &member.replica.lease_deadlines;
-        let (overdue, clock_ms) = deadlines.overdue(now);
+        let (late, clock_ms) = deadlines.late(now);
         let state = member.replica.state.read().clone();
-        let mut census = self.episodes.census(&state, &overdue, clock_ms, unix_ms());
+        let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
         for (lease, suspicion) in state.suspicions() {
-            let verdict = census.judge(lease);
+            let verdict = instance_counter.judge(lease);
             let hold = if verdict.is_needed { self.hold } else { Duration::ZERO };
-            if suspicion.cause == SuspicionCause::Silence && deadlines.start_suspect_revocation(lease, hold, now) {
+            if suspicion.cause == SuspicionCause::MissedHeartbeats
+                && deadlines.start_suspect_revocation(lease, hold, now)
+            {
                 submit(
                     member,
                     CommandAction::Expire { lease, term },

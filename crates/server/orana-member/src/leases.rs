@@ -4,7 +4,7 @@
 //!
 //! ```text
 //!  touch ─▶ LeaseDeadline.renewed_ms      every sweep: renewed + period ≤ now ─▶ propose Expire
-//!                                                      renewed + silence ≤ now ─▶ propose ReportSilence
+//!                                                      renewed + silence ≤ now ─▶ propose ReportHeartbeatStatus
 //!  the whole process was paused ─▶ every deadline is extended by the pause
 //! ```
 
@@ -19,7 +19,7 @@ use orana_state::{LeaseId, State};
 
 pub use self::deadline::LeaseDeadline;
 use self::deadline::{NEVER_CONFIRMED_MS, millis};
-use crate::mass_expiry::OverdueLease;
+use crate::mass_expiry::LateLease;
 use crate::panic_policy::Mutex;
 use crate::wakeup::PendingWakeups;
 
@@ -144,8 +144,8 @@ impl LeaseDeadlines {
     /// The leases with a holder at this member whose confirmation has lapsed.
     pub(crate) fn unconfirmed(&self, now: Instant) -> Vec<HeldLease> {
         let deadlines = self.deadlines.lock();
-        let lapsed = deadlines.iter().filter(|(_, deadline)| !deadline.is_confirmed(now));
-        let held = lapsed.filter_map(|(id, deadline)| {
+        let expired = deadlines.iter().filter(|(_, deadline)| !deadline.is_confirmed(now));
+        let held = expired.filter_map(|(id, deadline)| {
             Some(HeldLease {
                 id: *id,
                 holder: deadline.holder.lock().as_ref()?.upgrade()?,
@@ -306,22 +306,22 @@ impl LeaseDeadlines {
     }
 
     /// The leases whose clients have missed a renewal, oldest renewal first, and `now` by the same clock.
-    pub(crate) fn overdue(&self, now: Instant) -> (Vec<OverdueLease>, i64) {
+    pub(crate) fn late(&self, now: Instant) -> (Vec<LateLease>, i64) {
         let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let renewed = deadlines.iter().filter(|(_, deadline)| deadline.was_renewed());
-        let leases = renewed.map(|(id, deadline)| OverdueLease {
+        let leases = renewed.map(|(id, deadline)| LateLease {
             id: *id,
             renewed_ms: deadline.renewed_ms.load(Ordering::Relaxed),
             period_ms: deadline.period_ms.load(Ordering::Relaxed),
         });
         // Clients renew two or three times per period.
-        let mut overdue: Vec<_> = leases
+        let mut late: Vec<_> = leases
             .filter(|lease| now_ms - lease.renewed_ms >= i64::from(lease.period_ms) * 3 / 5)
             .collect();
         drop(deadlines);
-        overdue.sort_unstable_by_key(|lease| (lease.renewed_ms, lease.id));
-        (overdue, now_ms)
+        late.sort_unstable_by_key(|lease| (lease.renewed_ms, lease.id));
+        (late, now_ms)
     }
 
     /// Takes the lease from a holder whose connection has ended. Returns false if it has another one.
@@ -342,7 +342,7 @@ impl LeaseDeadlines {
         let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
         let live = deadlines.iter().filter(|(_, deadline)| !deadline.is_revoking());
-        live.filter_map(|(id, deadline)| Some((*id, deadline.changed_silence(now_ms)?)))
+        live.filter_map(|(id, deadline)| Some((*id, deadline.changed_heartbeat_status(now_ms)?)))
             .collect()
     }
 
@@ -364,7 +364,7 @@ impl LeaseDeadlines {
 
 #[cfg(test)]
 mod tests {
-    use orana_state::{Command, CommandAction, LeaseSilence};
+    use orana_state::{Command, CommandAction, HeartbeatStatus};
 
     use super::*;
 
@@ -404,21 +404,21 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_lease_is_reported_until_the_state_knows_it() {
+    fn an_unresponsive_lease_is_reported_until_the_state_knows_it() {
         let (deadlines, t0) = deadlines();
         let at = |seconds| t0 + Duration::from_secs(seconds);
         deadlines.insert(LeaseId(1), 30_000, t0);
         deadlines.insert(LeaseId(2), 30_000, t0);
         let deadline = deadlines.get(LeaseId(1)).expect("deadline");
-        let silence = |is_silent| LeaseSilence {
+        let heartbeat_status = |has_missed_heartbeats| HeartbeatStatus {
             after_ms: 15_000,
-            is_silent,
+            has_missed_heartbeats,
         };
-        deadline.set_silence(Some(silence(false)));
+        deadline.set_heartbeat_status(Some(heartbeat_status(false)));
         assert!(deadlines.changed_silences(at(14)).is_empty());
         assert_eq!(deadlines.changed_silences(at(15)), [(LeaseId(1), true)]);
         assert_eq!(deadlines.changed_silences(at(16)), [(LeaseId(1), true)], "quorum lost");
-        deadline.set_silence(Some(silence(true)));
+        deadline.set_heartbeat_status(Some(heartbeat_status(true)));
         assert!(deadlines.changed_silences(at(17)).is_empty());
         // Another leader does not know when the client was heard last.
         deadlines.renew_all(at(20));
@@ -461,8 +461,8 @@ mod tests {
         deadlines.insert(LeaseId(2), 30_000, at(5));
         deadlines.assume_renewals(at(11));
         deadlines.renew_all(at(11));
-        let (overdue, _) = deadlines.overdue(at(41));
-        assert_eq!(overdue.iter().map(|lease| lease.id).collect::<Vec<_>>(), [LeaseId(1)]);
+        let (late, _) = deadlines.late(at(41));
+        assert_eq!(late.iter().map(|lease| lease.id).collect::<Vec<_>>(), [LeaseId(1)]);
     }
 
     #[test]

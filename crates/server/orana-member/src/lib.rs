@@ -6,17 +6,16 @@
 
 mod backup;
 mod blocking;
-mod census;
 mod clock;
 mod cluster;
 mod compression;
 mod disk_recovery;
 mod disk_reserve;
-mod diversion;
 mod error;
 mod expiry;
 mod fan_out;
 mod forward_permit;
+mod instance_counter;
 mod lease_claim;
 mod leases;
 mod local_member;
@@ -34,6 +33,7 @@ mod raft;
 mod replica;
 mod resident_memory;
 mod restore;
+mod shedding;
 #[cfg(test)]
 mod simulation;
 mod skipped_commands;
@@ -51,7 +51,6 @@ pub use backup::{
 };
 pub use clock::unix_ms;
 pub use cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberLoad, MemberQueryHandler, MemberSummary};
-pub use diversion::ClientStay;
 pub use error::{MemberError, StartError};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use local_member::{MemberConfig, MemberStatus};
@@ -60,6 +59,7 @@ pub use member_handle::MemberHandle;
 pub use provisional::ProvisionalStatus;
 pub use replica::Completion;
 pub use restore::StartProgress;
+pub use shedding::TrackedConnection;
 pub use skipped_commands::{CommandPosition, FaultyCommand, LogExamination, SkipError, StoppedMember};
 pub use state_limit::{StateLimits, StateUsage};
 pub use store::{DiskUsage, StoreError};

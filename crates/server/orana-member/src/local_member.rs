@@ -124,7 +124,7 @@ pub struct MemberStatus {
     /// Number of committed log entries that this member has not applied, as far as it knows.
     pub lag: u64,
     /// Whether a majority of the members is connected, as far as this member knows.
-    pub has_majority: bool,
+    pub has_quorum: bool,
     /// Set if this member was removed from its cluster. It serves no clients then. The text tells the operator
     /// what to do.
     pub removal: Option<String>,
@@ -322,7 +322,7 @@ impl LocalMember {
             last_applied: raft.last_applied,
             last_snapshot: raft.last_snapshot,
             lag: raft.lag,
-            has_majority: self.cluster.has_majority(),
+            has_quorum: self.cluster.has_quorum(),
             removal: self.cluster.removal().map(ToString::to_string),
             leading_for: raft.leading_for,
             pending_syncs: self.synchronizer.unanswered(),
@@ -338,8 +338,8 @@ impl LocalMember {
 
     /// Rejects a command that must not be proposed. Otherwise it returns the memory that the command takes.
     pub(crate) fn admit(&self, command: &Command) -> Result<usize, MemberError> {
-        if self.cluster.has_lost_majority() && lease_in_use(&command.action).is_none() {
-            return Err(self.explain_missing_majority());
+        if self.cluster.has_lost_quorum() && lease_in_use(&command.action).is_none() {
+            return Err(self.explain_missing_quorum());
         }
         if let Some(format) = command.needed_log_format()
             && self.replica.state.read_recursive().log_format() < format
@@ -375,19 +375,19 @@ impl LocalMember {
         Ok(bytes)
     }
 
-    pub(crate) fn explain_missing_majority(&self) -> MemberError {
+    pub(crate) fn explain_missing_quorum(&self) -> MemberError {
         if let Some(removal) = self.cluster.removal() {
             return MemberError::Removed(removal.clone());
         }
         self.disk
             .failure()
-            .map_or(MemberError::NoMajority, MemberError::DiskFailure)
+            .map_or(MemberError::NoQuorum, MemberError::DiskFailure)
     }
 
     /// Checks whether the member accepts writes now.
     pub(crate) fn check_writable(&self) -> Result<(), MemberError> {
-        if !self.cluster.has_majority() {
-            return Err(self.explain_missing_majority());
+        if !self.cluster.has_quorum() {
+            return Err(self.explain_missing_quorum());
         }
         let used = self.replica.memory_bytes();
         let limit = self.state_guard.max_bytes();

@@ -54,7 +54,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         }
         last_leader = leader;
         if let Leadership::Own { term } = leader {
-            if member.raft.has_majority() {
+            if member.raft.has_quorum() {
                 expiry.sweep(&member, term, now);
             } else {
                 // Other members cannot report renewals now.
@@ -66,7 +66,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         member.state_guard.review(&member, Instant::now());
         let next_log_format = member.cluster.next_log_format();
         let next_log_format = next_log_format.filter(|format| !ON_DEMAND_LOG_FORMATS.contains(format));
-        if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_majority()) {
+        if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_quorum()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");
             submit(&member, CommandAction::UseLogFormat(format), Arc::new(IgnoreOutcome));
         }
@@ -100,7 +100,7 @@ fn extend_leases_after_pause(member: &LocalMember, gap: Duration, interval: Dura
 }
 
 fn fail_late_commands(member: &LocalMember, write_timeout: Duration, now: Instant) {
-    if member.cluster.has_lost_majority() {
+    if member.cluster.has_lost_quorum() {
         return member.proposer.time_out_commands(now, now);
     }
     // Alone, a member waits for its own disk only, and the clients have nowhere else to go.
@@ -122,7 +122,7 @@ fn measure_disk(member: &LocalMember, store: &MemberStore) {
 /// Tells the leader about providers that have lost their connection to this member, and have not returned.
 fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
     // Without quorum, other members cannot record that a client has moved to them.
-    if member.raft.has_other_members() && !member.cluster.has_stable_majority() {
+    if member.raft.has_other_members() && !member.cluster.has_stable_quorum() {
         member.lost_connections.note_disturbance(now);
     }
     let abandoned = member

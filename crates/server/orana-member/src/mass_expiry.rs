@@ -1,5 +1,5 @@
 //! Decides whether an expired lease is part of a mass expiry. If many clients fall silent within one renewal
-//! interval, the network is the likely cause, and their instances may still work. `census.rs` decides which of them
+//! interval, the network is the likely cause, and their instances may still work. `instance_counter.rs` decides which of them
 //! stay. This file reads no clock.
 
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ pub struct ClientDescription {
 
 /// A lease whose client used to renew it, and has missed a renewal.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OverdueLease {
+pub(crate) struct LateLease {
     pub(crate) id: LeaseId,
     pub(crate) renewed_ms: i64,
     pub(crate) period_ms: u32,
@@ -92,13 +92,13 @@ impl MassExpiryDetector {
         }
     }
 
-    /// The leases among `expired` (sorted) whose clients missed heartbeats at the same time with others. `overdue` is
+    /// The leases among `expired` (sorted) whose clients missed heartbeats at the same time with others. `late` is
     /// sorted by the last renewal.
     pub(crate) fn select(
         &mut self,
         state: &State,
         expired: &[LeaseId],
-        overdue: &[OverdueLease],
+        late: &[LateLease],
         now_ms: i64,
     ) -> BTreeSet<LeaseId> {
         // Nacos has the longest usual lease: six renewal intervals.
@@ -106,11 +106,11 @@ impl MassExpiryDetector {
             .retain(|outage| now_ms - outage.start_ms < 8 * outage.interval_ms);
         let mut together = BTreeSet::new();
         let mut examined = BTreeSet::new();
-        for lease in overdue.iter().filter(|lease| expired.binary_search(&lease.id).is_ok()) {
+        for lease in late.iter().filter(|lease| expired.binary_search(&lease.id).is_ok()) {
             let window = self.window(state, lease);
             let similar_windows = (window.interval_ms, window.start_ms / (window.interval_ms / 10).max(1));
             let is_new = !self.is_covered(window) && examined.len() < MAX_WINDOWS && examined.insert(similar_windows);
-            if is_new && self.is_outage(state, window, overdue) {
+            if is_new && self.is_outage(state, window, late) {
                 self.outages.push(window);
             }
             if self.is_covered(window) {
@@ -121,8 +121,8 @@ impl MassExpiryDetector {
     }
 
     /// False if [`MassExpiryDetector::select`] selects nothing.
-    pub(crate) fn may_select(&self, overdue: &[OverdueLease]) -> bool {
-        !self.config.hold.is_zero() && (!self.outages.is_empty() || overdue.len() >= self.config.min_clients)
+    pub(crate) fn may_select(&self, late: &[LateLease]) -> bool {
+        !self.config.hold.is_zero() && (!self.outages.is_empty() || late.len() >= self.config.min_clients)
     }
 
     fn is_covered(&self, window: OutageWindow) -> bool {
@@ -130,10 +130,10 @@ impl MassExpiryDetector {
     }
 
     /// Whether enough clients with registrations fell silent during the window.
-    fn is_outage(&self, state: &State, window: OutageWindow, overdue: &[OverdueLease]) -> bool {
+    fn is_outage(&self, state: &State, window: OutageWindow, late: &[LateLease]) -> bool {
         let during = window.start_ms..=window.start_ms + window.interval_ms;
         let mut clients = BTreeSet::new();
-        for lease in overdue.iter().filter(|lease| during.contains(&lease.renewed_ms)) {
+        for lease in late.iter().filter(|lease| during.contains(&lease.renewed_ms)) {
             if state.registered_services(lease.id).next().is_some() {
                 clients.insert(self.client(state, lease.id));
             }
@@ -145,7 +145,7 @@ impl MassExpiryDetector {
     }
 
     /// One renewal interval, from the last renewal of the lease.
-    fn window(&self, state: &State, lease: &OverdueLease) -> OutageWindow {
+    fn window(&self, state: &State, lease: &LateLease) -> OutageWindow {
         let configured = Some(self.config.interval).filter(|interval| !interval.is_zero());
         let named = configured.or_else(|| self.describe(state, lease.id)?.renewal_interval);
         let period = Duration::from_millis(lease.period_ms.into());
@@ -198,7 +198,7 @@ mod tests {
                 },
             });
             let id = LeaseId(state.apply_command(&Command::of_server(action), &mut Vec::new()).zxid.0);
-            silent.extend(renewed_ms.map(|renewed_ms| OverdueLease {
+            silent.extend(renewed_ms.map(|renewed_ms| LateLease {
                 id,
                 renewed_ms,
                 period_ms: PERIOD_MS,

@@ -9,7 +9,6 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use crate::backup::Backup;
 use crate::cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberQueryHandler};
-use crate::diversion::ClientStay;
 use crate::error::{MemberError, StartError};
 use crate::lease_claim;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -19,6 +18,7 @@ use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
 use crate::peer::PeerService;
 use crate::replica::Completion;
 use crate::restore::StartProgress;
+use crate::shedding::TrackedConnection;
 use crate::state_limit::StateUsage;
 use crate::subscription_budget::SubscriptionBudget;
 use crate::timings::WriteTimings;
@@ -121,7 +121,7 @@ impl MemberHandle {
     /// Takes a backup of the state. It contains all writes that were acknowledged before the call, unless no
     /// quorum confirms this.
     pub async fn back_up(&self) -> Backup {
-        let is_current = self.local.cluster.has_majority() && self.catch_up().await.is_ok();
+        let is_current = self.local.cluster.has_quorum() && self.catch_up().await.is_ok();
         Backup::new(self.clone_state(), self.local.cluster.hello().cluster, is_current)
     }
 
@@ -165,25 +165,25 @@ impl MemberHandle {
     }
 
     /// Whether a majority of the members is connected, as far as this member knows.
-    pub fn has_majority(&self) -> bool {
-        self.local.cluster.has_majority()
+    pub fn has_quorum(&self) -> bool {
+        self.local.cluster.has_quorum()
     }
 
     /// Checks that the leader learns of the renewals at this member.
     ///
     /// # Errors
     /// The reason why it does not. The client must try another member.
-    pub fn check_majority(&self) -> Result<(), MemberError> {
-        if self.has_majority() {
+    pub fn check_quorum(&self) -> Result<(), MemberError> {
+        if self.has_quorum() {
             Ok(())
         } else {
-            Err(self.local.explain_missing_majority())
+            Err(self.local.explain_missing_quorum())
         }
     }
 
     /// Whether the majority has been missing for longer than an election takes. Writes are rejected at once then.
-    pub fn has_lost_majority(&self) -> bool {
-        self.local.cluster.has_lost_majority()
+    pub fn has_lost_quorum(&self) -> bool {
+        self.local.cluster.has_lost_quorum()
     }
 
     /// The time since this member has started, or since its last outage has ended.
@@ -193,24 +193,24 @@ impl MemberHandle {
 
     /// Follows a connection. `close` is called at most once, when its client must connect again; it must not
     /// block. `client` names the client, and must be the same when it comes back.
-    pub fn begin_stay(
+    pub fn track_connection(
         &self,
         client: impl Hash,
         lease_period: Option<Duration>,
         close: impl Fn() + Send + Sync + 'static,
-    ) -> ClientStay {
-        let stays = &self.local.cluster.stays;
-        stays.begin(client, lease_period, Box::new(close), Instant::now())
+    ) -> TrackedConnection {
+        let connections = &self.local.cluster.connections;
+        connections.begin(client, lease_period, Box::new(close), Instant::now())
     }
 
-    /// [`MemberHandle::begin_stay`] for a request that waits. Completes when its client must try another member.
-    pub fn sent_away<C: Hash>(&self, client: C) -> impl Future<Output = ()> + Send + use<C> {
+    /// [`MemberHandle::track_connection`] for a request that waits. Completes when its client must try another member.
+    pub fn shed<C: Hash>(&self, client: C) -> impl Future<Output = ()> + Send + use<C> {
         let closed = Arc::new(Notify::new());
         let signal = closed.clone();
-        let stay = self.begin_stay(client, None, move || signal.notify_one());
+        let tracked = self.track_connection(client, None, move || signal.notify_one());
         async move {
             closed.notified().await;
-            drop(stay);
+            drop(tracked);
         }
     }
 
@@ -221,19 +221,19 @@ impl MemberHandle {
     /// The client must try another member. It is served if it comes back.
     pub fn admit_poll(&self, client: impl Hash) -> Result<(), MemberError> {
         let cluster = &self.local.cluster;
-        if cluster.has_lost_majority()
+        if cluster.has_lost_quorum()
             && cluster.can_others_lead()
-            && cluster.stays.diverts_poll(client, Instant::now())
+            && cluster.connections.sheds_poll(client, Instant::now())
         {
-            return Err(self.local.explain_missing_majority());
+            return Err(self.local.explain_missing_quorum());
         }
         Ok(())
     }
 
     /// False during an outage of a cluster and for a moment after it. Another member can have leases then
     /// that it has given to clients and that are not in the log yet.
-    pub fn has_stable_majority(&self) -> bool {
-        self.local.cluster.has_stable_majority()
+    pub fn has_stable_quorum(&self) -> bool {
+        self.local.cluster.has_stable_quorum()
     }
 
     /// Set if this member was removed from its cluster. It must not serve clients then. The text tells the

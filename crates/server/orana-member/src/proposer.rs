@@ -122,14 +122,14 @@ impl Proposer {
                 CommandAction::Grant { .. }
                     | CommandAction::Revoke(_)
                     | CommandAction::Expire { .. }
-                    | CommandAction::HoldBack { .. }
-                    | CommandAction::ReportSilence { .. }
+                    | CommandAction::Preserve { .. }
+                    | CommandAction::ReportHeartbeatStatus { .. }
                     | CommandAction::Reap(_)
             );
         if let Err(error) = self.disk.admit(is_essential, bytes) {
             return fail_completions(vec![waiter], &error);
         }
-        if let CommandAction::GrantDrawn {
+        if let CommandAction::GrantWithId {
             lease,
             period_ms,
             secret,
@@ -149,7 +149,7 @@ impl Proposer {
         }
         if queue.timed_out_callers.blocks(&waiter) {
             drop(queue);
-            return fail_completions(vec![waiter], &MemberError::NoMajority);
+            return fail_completions(vec![waiter], &MemberError::NoQuorum);
         }
         self.outstanding.fetch_add(bytes, Ordering::Relaxed);
         queue.pending.push(PendingCommand {
@@ -412,7 +412,7 @@ impl Proposer {
 /// Without quorum, clients use their leases before these commands are applied. They wait for any time.
 pub(crate) fn lease_in_use(action: &CommandAction) -> Option<LeaseId> {
     match action {
-        CommandAction::GrantDrawn { lease, .. } | CommandAction::Attach { lease, .. } => Some(*lease),
+        CommandAction::GrantWithId { lease, .. } | CommandAction::Attach { lease, .. } => Some(*lease),
         _ => None,
     }
 }

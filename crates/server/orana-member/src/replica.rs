@@ -205,7 +205,7 @@ impl Replica {
     }
 
     /// Whether a command that can time out has been waiting in a batch since before `cutoff`.
-    pub(crate) fn has_overdue_batch(&self, cutoff: Instant) -> bool {
+    pub(crate) fn has_late_batch(&self, cutoff: Instant) -> bool {
         self.pending_batches.lock().values().any(|batch| {
             batch.since < cutoff && !batch.has_timed_out && batch.waiters.iter().any(PendingCompletion::can_time_out)
         })
@@ -340,7 +340,7 @@ impl Replica {
         }
         match (&command.action, &outcome.result) {
             (
-                CommandAction::Grant { period_ms, .. } | CommandAction::GrantDrawn { period_ms, .. },
+                CommandAction::Grant { period_ms, .. } | CommandAction::GrantWithId { period_ms, .. },
                 Ok(CommandEffect::Granted(id)),
             ) => {
                 // A deadline that a fork has retained can be that of a suspect.
@@ -351,7 +351,7 @@ impl Replica {
             (
                 CommandAction::Register(Registration {
                     owner:
-                        RegistrationOwner::OwnLease { period_ms, .. } | RegistrationOwner::BeatLease { period_ms, .. },
+                        RegistrationOwner::OwnLease { period_ms, .. } | RegistrationOwner::HeartbeatLease { period_ms, .. },
                     ..
                 }),
                 Ok(CommandEffect::Registered {
@@ -365,11 +365,12 @@ impl Replica {
                     deadline.assume_renewal(now);
                 }
             }
-            (_, Ok(CommandEffect::HeldBack(id))) => {
+            (_, Ok(CommandEffect::SelfPreservation(id))) => {
                 let period_ms = state.lease(*id).map_or(0, |lease| lease.period_ms);
                 self.lease_deadlines.insert(*id, period_ms, now).follow(state, *id, now);
             }
-            (CommandAction::ReportSilence { lease, .. }, Ok(_)) | (_, Ok(CommandEffect::Disconnected(lease))) => {
+            (CommandAction::ReportHeartbeatStatus { lease, .. }, Ok(_))
+            | (_, Ok(CommandEffect::Disconnected(lease))) => {
                 if let Some(deadline) = self.lease_deadlines.get(*lease) {
                     deadline.follow(state, *lease, now);
                 }
@@ -447,7 +448,7 @@ impl EntryApplier<'_> {
                 CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } if is_revoked => {
                     replica.lease_deadlines.remove(*lease, &mut wakeups);
                 }
-                CommandAction::HoldBack { lease, .. } if state.lease(*lease).is_none() => {
+                CommandAction::Preserve { lease, .. } if state.lease(*lease).is_none() => {
                     replica.lease_deadlines.remove(*lease, &mut wakeups);
                 }
                 CommandAction::Attach { lease, period_ms, .. } if is_attached => {
@@ -523,9 +524,11 @@ fn can_take_long(state: &State, action: &CommandAction) -> bool {
     let nodes = match action {
         CommandAction::Revoke(lease)
         | CommandAction::Expire { lease, .. }
-        | CommandAction::HoldBack { lease, .. }
+        | CommandAction::Preserve { lease, .. }
         | CommandAction::Hide { lease, .. }
-        | CommandAction::ReportSilence { lease, .. } => state.lease(*lease).map_or(0, |lease| lease.owned as usize),
+        | CommandAction::ReportHeartbeatStatus { lease, .. } => {
+            state.lease(*lease).map_or(0, |lease| lease.owned as usize)
+        }
         CommandAction::ReportDisconnection => usize::MAX,
         CommandAction::Multi(ops) => ops.len(),
         // A drain searches directories for its instances.

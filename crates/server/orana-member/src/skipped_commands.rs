@@ -145,13 +145,13 @@ impl StoppedMember {
         })
     }
 
-    /// Applies the log in memory, until a command panics or takes longer than `patience`. Changes no file. A thread
+    /// Applies the log in memory, until a command panics or takes longer than `max_wait`. Changes no file. A thread
     /// that applies a slow command runs until the process ends.
     ///
     /// # Errors
     /// If snapshot or log cannot be read.
-    pub fn examine(&self, patience: Duration) -> Result<LogExamination, SkipError> {
-        self.examine_with(self.restore()?, patience)
+    pub fn examine(&self, max_wait: Duration) -> Result<LogExamination, SkipError> {
+        self.examine_with(self.restore()?, max_wait)
     }
 
     /// The state with all entries of the log, also those whose acknowledgment only other members know of.
@@ -175,7 +175,7 @@ impl StoppedMember {
         Ok(replica)
     }
 
-    fn examine_with(&self, replica: Replica, patience: Duration) -> Result<LogExamination, SkipError> {
+    fn examine_with(&self, replica: Replica, max_wait: Duration) -> Result<LogExamination, SkipError> {
         let mut examination = LogExamination {
             faulty: None,
             snapshot_end: replica.state.read().index(),
@@ -199,7 +199,7 @@ impl StoppedMember {
                 since = Instant::now();
             }
             // Between two entries, the thread waits for the disk and has not locked the state.
-            if let Some(position) = current.filter(|_| since.elapsed() > patience && replica.state.is_locked()) {
+            if let Some(position) = current.filter(|_| since.elapsed() > max_wait && replica.state.is_locked()) {
                 examination.faulty = Some(self.describe(position, false)?);
                 return Ok(examination);
             }

@@ -70,9 +70,8 @@ fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
     match action {
         "create namespace" | "change namespace" | "delete namespace" | "export" => Some(subject),
         "gray release" | "end gray release" => Some(subject.split_once('/')?.0),
-        "switch off" | "switch on" | "change instance" | "remove service" | "change service" | "create service" => {
-            Some(of_service(subject))
-        }
+        "disable instance" | "enable instance" | "change instance" | "remove service" | "change service"
+        | "create service" => Some(of_service(subject)),
         "add instance" | "remove instance" => Some(of_service(subject)),
         "drain" | "end drain" => orana_state::drain::split_name(subject).1,
         "site policy fallback" | "site policy both" | "site policy local" => subject.split(", ").next().map(of_service),
@@ -282,7 +281,7 @@ mod tests {
     #[test]
     fn the_subject_of_an_action_names_its_namespace() {
         for (action, subject, expected) in [
-            ("switch off", "h:1 of shop@G@dev", Some("dev")),
+            ("disable instance", "h:1 of shop@G@dev", Some("dev")),
             ("remove service", "shop", Some("public")),
             ("call", "a.B::@DEFAULT_GROUP@dev find at h:1", Some("dev")),
             ("gray release", "dev/G/shop.yaml", Some("dev")),

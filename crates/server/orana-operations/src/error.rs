@@ -154,7 +154,7 @@ impl From<MemberError> for OperationError {
 /// Why a member has rejected a write, in its own words and with a code.
 fn cause_of(error: &MemberError) -> Message {
     let coded = match error {
-        MemberError::NoMajority | MemberError::NoLeader(_) => message!("no-majority", "quorum lost"),
+        MemberError::NoQuorum | MemberError::NoLeader(_) => message!("no-quorum", "quorum lost"),
         MemberError::StateFull { .. } => message!("state-full", "storage is full"),
         MemberError::QuotaExceeded { namespace, .. } => {
             message!("quota-exceeded", "{namespace}", namespace = namespace)

@@ -57,7 +57,7 @@ impl Operations {
             tokio::time::sleep(INTERVAL).await;
             let drains = self.member.read(DrainRecord::all).drains;
             let now = unix_ms();
-            let is_in_charge = self.member.is_leader() && self.member.has_majority();
+            let is_in_charge = self.member.is_leader() && self.member.has_quorum();
             if is_in_charge && let Err(error) = self.end_changes(&drains, now).await {
                 tracing::debug!(%error, "cannot end a drain or a temporary change; retrying");
             }

@@ -90,7 +90,7 @@ impl Operations {
             .await?;
         Ok(Centre {
             revision: self.revision(),
-            majority: self.member.has_majority(),
+            quorum: self.member.has_quorum(),
             member: self.member.status().member.to_string(),
             problems: self.problems_of(&members),
             last_backup_at,

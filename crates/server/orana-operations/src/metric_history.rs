@@ -107,7 +107,7 @@ impl Operations {
         }
         let mut answers = self.ask_members::<MetricHistory>(&MemberQuery::History(member)).await;
         answers.pop().ok_or_else(|| {
-            let cause = message!("silent-member", "this member is not responding");
+            let cause = message!("unresponsive-member", "this member is not responding");
             OperationError::new(ProblemCode::Unavailable, cause)
         })
     }

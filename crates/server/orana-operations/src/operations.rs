@@ -155,7 +155,7 @@ impl Operations {
         if let Some(removal) = self.member.removal() {
             return Err(OperationError::new(ProblemCode::Unavailable, removal));
         }
-        if is_change && self.member.has_other_members() && self.member.has_majority() {
+        if is_change && self.member.has_other_members() && self.member.has_quorum() {
             self.member.catch_up().await?;
         }
         Ok(())

@@ -46,9 +46,9 @@ fn storage_alarm(member: &CentreMember) -> Option<usize> {
     usage.is_nearly_full().then_some(percent as usize)
 }
 
-/// The most urgent one comes first. `no_majority` is that problem of this member, if it has it.
-fn find_problems(members: &[CentreMember], no_majority: Option<OpenProblem>, now: i64) -> Vec<OpenProblem> {
-    let mut problems = Vec::from_iter(no_majority);
+/// The most urgent one comes first. `no_quorum` is that problem of this member, if it has it.
+fn find_problems(members: &[CentreMember], no_quorum: Option<OpenProblem>, now: i64) -> Vec<OpenProblem> {
+    let mut problems = Vec::from_iter(no_quorum);
     for member in members {
         let problem = |kind| OpenProblem::new(kind, &member.name);
         match member.state {
@@ -106,14 +106,14 @@ impl Operations {
 
     pub(crate) fn problems_of(&self, members: &[CentreMember]) -> Vec<OpenProblem> {
         let now = unix_ms();
-        let mut problems = find_problems(members, self.missing_majority(), now);
+        let mut problems = find_problems(members, self.missing_quorum(), now);
         self.problem_starts.stamp(&mut problems, now);
         problems
     }
 
-    fn missing_majority(&self) -> Option<OpenProblem> {
+    fn missing_quorum(&self) -> Option<OpenProblem> {
         // A server without other members has no quorum only if its disk has failed, which is a problem of its own.
-        if !self.member.has_other_members() || self.member.has_majority() {
+        if !self.member.has_other_members() || self.member.has_quorum() {
             return None;
         }
         let status = self.member.provisional_status();
@@ -121,7 +121,7 @@ impl Operations {
         Some(OpenProblem {
             count: self.member.minorities_may_register().then_some(registrations),
             at: status.map(|status| status.since),
-            ..OpenProblem::new(OpenProblemKind::NoMajority, &self.own_name())
+            ..OpenProblem::new(OpenProblemKind::NoQuorum, &self.own_name())
         })
     }
 
@@ -171,11 +171,11 @@ mod tests {
             member("b", MemberState::ReadOnly, load(860, None, i64::MAX)),
             member("c", MemberState::Unreachable, MemberLoad::default()),
         ];
-        let no_majority = OpenProblem::new(OpenProblemKind::NoMajority, "a");
-        let problems = find_problems(&members, Some(no_majority), 0);
+        let no_quorum = OpenProblem::new(OpenProblemKind::NoQuorum, "a");
+        let problems = find_problems(&members, Some(no_quorum), 0);
         let found = problems.iter().map(|one| (one.kind, &*one.subject, one.count));
         let expected = [
-            (OpenProblemKind::NoMajority, "a", None),
+            (OpenProblemKind::NoQuorum, "a", None),
             (OpenProblemKind::ReadOnly, "b", None),
             (OpenProblemKind::Unreachable, "c", None),
             (OpenProblemKind::SlowDisk, "a", Some(2_000)),

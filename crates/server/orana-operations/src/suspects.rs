@@ -35,7 +35,7 @@ fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistr
                     namespace: service.id.namespace.to_string(),
                     address: instance.address.to_string(),
                     cause: match suspicion.cause {
-                        orana_state::SuspicionCause::Silence => SuspicionCause::Silence,
+                        orana_state::SuspicionCause::MissedHeartbeats => SuspicionCause::MissedHeartbeats,
                         orana_state::SuspicionCause::LostConnection => SuspicionCause::LostConnection,
                     },
                     since: suspicion.since,
@@ -86,7 +86,7 @@ impl Operations {
     ) -> OperationResult<ReleasedSuspects> {
         // The log does not know the suspects of a minority.
         if self.member.is_provisional() {
-            return Err(MemberError::NoMajority.into());
+            return Err(MemberError::NoQuorum.into());
         }
         let snapshot = self.catalog.snapshot().await?;
         let services = match &request.service {

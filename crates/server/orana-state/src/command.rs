@@ -129,7 +129,7 @@ pub enum CommandAction {
     },
     /// Creates a lease with an id that the member has drawn. The client may use the lease already: without
     /// quorum, it gets the id before the command is applied.
-    GrantDrawn {
+    GrantWithId {
         /// Made by [`LeaseId::drawn`].
         lease: LeaseId,
         /// As in [`CommandAction::Grant`].
@@ -152,11 +152,11 @@ pub enum CommandAction {
     /// Writes a record of the system part.
     WriteRecord(RecordWrite),
     /// The client of a lease has stopped to renew it, or does so again. Only the leader of this term knows.
-    ReportSilence {
+    ReportHeartbeatStatus {
         /// The lease.
         lease: LeaseId,
         /// Whether it is silent now.
-        is_silent: bool,
+        has_missed_heartbeats: bool,
         /// Term of the leader.
         term: u64,
     },
@@ -171,7 +171,7 @@ pub enum CommandAction {
         expected: Zxid,
     },
     /// Instead of [`CommandAction::Expire`]: the lease becomes a suspect and keeps its registrations.
-    HoldBack {
+    Preserve {
         /// The lease.
         lease: LeaseId,
         /// Term of the leader.

@@ -135,7 +135,7 @@ impl State {
         let protocol = registration.as_ref().map(|registration| registration.protocol);
         // A registration with such a setting is no node at all.
         self.drain_of_entry(PUBLIC_NAMESPACE, &address, protocol).is_some()
-            || (registration.is_none() && self.is_node_switched_off(directory, node, &address))
+            || (registration.is_none() && self.is_node_disabled(directory, node, &address))
     }
 
     /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.

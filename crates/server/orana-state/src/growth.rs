@@ -206,7 +206,7 @@ impl Command {
             WriteOp::Delete { .. } | WriteOp::Check { .. } | WriteOp::Refuse(_) => None,
         };
         let records = match &self.action {
-            CommandAction::Grant { .. } | CommandAction::GrantDrawn { .. } => {
+            CommandAction::Grant { .. } | CommandAction::GrantWithId { .. } => {
                 return Growth::new(GrowthKind::Session, None);
             }
             CommandAction::Register(registration) => {

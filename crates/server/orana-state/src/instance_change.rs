@@ -30,9 +30,9 @@ pub enum InstanceEvent {
     /// Its lease has expired.
     Expired,
     /// Its lease is overdue, but it stays listed, because many clients missed heartbeats at the same time.
-    HeldBack,
+    SelfPreservation,
     /// Its client has stopped to send beats.
-    Silent,
+    MissedHeartbeats,
     /// Its client renews the lease again.
     Renewed,
     /// An operator has taken it out of the lists.
@@ -118,8 +118,8 @@ impl State {
         let touched: Vec<TreeChange>;
         // These commands leave the nodes of ZooKeeper clients as they are.
         let changes = match (&command.action, effect) {
-            (_, CommandEffect::HeldBack(lease) | CommandEffect::Disconnected(lease))
-            | (CommandAction::ReportSilence { lease, .. }, _) => {
+            (_, CommandEffect::SelfPreservation(lease) | CommandEffect::Disconnected(lease))
+            | (CommandAction::ReportHeartbeatStatus { lease, .. }, _) => {
                 touched = self
                     .owned_slots(*lease)
                     .map(|slot| self.change_of(slot, ChangeKind::DataSet))
@@ -197,12 +197,18 @@ fn event_of(command: &Command, kind: ChangeKind) -> InstanceEvent {
         (_, Some(_), _) => InstanceEvent::Restored,
         (CommandAction::Expire { .. }, ..) => InstanceEvent::Expired,
         (CommandAction::Revoke(_), ..) => InstanceEvent::Closed,
-        (CommandAction::HoldBack { .. }, _, ChangeKind::Deleted) => InstanceEvent::Expired,
-        (CommandAction::HoldBack { .. }, ..) => InstanceEvent::HeldBack,
+        (CommandAction::Preserve { .. }, _, ChangeKind::Deleted) => InstanceEvent::Expired,
+        (CommandAction::Preserve { .. }, ..) => InstanceEvent::SelfPreservation,
         (CommandAction::ReportDisconnection, ..) => InstanceEvent::Disconnected,
         (CommandAction::Hide { .. }, ..) => InstanceEvent::Hidden,
-        (CommandAction::ReportSilence { is_silent: true, .. }, ..) => InstanceEvent::Silent,
-        (CommandAction::ReportSilence { .. }, ..) => InstanceEvent::Renewed,
+        (
+            CommandAction::ReportHeartbeatStatus {
+                has_missed_heartbeats: true,
+                ..
+            },
+            ..,
+        ) => InstanceEvent::MissedHeartbeats,
+        (CommandAction::ReportHeartbeatStatus { .. }, ..) => InstanceEvent::Renewed,
         (.., ChangeKind::Created) => InstanceEvent::Registered,
         (.., ChangeKind::DataSet) => InstanceEvent::Changed,
         (.., ChangeKind::Deleted) => InstanceEvent::Removed,

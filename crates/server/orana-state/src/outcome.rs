@@ -72,9 +72,9 @@ pub enum CommandEffect {
     /// A record of the system part was written or removed.
     RecordWritten,
     /// The state knows whether the lease is silent.
-    SilenceReported,
+    HeartbeatStatusReported,
     /// This suspect owns the registrations now. If it is a new lease, the expired one has ended.
-    HeldBack(LeaseId),
+    SelfPreservation(LeaseId),
     /// The state knows that this lease has lost its connection.
     Disconnected(LeaseId),
     /// Registrations were taken out of their lists.

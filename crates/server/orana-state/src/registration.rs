@@ -181,9 +181,9 @@ pub enum RegistrationOwner {
     },
     /// As long as a lease of its own, whose client promises to renew it more often than necessary. If it
     /// stops, the registration is silent until the lease ends.
-    BeatLease {
-        /// As in [`LeaseSilence::after_ms`](crate::LeaseSilence::after_ms).
-        silence_ms: u32,
+    HeartbeatLease {
+        /// As in [`HeartbeatStatus::after_ms`](crate::HeartbeatStatus::after_ms).
+        unhealthy_after_ms: u32,
         /// As in [`CommandAction::Grant`](crate::CommandAction::Grant).
         period_ms: u32,
         /// As in [`CommandAction::Grant`](crate::CommandAction::Grant).
@@ -196,11 +196,11 @@ impl RegistrationOwner {
     fn own_lease(&self) -> Option<(u32, [u8; 16], Option<u32>)> {
         match *self {
             RegistrationOwner::OwnLease { period_ms, secret } => Some((period_ms, secret, None)),
-            RegistrationOwner::BeatLease {
-                silence_ms,
+            RegistrationOwner::HeartbeatLease {
+                unhealthy_after_ms,
                 period_ms,
                 secret,
-            } => Some((period_ms, secret, Some(silence_ms))),
+            } => Some((period_ms, secret, Some(unhealthy_after_ms))),
             RegistrationOwner::Persistent | RegistrationOwner::Lease(_) => None,
         }
     }

@@ -41,7 +41,7 @@ pub struct InstanceKey(String);
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct InstanceSetting {
     /// Decides whether the instance gets calls.
-    pub switch: Option<InstanceSwitch>,
+    pub status_override: Option<StatusOverride>,
     /// Replaces [`InstanceRecord::weight`].
     pub weight: Option<f64>,
     /// Added to the metadata of the instance, or replacing single entries.
@@ -56,7 +56,7 @@ pub struct InstanceSetting {
 
 /// An operator's decision whether an instance gets calls. Stored by position.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct InstanceSwitch {
+pub struct StatusOverride {
     /// Only [`ServingStatus::Up`] gets calls.
     pub status: ServingStatus,
     /// The user, or the address of an anonymous client.
@@ -173,7 +173,7 @@ impl InstanceKey {
 impl InstanceSetting {
     /// Whether the setting changes nothing.
     pub fn is_empty(&self) -> bool {
-        self.switch.is_none()
+        self.status_override.is_none()
             && self.weight.is_none()
             && self.metadata.is_empty()
             && self.check.is_none()
@@ -187,17 +187,19 @@ impl InstanceSetting {
     }
 
     /// The switch, if it applies to the registration with this protocol and name.
-    pub fn switch_for(&self, protocol: Option<ClientProtocol>, name: &str) -> Option<&InstanceSwitch> {
-        let switch = self.switch.as_ref()?;
-        let is_other_process =
-            protocol == Some(ClientProtocol::Eureka) && !switch.holders.is_empty() && !switch.holders.contains(name);
-        (!is_other_process).then_some(switch)
+    pub fn override_for(&self, protocol: Option<ClientProtocol>, name: &str) -> Option<&StatusOverride> {
+        let status_override = self.status_override.as_ref()?;
+        let is_other_process = protocol == Some(ClientProtocol::Eureka)
+            && !status_override.holders.is_empty()
+            && !status_override.holders.contains(name);
+        (!is_other_process).then_some(status_override)
     }
 
     /// Whether a registration is enabled, if its client reports `is_enabled`.
     pub fn is_enabled(&self, protocol: Option<ClientProtocol>, name: &str, is_enabled: bool) -> bool {
-        self.switch_for(protocol, name)
-            .map_or(is_enabled, |switch| switch.status == ServingStatus::Up)
+        self.override_for(protocol, name).map_or(is_enabled, |status_override| {
+            status_override.status == ServingStatus::Up
+        })
     }
 
     /// Whether a registration is healthy, if its client reports `is_healthy`.
@@ -282,7 +284,7 @@ impl State {
     }
 
     /// Whether the registration in `slot` is enabled and healthy.
-    pub(crate) fn takes_calls_with_setting(&self, slot: NodeSlot, reported: ReportedStatus) -> bool {
+    pub(crate) fn is_serving_with_setting(&self, slot: NodeSlot, reported: ReportedStatus) -> bool {
         let with_setting = || {
             let directory = self.tree.node(self.tree.node(slot).parent);
             let namespace = self.tree.node(directory.parent).system_name();
@@ -301,12 +303,7 @@ impl State {
     }
 
     /// Whether a setting takes the node of a ZooKeeper client out of the lists.
-    pub(crate) fn is_node_switched_off(
-        &self,
-        directory: &str,
-        node: &NodeRef<'_>,
-        address: &InstanceAddress<'_>,
-    ) -> bool {
+    pub(crate) fn is_node_disabled(&self, directory: &str, node: &NodeRef<'_>, address: &InstanceAddress<'_>) -> bool {
         let name = node.name();
         let Some(setting) = self.setting_of_entry(PUBLIC_NAMESPACE, directory, &name, address) else {
             return false;

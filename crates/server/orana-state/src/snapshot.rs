@@ -114,7 +114,8 @@ impl State {
         let leases = self.leases.iter();
         let leases = leases.map(|(id, lease)| SnapshotRecord::Lease(*id, *lease));
         let silences = self.silences.iter();
-        let silences = silences.map(|(lease, silence)| SnapshotRecord::Silence(*lease, *silence));
+        let silences =
+            silences.map(|(lease, heartbeat_status)| SnapshotRecord::MissedHeartbeats(*lease, *heartbeat_status));
         let batches = self.members.batches.iter();
         let batches = batches.map(|(member, batch)| SnapshotRecord::Batch(*member, *batch));
         let attachments = self.members.attachments.iter();

@@ -7,6 +7,7 @@ use crate::acl::{AclEntry, AclTable, AclVerdicts, Permission};
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::fork::Fork;
+use crate::heartbeat_status::HeartbeatStatus;
 use crate::id::{LeaseId, Zxid};
 use crate::instance_change::InstanceObserver;
 use crate::lease::Lease;
@@ -16,7 +17,6 @@ use crate::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason};
 use crate::owner_list::OwnerList;
 use crate::query::{NodeRef, StateStats};
-use crate::silence::LeaseSilence;
 use crate::suspect::{HiddenEntries, Suspicion};
 use crate::system::SYSTEM_PREFIX;
 use crate::tree::{NodeTree, PathBuilder};
@@ -30,7 +30,7 @@ pub struct State {
     pub(crate) verdicts: AclVerdicts,
     pub(crate) leases: LeaseTable<Lease>,
     /// Of those leases whose clients promise to renew them early.
-    pub(crate) silences: LeaseTable<LeaseSilence>,
+    pub(crate) silences: LeaseTable<HeartbeatStatus>,
     /// The leases whose clients may have ended.
     pub(crate) suspicions: Arc<BTreeMap<LeaseId, Suspicion>>,
     pub(crate) hidden: Arc<HiddenEntries>,
@@ -190,10 +190,12 @@ impl State {
         match &command.action {
             CommandAction::Grant { period_ms, secret } => Ok(self.grant(LeaseId(self.zxid.0), *period_ms, *secret)),
             // Two members have drawn the same number.
-            CommandAction::GrantDrawn { lease, .. } if self.leases.contains_key(lease) || lease.0 >= Zxid::ORIGIN.0 => {
+            CommandAction::GrantWithId { lease, .. }
+                if self.leases.contains_key(lease) || lease.0 >= Zxid::ORIGIN.0 =>
+            {
                 Err(RefusalReason::BadArguments)
             }
-            CommandAction::GrantDrawn {
+            CommandAction::GrantWithId {
                 lease,
                 period_ms,
                 secret,
@@ -221,10 +223,14 @@ impl State {
             CommandAction::SetInstance(write) => self.set_instance(command, write, changes),
             CommandAction::RemoveDirectory(directory) => self.remove_directory(directory, changes),
             CommandAction::WriteRecord(write) => self.write_record(write, changes),
-            CommandAction::ReportSilence { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
-            CommandAction::ReportSilence { lease, is_silent, .. } => self.report_silence(*lease, *is_silent, changes),
-            CommandAction::HoldBack { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
-            CommandAction::HoldBack { lease, .. } => self.hold_back(*lease, changes),
+            CommandAction::ReportHeartbeatStatus { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::ReportHeartbeatStatus {
+                lease,
+                has_missed_heartbeats,
+                ..
+            } => self.report_heartbeat_status(*lease, *has_missed_heartbeats, changes),
+            CommandAction::Preserve { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::Preserve { lease, .. } => self.preserve(*lease, changes),
             CommandAction::ForgetDeletedText(path) => self.forget_deleted_text(path),
             CommandAction::ImportStats(import) => Ok(self.import_stats(import, changes)),
             CommandAction::WriteSiteCopies(write) => self.write_site_copies(write, changes),
@@ -271,7 +277,7 @@ impl State {
         }
         self.leases.remove(&id);
         self.forget_attachment(id);
-        self.forget_silence(id);
+        self.forget_heartbeat_status(id);
         self.end_suspicion(id, changes);
         Ok(CommandEffect::Revoked)
     }

@@ -2,8 +2,8 @@
 //! registrations go.
 //!
 //! ```text
-//!  HoldBack ────────────▶ Silence        ─┐  Hide ─▶ out of some lists; the nodes stay
-//!  ReportDisconnection ─▶ LostConnection ─┴─ ReportSilence (not silent) ─▶ listed again
+//!  Preserve ────────────▶ Silence        ─┐  Hide ─▶ out of some lists; the nodes stay
+//!  ReportDisconnection ─▶ LostConnection ─┴─ ReportHeartbeatStatus (not silent) ─▶ listed again
 //! ```
 
 mod hidden;
@@ -39,7 +39,7 @@ pub struct Suspicion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SuspicionCause {
     /// Nothing for the whole period of its lease. The expiry is held back: the lease is a *suspect*.
-    Silence,
+    MissedHeartbeats,
     /// The end of its connection. The lease expires on time.
     LostConnection,
 }
@@ -67,7 +67,7 @@ impl State {
     /// Whether the expiry of the lease is held back.
     pub fn is_suspect(&self, lease: LeaseId) -> bool {
         self.suspicion(lease)
-            .is_some_and(|suspicion| suspicion.cause == SuspicionCause::Silence)
+            .is_some_and(|suspicion| suspicion.cause == SuspicionCause::MissedHeartbeats)
     }
 
     /// The leases whose expiry is held back.
@@ -128,7 +128,7 @@ impl State {
     ///
     /// A session with other nodes must end, so that its client learns that it has lost its locks. A new lease
     /// without a client then owns the registrations.
-    pub(crate) fn hold_back(
+    pub(crate) fn preserve(
         &mut self,
         id: LeaseId,
         changes: &mut Vec<TreeChange>,
@@ -153,9 +153,9 @@ impl State {
             }
             self.revoke(id, changes)?;
         }
-        self.suspect(suspect, SuspicionCause::Silence);
+        self.suspect(suspect, SuspicionCause::MissedHeartbeats);
         self.touch_registrations(suspect, changes);
-        Ok(CommandEffect::HeldBack(suspect))
+        Ok(CommandEffect::SelfPreservation(suspect))
     }
 
     pub(crate) fn report_disconnection(&mut self, issuer: Option<LeaseId>) -> Result<CommandEffect, RefusalReason> {
@@ -190,7 +190,7 @@ impl State {
             return false;
         };
         let may_be_gone = match self.suspicion(owner).map(|suspicion| suspicion.cause) {
-            Some(SuspicionCause::Silence) => true,
+            Some(SuspicionCause::MissedHeartbeats) => true,
             Some(SuspicionCause::LostConnection) => by != Some(owner),
             None => false,
         };

@@ -30,7 +30,7 @@ pub struct ClientList {
     /// The number of those that lack the newest version of a list or a configuration.
     pub behind: usize,
     /// The addresses of the members that did not respond. Their clients are missing.
-    pub silent_members: Vec<String>,
+    pub unresponsive_members: Vec<String>,
     /// The rows.
     pub clients: Vec<Client>,
 }
@@ -144,9 +144,9 @@ display_as_name!(UseKind);
 #[serde(rename_all = "snake_case")]
 pub enum UseState {
     /// The instance is serving.
-    TakesCalls,
+    Serving,
     /// The instance is registered, but is not serving.
-    TakesNoCalls,
+    NotServing,
     /// The client has the newest version.
     Current,
     /// It has not received or confirmed the newest version.

@@ -171,7 +171,7 @@ pub struct Centre {
     /// The number of the latest command that the member has applied.
     pub revision: i64,
     /// Whether the cluster has quorum.
-    pub majority: bool,
+    pub quorum: bool,
     /// All members.
     pub members: Vec<CentreMember>,
     /// The id of the member that has responded.

@@ -215,7 +215,7 @@ pub struct ConfigActivity {
 #[serde(rename_all = "snake_case")]
 pub enum RuleState {
     /// Registered processes read it.
-    InForce,
+    Active,
     /// It says `enabled: false`.
     Disabled,
     /// No registered service or application has its name.

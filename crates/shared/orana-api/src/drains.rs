@@ -69,7 +69,7 @@ pub struct DrainStatus {
     /// The subscribers of its services, also those at the sites that follow this one.
     pub consumers: DrainConsumers,
     /// The addresses of the members that did not respond. `consumers` lacks their clients.
-    pub silent_members: Vec<String>,
+    pub unresponsive_members: Vec<String>,
     /// The calls that it has reported; `null` if it sends no statistics.
     pub calls_last_minute: Option<u64>,
     /// The other namespaces in which the address is still serving. `safe` says nothing about their consumers.
@@ -230,7 +230,7 @@ pub struct DrainedService {
     /// Its namespace.
     pub namespace: String,
     /// The number of its instances that are serving now.
-    pub taking_calls: usize,
+    pub serving: usize,
     /// Their number after the drain.
     pub remaining: usize,
     /// Whether consumers would have no provider. Rules are tried only for a single address.

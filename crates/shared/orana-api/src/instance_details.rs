@@ -59,7 +59,7 @@ pub struct InstanceDetails {
     /// The weight that its client has registered.
     pub registered_weight: f64,
     /// The number of the other instances that are serving.
-    pub others_taking_calls: usize,
+    pub others_serving: usize,
     /// The sum of their weights, without the effect of rules.
     pub weight_of_others: f64,
     /// Its metadata, or the parameters of its URL, as consumers get them. Viewers see no secrets.
@@ -78,7 +78,7 @@ pub enum StateCause {
     /// Dubbo's consumers send it a growing share of the calls.
     WarmingUp,
     /// It missed its heartbeats, but self-preservation keeps it listed.
-    HeldBack,
+    SelfPreservation,
     /// Its client has lost its connection. It stays listed, because too few others remain.
     Disconnected,
     /// It is out of the lists until its client returns.
@@ -86,7 +86,7 @@ pub enum StateCause {
     /// Its client reports that it does not work.
     ReportedUnhealthy,
     /// Its client has stopped to send beats.
-    MissedBeats,
+    MissedHeartbeats,
     /// It has failed its health check, or an operator has declared it unhealthy.
     FailedCheck,
     /// Its client has registered it as disabled.

@@ -20,9 +20,9 @@ pub enum JournalEvent {
     /// Its lease has expired.
     Expired,
     /// It missed its heartbeats, but self-preservation keeps it listed.
-    HeldBack,
+    SelfPreservation,
     /// Its client has stopped to send beats.
-    Silent,
+    MissedHeartbeats,
     /// Its client renews the lease again.
     Renewed,
     /// An operator has taken it out of the lists.

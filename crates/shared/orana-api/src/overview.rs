@@ -62,7 +62,7 @@ pub enum OpenProblemKind {
     /// Leases of a host have expired lately.
     Expired,
     /// Self-preservation is keeping the leases of a host.
-    HeldBack,
+    SelfPreservation,
     /// A rule has an error.
     Invalid,
     /// No registered service or application has the name of a rule.
@@ -81,7 +81,7 @@ pub enum OpenProblemKind {
     GrayRelease,
     /// The cluster has lost quorum. `count` is the number of provisional registrations, and `null` if
     /// these are disabled.
-    NoMajority,
+    NoQuorum,
     /// The disk of a member takes `count` milliseconds for a flush.
     SlowDisk,
     /// The state has `count` per cent of its maximum size.

@@ -19,7 +19,7 @@ pub enum InstanceState {
     /// A health check fails, or its client has stopped to send beats.
     Unhealthy,
     /// An operator, a rule or its own client has disabled it.
-    SwitchedOff,
+    Disabled,
     /// An operator has taken its address out of all lists.
     Drained,
     /// It missed its heartbeats, but self-preservation keeps it listed.
@@ -61,13 +61,13 @@ pub struct Process {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub provisional: bool,
     /// Whether consumers call it.
-    pub takes_calls: bool,
+    pub serving: bool,
     /// Why it is not `up`.
     pub reason: Option<String>,
     /// The user or the address that disabled it.
-    pub switched_off_by: Option<String>,
+    pub disabled_by: Option<String>,
     /// When it was disabled, in milliseconds since the Unix epoch.
-    pub switched_off_at: Option<i64>,
+    pub disabled_at: Option<i64>,
     /// The lease of the first registration; `null` if that is persistent.
     pub lease: Option<String>,
     /// The protocol of the first registration.

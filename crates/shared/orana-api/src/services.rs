@@ -38,7 +38,7 @@ display_as_name!(ServiceKind);
 pub enum ServiceState {
     /// All providers are serving.
     Ok,
-    /// Only `taking_calls` of `providers` are serving.
+    /// Only `serving` of `providers` are serving.
     Degraded,
     /// A rule leaves consumers without a provider; see `blocked_by`.
     Blocked,
@@ -106,7 +106,7 @@ pub struct Service {
     /// The number of its instances, also drained ones.
     pub providers: usize,
     /// The instances that are healthy, and that no override disables.
-    pub taking_calls: usize,
+    pub serving: usize,
     /// The instances that are not serving because they are drained or disabled.
     #[serde(default)]
     pub withdrawn: usize,
@@ -271,7 +271,7 @@ pub struct ServiceTotals {
     /// The providers of all services.
     pub providers: usize,
     /// Those that are serving.
-    pub taking_calls: usize,
+    pub serving: usize,
 }
 
 /// Shows one service, with the reason if it has no provider.

@@ -87,7 +87,7 @@ pub struct SiteFollower {
     /// Whether it has asked for the drains within the last minute.
     pub answers: bool,
     /// When it has last asked, in milliseconds since the Unix epoch.
-    pub heard_at: i64,
+    pub last_contact_at: i64,
     /// How long it keeps its copies after the last response of this site.
     pub keep: TimeSpan,
 }

@@ -61,7 +61,7 @@ pub struct ClusterStatus {
     /// The number of members.
     pub members: usize,
     /// Whether the cluster has quorum. Without quorum, only leased instances can change, and provisionally.
-    pub majority: bool,
+    pub quorum: bool,
     /// What the operator must do, if this member was removed. It serves no clients then.
     pub removed: Option<String>,
     /// Committed log entries that this member has not applied yet.

@@ -10,7 +10,7 @@ use crate::Page;
 #[serde(rename_all = "snake_case")]
 pub enum SuspicionCause {
     /// It missed heartbeats along with many others, and self-preservation keeps it.
-    Silence,
+    MissedHeartbeats,
     /// Its connection has closed, and its session has not timed out yet.
     LostConnection,
 }

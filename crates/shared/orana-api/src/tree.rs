@@ -74,7 +74,7 @@ pub struct Node {
     /// Those that watch its parent.
     pub parent_watchers: NodeWatchers,
     /// The addresses of the members that did not respond. Their clients are missing.
-    pub silent_members: Vec<String>,
+    pub unresponsive_members: Vec<String>,
     /// The id of the service that the node lists or belongs to.
     pub service: Option<String>,
     /// The address of the instance that the node stands for.

@@ -38,7 +38,7 @@ pub(crate) struct FrameReader {
     stream: ReadHalf<Box<dyn ServerStream>>,
     input: BytesMut,
     pub(crate) max_frame_bytes: usize,
-    pub(crate) silence_timeout: Duration,
+    pub(crate) idle_timeout: Duration,
 }
 
 /// Ends the requests and watches also if the task is aborted, or its runtime shuts down.
@@ -48,13 +48,13 @@ impl FrameReader {
     pub(crate) fn new(
         stream: ReadHalf<Box<dyn ServerStream>>,
         max_frame_bytes: usize,
-        silence_timeout: Duration,
+        idle_timeout: Duration,
     ) -> FrameReader {
         FrameReader {
             stream,
             input: BytesMut::new(),
             max_frame_bytes,
-            silence_timeout,
+            idle_timeout,
         }
     }
 
@@ -71,8 +71,8 @@ impl FrameReader {
                 return Ok(frame.slice(LENGTH_BYTES..));
             }
             self.input.reserve(READ_BYTES);
-            let read = timeout(self.silence_timeout, self.stream.read_buf(&mut self.input)).await;
-            if read.map_err(|_| ConnectionError::Silent(self.silence_timeout))?? == 0 {
+            let read = timeout(self.idle_timeout, self.stream.read_buf(&mut self.input)).await;
+            if read.map_err(|_| ConnectionError::Unresponsive(self.idle_timeout))?? == 0 {
                 return Err(ConnectionError::ClosedByServer);
             }
         }
@@ -93,7 +93,7 @@ pub(crate) fn serve(
 ) -> impl Future<Output = ()> + Send {
     let owner = EndOnDrop(connection);
     let ServerSocket { reader, writer } = socket;
-    let ping_interval = (reader.silence_timeout.min(session_timeout) / 3).max(MIN_PING_INTERVAL);
+    let ping_interval = (reader.idle_timeout.min(session_timeout) / 3).max(MIN_PING_INTERVAL);
     async move {
         let connection = &*owner.0;
         let Err(reason) = tokio::select! {

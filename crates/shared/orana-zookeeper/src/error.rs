@@ -18,7 +18,7 @@ pub enum ConnectionError {
     ClosedByServer,
     /// Nothing has arrived for this time.
     #[error("no response within {0:?}")]
-    Silent(Duration),
+    Unresponsive(Duration),
     /// The first bytes are those of another protocol.
     #[error("the server is not a ZooKeeper server, or it expects TLS")]
     OtherProtocol,

@@ -34,7 +34,7 @@ pub struct ConnectionOptions {
     /// The time for the TCP connection together with the TLS handshake.
     pub connect_timeout: Duration,
     /// After this time without a byte from the server, the connection counts as lost.
-    pub silence_timeout: Duration,
+    pub idle_timeout: Duration,
     /// Whether the owner continues the session at another server. The silence is then also limited to two fifths
     /// of the granted session timeout, which leaves time for that.
     pub fails_over: bool,
@@ -63,10 +63,10 @@ pub(crate) async fn open(
     resumed: Option<&ResumableSession>,
 ) -> Result<(ServerSocket, ResumableSession), ConnectionError> {
     let connected = timeout(options.connect_timeout, connect(address, options.tls.as_ref())).await;
-    let stream = connected.map_err(|_| ConnectionError::Silent(options.connect_timeout))??;
+    let stream = connected.map_err(|_| ConnectionError::Unresponsive(options.connect_timeout))??;
     let (reader, writer) = tokio::io::split(stream);
     let mut socket = ServerSocket {
-        reader: FrameReader::new(reader, MAX_HANDSHAKE_BYTES, options.silence_timeout),
+        reader: FrameReader::new(reader, MAX_HANDSHAKE_BYTES, options.idle_timeout),
         writer,
     };
     let session = request_session(&mut socket, options.session_timeout, resumed).await?;
@@ -87,7 +87,7 @@ pub(crate) async fn open(
     }
     socket.reader.max_frame_bytes = options.max_reply_bytes;
     if options.fails_over {
-        socket.reader.silence_timeout = options.silence_timeout.min(session.timeout * 2 / 5);
+        socket.reader.idle_timeout = options.idle_timeout.min(session.timeout * 2 / 5);
     }
     Ok((socket, session))
 }

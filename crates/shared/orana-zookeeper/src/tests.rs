@@ -72,7 +72,7 @@ fn options() -> ConnectionOptions {
         logins: Vec::new(),
         session_timeout: Duration::from_secs(600),
         connect_timeout: Duration::from_secs(600),
-        silence_timeout: Duration::from_secs(600),
+        idle_timeout: Duration::from_secs(600),
         fails_over: false,
         max_reply_bytes: 1000,
     }
@@ -147,7 +147,7 @@ async fn a_server_that_ignores_pings_counts_as_lost_before_the_session_expires()
     };
     let (client, _server) = connected(&options).await;
     let silence = Duration::from_millis(400);
-    assert_eq!(client.closed().await, ConnectionError::Silent(silence));
+    assert_eq!(client.closed().await, ConnectionError::Unresponsive(silence));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ const { once } = require('node:events');
 const fs = require('node:fs');
 const readline = require('node:readline');
 
-const PATIENCE = 30000;
+const MAX_WAIT = 30000;
 const origin = address => new URL(address.includes('://') ? address : `http://${address}`).origin;
 
 /** The JSON of a successful response, or its text if it has none. */
@@ -52,8 +52,8 @@ class Shop {
   }
 
   /** Repeats a check until it throws no error. */
-  async eventually(check, patience = PATIENCE) {
-    const deadline = Date.now() + patience;
+  async eventually(check, maxWait = MAX_WAIT) {
+    const deadline = Date.now() + maxWait;
     for (;;) {
       try {
         return await check();

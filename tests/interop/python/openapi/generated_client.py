@@ -38,10 +38,10 @@ def shop():
     return service
 
 
-assert (shop().group, shop().state, shop().taking_calls) == ("DEFAULT_GROUP", ServiceState.OK, 2), shop()
+assert (shop().group, shop().state, shop().serving) == ("DEFAULT_GROUP", ServiceState.OK, 2), shop()
 drain = start_drain.sync(client=client, body=StartDrain(address="127.0.0.2:80", wait="1m"))
 assert drain.state == DrainState.SAFE, drain
-assert (shop().state, shop().taking_calls) == (ServiceState.DEGRADED, 1), shop()
+assert (shop().state, shop().serving) == (ServiceState.DEGRADED, 1), shop()
 refusal = start_drain.sync(client=client, body=StartDrain(address="127.0.0.3:80"))
 assert (refusal.code, refusal.services) == (ProblemCode.LAST_INSTANCE, ["shop"]), refusal
 print("RESULT ok")

@@ -116,7 +116,7 @@ impl OperationGenerator {
             _ if is_listed && self.rng.chance(50) => Channel::Nacos,
             _ => Channel::Api,
         };
-        let is_off = model.instances[&instance].switched_off.is_some();
+        let is_off = model.instances[&instance].disabled.is_some();
         let is_on = self.rng.chance(if is_off { 80 } else { 20 });
         Some(Operation::Switch {
             instance,

@@ -120,7 +120,7 @@ pub(super) struct ModelInstance {
     /// The mark of each client.
     pub registrations: BTreeMap<Client, usize>,
     /// How it was disabled.
-    pub switched_off: Option<Channel>,
+    pub disabled: Option<Channel>,
     pub weight: Option<f64>,
     vacant_since: Option<Instant>,
 }
@@ -176,8 +176,8 @@ impl ModelInstance {
         if self.registrations.remove(&client).is_none() {
             return;
         }
-        if client == Client::Eureka && self.switched_off == Some(Channel::Eureka) {
-            self.switched_off = None;
+        if client == Client::Eureka && self.disabled == Some(Channel::Eureka) {
+            self.disabled = None;
         }
         if self.registrations.is_empty() {
             self.vacant_since = Some(now);
@@ -228,7 +228,7 @@ impl Model {
         let Some(instance) = self.instances.get(&instance) else {
             return true;
         };
-        let has_setting = instance.switched_off.is_some() || instance.weight.is_some();
+        let has_setting = instance.disabled.is_some() || instance.weight.is_some();
         !has_setting
             || instance
                 .vacant_since
@@ -251,7 +251,7 @@ impl Model {
                 instance,
                 is_on,
                 channel,
-            } => self.instance(instance).switched_off = (!is_on).then_some(channel),
+            } => self.instance(instance).disabled = (!is_on).then_some(channel),
             Operation::SetWeight { instance, weight } => self.instance(instance).weight = Some(weight),
             Operation::Drain { port } => _ = self.drained.insert(port),
             Operation::EndDrain { port } => _ = self.drained.remove(&port),

@@ -30,7 +30,7 @@ pub(super) struct MemberViews<'v> {
 #[derive(Debug)]
 struct ListRow {
     port: u16,
-    takes_calls: bool,
+    serving: bool,
     mark: usize,
     /// In the unit of Nacos; `None` if the protocol has no weights.
     weight: Option<f64>,
@@ -76,7 +76,7 @@ impl<'v> MemberViews<'v> {
         let list = self.clients.nacos("GET ns/instance/list", &service.service_fields())?;
         let rows = items(&list["hosts"]).map(|host| ListRow {
             port: number(&host["port"]) as u16,
-            takes_calls: host["enabled"] == true && host["healthy"] == true,
+            serving: host["enabled"] == true && host["healthy"] == true,
             mark: number(&host["metadata"]["mark"]),
             weight: host["weight"].as_f64(),
         });
@@ -89,7 +89,7 @@ impl<'v> MemberViews<'v> {
             let list = self.clients.http(&format!("GET {}", service.http_path()), "")?;
             let rows = items(&list["instances"]).map(|instance| ListRow {
                 port: number(&instance["address"]) as u16,
-                takes_calls: instance["healthy"] == true,
+                serving: instance["healthy"] == true,
                 mark: number(&instance["metadata"]["mark"]),
                 weight: instance["weight"].as_f64().map(|weight| weight / 100.0),
             });
@@ -107,7 +107,7 @@ impl<'v> MemberViews<'v> {
             .flat_map(|application| items(&application["instance"]))
             .map(|instance| ListRow {
                 port: number(&instance["port"]["$"]) as u16,
-                takes_calls: instance["status"] == "UP",
+                serving: instance["status"] == "UP",
                 mark: number(&instance["metadata"]["mark"]),
                 weight: None,
             });
@@ -133,7 +133,7 @@ impl<'v> MemberViews<'v> {
             let node: Value = serde_json::from_str(&data)?;
             rows.push(ListRow {
                 port: number(&node["port"]) as u16,
-                takes_calls: true,
+                serving: true,
                 mark: number(&instance_metadata(&node)["mark"]),
                 weight: None,
             });
@@ -153,11 +153,11 @@ impl<'v> MemberViews<'v> {
     }
 
     fn check_list(&self, protocol: &str, services: &[FullName], mut rows: Vec<ListRow>) -> Result<()> {
-        let shows_switched_off = matches!(protocol, "http" | "eureka");
+        let shows_disabled = matches!(protocol, "http" | "eureka");
         let instances = services.iter().flat_map(|service| self.model.instances_of(*service));
         let mut expected: Vec<(u16, &ModelInstance)> = instances
             .filter(|(port, instance)| {
-                !self.model.drained.contains(port) && (shows_switched_off || instance.switched_off.is_none())
+                !self.model.drained.contains(port) && (shows_disabled || instance.disabled.is_none())
             })
             .collect();
         expected.sort_by_key(|(port, _)| *port);
@@ -173,7 +173,7 @@ impl<'v> MemberViews<'v> {
         ensure_equal(protocol, ports, expected.iter().map(|(port, _)| *port).collect())?;
         for row in rows {
             let (_, instance) = expected.iter().find(|(port, _)| *port == row.port).context("a port")?;
-            let agrees = row.takes_calls == instance.switched_off.is_none()
+            let agrees = row.serving == instance.disabled.is_none()
                 && instance.marks_for(protocol).contains(&row.mark)
                 && row.weight.is_none_or(|weight| weight == instance.weight.unwrap_or(1.0));
             ensure!(agrees, "{protocol}: {row:?} instead of {instance:?}");
@@ -184,8 +184,8 @@ impl<'v> MemberViews<'v> {
     fn state_of(&self, port: u16, instance: &ModelInstance) -> InstanceState {
         if self.model.drained.contains(&port) {
             InstanceState::Drained
-        } else if instance.switched_off.is_some() {
-            InstanceState::SwitchedOff
+        } else if instance.disabled.is_some() {
+            InstanceState::Disabled
         } else {
             InstanceState::Up
         }
@@ -223,7 +223,7 @@ impl<'v> MemberViews<'v> {
                 .flat_map(|list| list.services)
                 .filter(|service| service.providers > 0);
             let listed: BTreeSet<_> = listed
-                .map(|one| (one.group, one.name, one.providers, one.taking_calls))
+                .map(|one| (one.group, one.name, one.providers, one.serving))
                 .collect();
             let mut expected = BTreeSet::new();
             for (service, _) in SERVICES
@@ -235,14 +235,9 @@ impl<'v> MemberViews<'v> {
                     .instances_of(service)
                     .map(|(port, instance)| self.state_of(port, instance))
                     .collect();
-                let taking_calls = states.iter().filter(|state| **state == InstanceState::Up).count();
+                let serving = states.iter().filter(|state| **state == InstanceState::Up).count();
                 if !states.is_empty() {
-                    expected.insert((
-                        service.group.to_owned(),
-                        service.name.to_owned(),
-                        states.len(),
-                        taking_calls,
-                    ));
+                    expected.insert((service.group.to_owned(), service.name.to_owned(), states.len(), serving));
                 }
             }
             ensure_equal("the counts of the services", &listed, &expected)?;

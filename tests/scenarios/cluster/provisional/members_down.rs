@@ -10,7 +10,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
 
 use super::client::{ALL, Answer, ClientGroup, LeasedClient, OVER_HTTP, Protocol, repeat_during};
-use super::{LONG_LEASE, PATIENCE, ensure_listed, listed, stop, wait_for_list, wait_for_merge, wait_for_outage};
+use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, stop, wait_for_list, wait_for_merge, wait_for_outage};
 
 /// Lasts while a member stops.
 const SHORT_LEASE: Duration = Duration::from_secs(8);
@@ -69,7 +69,7 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
                 cluster.members.restart(&[1, 2])?;
                 wait_for_merge(&mut cluster, "shop", &expected)?;
                 for member in &cluster.ports {
-                    eventually(PATIENCE, || {
+                    eventually(MAX_WAIT, || {
                         ensure!(nodes(*member)? == expected.len(), "ZooKeeper clients have another list");
                         Ok(())
                     })?;
@@ -127,7 +127,7 @@ fn unheard_instances_are_suspects_until_half_are_known_to_live() {
         let expiring = group(OVER_HTTP, "mail", 10, SHORT_LEASE)?;
         ensure_listed(survivor, "mail", &expiring.ports())?;
 
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             ensure!(suspects(survivor, "shop")? == 6 && suspects(survivor, "cart")? == 6);
             Ok(())
         })?;

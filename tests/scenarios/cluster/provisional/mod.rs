@@ -2,7 +2,7 @@
 //! each has one instance for each of them, whose port tells the protocol and the role in the scenario.
 
 mod client;
-mod cut_off;
+mod isolated;
 mod members_down;
 mod rules;
 mod sdk;
@@ -17,7 +17,7 @@ use orana_tests::http;
 use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 
-const PATIENCE: Duration = Duration::from_secs(45);
+const MAX_WAIT: Duration = Duration::from_secs(45);
 /// Longer than any scenario.
 const LONG_LEASE: Duration = Duration::from_secs(600);
 /// A little longer than a member lets writes wait.
@@ -33,7 +33,7 @@ fn stop(cluster: &mut ProtocolCluster, members: &[usize]) -> Result<()> {
 
 /// Waits until a member has been without quorum for longer than an election takes.
 fn wait_for_outage(cluster: &mut ProtocolCluster, member: usize) -> Result<()> {
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let summary = cluster.members.server(member).four_letter_word("srvr")?;
         ensure!(summary.contains("Mode: read-only"), "the member has a majority");
         Ok(())
@@ -44,7 +44,7 @@ fn wait_for_outage(cluster: &mut ProtocolCluster, member: usize) -> Result<()> {
 
 /// Waits until a member that is cut off sends clients away.
 fn wait_for_refusals(member: ProtocolPorts) -> Result<()> {
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         let (status, _) = http::request(member.eureka, "GET", "/eureka/apps/delta", "", "")?;
         ensure!(status == 503, "the member serves each poll");
         Ok(())
@@ -83,12 +83,12 @@ fn ensure_listed(member: ProtocolPorts, service: &str, expected: &BTreeSet<u16>)
 }
 
 fn wait_for_list(member: ProtocolPorts, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
-    eventually(PATIENCE, || ensure_listed(member, service, expected))
+    eventually(MAX_WAIT, || ensure_listed(member, service, expected))
 }
 
 /// Waits until all members have quorum and have finished merging, and then until each member has this list.
 fn wait_for_merge(cluster: &mut ProtocolCluster, service: &str, expected: &BTreeSet<u16>) -> Result<()> {
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         for member in cluster.members.running() {
             let status = cluster.members.server(member).status()?;
             ensure!(status["cluster"]["majority"] == true, "member {member} has no quorum");

@@ -14,7 +14,7 @@ use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 
 use super::client::{ALL, Answer, ClientGroup, LeasedClient, OVER_HTTP};
-use super::{LONG_LEASE, PATIENCE, ensure_listed, stop, wait_for_merge, wait_for_outage};
+use super::{LONG_LEASE, MAX_WAIT, ensure_listed, stop, wait_for_merge, wait_for_outage};
 
 fn instance(service: &str, port: u16) -> Value {
     json!({"service": service, "id": port.to_string(), "address": format!("{HOST}:{port}"), "ttl": "10m"})
@@ -103,7 +103,7 @@ fn logins_rights_and_limits_hold() {
         let survivor = cluster.ports[0];
         let anonymous = AdminClient::new(survivor.http);
         let data = cluster.members.server(0).data();
-        let root = eventually(PATIENCE, || anonymous.set_up(&data))?;
+        let root = eventually(MAX_WAIT, || anonymous.set_up(&data))?;
         let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "patterns": ["shop"]});
         root.expect(201, "POST /v1/users", user)?;
         let token = json!({"name": "shop", "role": "client", "patterns": ["shop", "read:*"]});
@@ -181,6 +181,6 @@ fn the_setting_ends_provisional_registrations() {
 
         // The client of a rejected registration is disconnected once, so that it registers again.
         cluster.members.restart(&[1, 2])?;
-        eventually(PATIENCE, || connected.expect(LeasedClient::renew, &[Answer::Unknown]))
+        eventually(MAX_WAIT, || connected.expect(LeasedClient::renew, &[Answer::Unknown]))
     });
 }

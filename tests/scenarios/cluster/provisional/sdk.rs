@@ -20,7 +20,7 @@ use orana_tests::{ServerProduct, ServerSetup, run_scenario, tier};
 use tokio::runtime::Runtime;
 
 use super::client::repeat_during;
-use super::{PATIENCE, ensure_listed, stop, wait_for_list, wait_for_merge, wait_for_outage, wait_for_refusals};
+use super::{MAX_WAIT, ensure_listed, stop, wait_for_list, wait_for_merge, wait_for_outage, wait_for_refusals};
 
 const INTERFACE: &str = "org.orana.interop.Greeter";
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -39,7 +39,7 @@ async fn provide(application: &Application, number: u16) -> Result<Provider> {
 
 fn wait_for_answers(runtime: &Runtime, greeter: &GreeterClient, numbers: &[u16]) -> Result<()> {
     let mut missing: BTreeSet<String> = numbers.iter().map(|number| format!("{number} Ada")).collect();
-    eventually(PATIENCE, || {
+    eventually(MAX_WAIT, || {
         missing.remove(&runtime.block_on(greeter.greet("Ada".to_owned(), 0))?);
         ensure!(missing.is_empty(), "no response {missing:?}");
         Ok(())
@@ -81,7 +81,7 @@ fn providers_start_and_are_called_and_write_their_documents_later() {
         repeat_during(CHECK_INTERVAL, call, || {
             cluster.members.restart(&[1, 2])?;
             wait_for_answers(&runtime, &caller, &[2, 3])?;
-            eventually(PATIENCE, || {
+            eventually(MAX_WAIT, || {
                 ensure!(api.get(&format!("documents/dubbo/mapping/{INTERFACE}"))?["text"] == "known,new");
                 for name in ["known", "new"] {
                     ensure!(
@@ -96,7 +96,7 @@ fn providers_start_and_are_called_and_write_their_documents_later() {
 }
 
 #[tier(basic)]
-fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
+fn a_client_moves_to_the_quorum_if_it_can_and_stays_registered_if_not() {
     run_scenario("provisional-sdk-cut", 0, |scenario| {
         // Nothing listens at the addresses that the members name to their clients.
         let (mut cluster, network) = PeerNetwork::start_with_setup(scenario, |setup: ServerSetup| {
@@ -104,8 +104,8 @@ fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
         })?;
         let (followers, leader) = cluster.members.roles()?;
         let cut = cluster.ports[followers[0]];
-        let majority = cluster.ports[leader];
-        let unreachable = BlackholeProxy::new(majority.http)?;
+        let quorum = cluster.ports[leader];
+        let unreachable = BlackholeProxy::new(quorum.http)?;
         unreachable.drop_packets()?;
         network.drop_packets_of(followers[0])?;
         wait_for_refusals(cut)?;
@@ -120,15 +120,15 @@ fn a_client_moves_to_the_majority_if_it_can_and_stays_registered_if_not() {
         };
         let one = BTreeSet::from([1]);
         let _staying = register("shop", unreachable.port())?;
-        let _moving = register("cart", majority.http)?;
+        let _moving = register("cart", quorum.http)?;
         repeat_during(
             CHECK_INTERVAL,
             || ensure_listed(cut, "shop", &one),
             || {
-                wait_for_list(majority, "cart", &one)?;
+                wait_for_list(quorum, "cart", &one)?;
                 // Longer than the session, together with the time before.
                 thread::sleep(Duration::from_secs(12));
-                ensure_listed(majority, "shop", &BTreeSet::new())?;
+                ensure_listed(quorum, "shop", &BTreeSet::new())?;
                 network.repair();
                 wait_for_merge(&mut cluster, "shop", &one)
             },
@@ -150,7 +150,7 @@ fn a_client_repeats_the_changes_that_a_restarted_member_has_lost() {
             anyhow::Ok(runtime.block_on(registry.register(&url))?)
         };
         let wait_for_providers = |member: ProtocolPorts, ports: [u16; 2]| {
-            eventually(PATIENCE, || {
+            eventually(MAX_WAIT, || {
                 let list = member.http_list("%2Fdubbo%2Fa.Shop%2Fproviders")?;
                 let addresses = list.iter().filter_map(|instance| instance["address"].as_str());
                 let addresses: BTreeSet<String> = addresses.map(str::to_owned).collect();

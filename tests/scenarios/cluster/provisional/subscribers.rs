@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::client::{Answer, ClientGroup, LeasedClient, Protocol};
-use super::{LONG_LEASE, PATIENCE, stop, wait_for_merge};
+use super::{LONG_LEASE, MAX_WAIT, stop, wait_for_merge};
 
 const PROVIDER: &str = "dubbo%3A%2F%2F127.0.0.1%3A20880%2Fa.Stock%3Finterface%3Da.Stock%26side%3Dprovider";
 
@@ -29,7 +29,7 @@ struct EventReader {
 impl EventReader {
     fn open(port: u16, query: &str, last_id: &str) -> Result<EventReader> {
         let mut stream = TcpStream::connect((HOST, port))?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(MAX_WAIT))?;
         write!(
             stream,
             "GET /v1/events?{query} HTTP/1.0\r\nHost: localhost\r\nLast-Event-ID: {last_id}\r\n\r\n"
@@ -106,7 +106,7 @@ fn pushes_deltas_and_long_polls_follow_provisional_changes() {
             );
             events.wait_for(|list| has_instances(list, expected.len()))?;
             for (registry, _, watch) in &watches {
-                eventually(PATIENCE, || {
+                eventually(MAX_WAIT, || {
                     let ports: BTreeSet<u16> = watch.current().iter().map(|instance| instance.port()).collect();
                     ensure!(ports == expected, "{registry} has {ports:?} instead of {expected:?}");
                     Ok(())
@@ -123,7 +123,7 @@ fn pushes_deltas_and_long_polls_follow_provisional_changes() {
         })?;
         cluster.members.restart(&[1, 2])?;
         wait_for_merge(&mut cluster, "shop", &BTreeSet::from([25]))?;
-        eventually(PATIENCE, || {
+        eventually(MAX_WAIT, || {
             let own = &api.get("instances/shop")?["revision"];
             ensure!(*own == AdminClient::new(cluster.ports[1].http).get("instances/shop")?["revision"]);
             Ok(())
@@ -177,7 +177,7 @@ fn a_stream_with_a_provisional_lease_outlasts_the_merge_and_ends_with_the_lease(
             let granted = api.expect(201, "POST /v1/leases", json!({"ttl": "10m"}))?;
             let lease = granted["lease"].as_str().context("a lease")?.to_owned();
             let other = AdminClient::new(cluster.ports[member].http);
-            eventually(PATIENCE, || other.expect(204, &format!("PUT {lease}"), ""))?;
+            eventually(MAX_WAIT, || other.expect(204, &format!("PUT {lease}"), ""))?;
             let mut stream = EventReader::open(other.port, &format!("topics=service:shop&lease={lease}"), "")?;
             stream.wait_for(|list| has_instances(list, 0))?;
             anyhow::Ok((lease, stream))

@@ -290,8 +290,8 @@ fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
 }
 
 #[tier(quick)]
-fn pages_say_that_the_listeners_of_a_silent_member_are_missing() {
-    run_scenario("console-config-silent", 0, |scenario| {
+fn pages_say_that_the_listeners_of_an_unresponsive_member_are_missing() {
+    run_scenario("console-config-unresponsive", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let etag = write(&api, "a: 1")?;

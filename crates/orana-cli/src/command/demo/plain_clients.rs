@@ -16,7 +16,7 @@ use super::dubbo_shop::GATEWAY_MACHINE;
 use super::environment::{CLIENT_PARAMETERS, Environment};
 use super::{failure, with_restarts};
 use crate::failure::CommandError;
-use crate::server_args::SILENCE_TIMEOUT;
+use crate::server_args::IDLE_TIMEOUT;
 
 /// The numbers of the hosts, with their zones.
 const SEARCH_MACHINES: [(u8, &str); 3] = [(21, "east"), (22, "east"), (23, "west")];
@@ -86,6 +86,6 @@ async fn answer_requests(listener: TcpListener) {
             client.read_buf(&mut request).await?;
             client.write_all(HTTP_ANSWER).await
         };
-        let _ = timeout(SILENCE_TIMEOUT, answer).await;
+        let _ = timeout(IDLE_TIMEOUT, answer).await;
     }
 }

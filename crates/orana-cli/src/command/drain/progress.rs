@@ -32,7 +32,7 @@ pub(super) fn describe(status: &DrainStatus) -> String {
             calls.as_deref().unwrap_or("unknown")
         ));
     }
-    let silent = status.silent_members.iter();
+    let silent = status.unresponsive_members.iter();
     parts.extend(silent.map(|member| format!("member {member} is not responding")));
     parts.push(verdict(status));
     let namespaces = describe_namespaces(&status.drain.namespace);

@@ -24,7 +24,7 @@ const SESSION_PREFIX: &str = "session.";
 /// Time for opening a session at one address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A busy server can be silent for long, and an import has no other server to turn to.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time to wait for further events after the first one.
 const EVENT_DELAY: Duration = Duration::from_millis(20);
@@ -148,7 +148,7 @@ impl ImportSession {
                 .collect(),
             session_timeout: SESSION_TIMEOUT,
             connect_timeout: CONNECT_TIMEOUT,
-            silence_timeout: SILENCE_TIMEOUT,
+            idle_timeout: IDLE_TIMEOUT,
             fails_over: false,
             max_reply_bytes: MAX_REPLY_BYTES,
         };

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::block_on;
-use crate::server_args::SILENCE_TIMEOUT;
+use crate::server_args::IDLE_TIMEOUT;
 use crate::tls_args::TlsArgs;
 use crate::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 
@@ -41,19 +41,19 @@ impl ZooKeeperSource<'_> {
             tls: self.tls.client_for(address)?,
             logins: Vec::new(),
             session_timeout: SESSION_TIMEOUT,
-            connect_timeout: SILENCE_TIMEOUT,
-            silence_timeout: SILENCE_TIMEOUT,
+            connect_timeout: IDLE_TIMEOUT,
+            idle_timeout: IDLE_TIMEOUT,
             fails_over: false,
             max_reply_bytes: MAX_REPLY_BYTES,
         };
         let failure = |error| connection_failure(address, &error);
         let replies = block_on(async {
-            let connected = within(SILENCE_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
+            let connected = within(IDLE_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
             let client = connected.map_err(failure)?;
             let replies = within(EXCHANGE_TIMEOUT, client.exchange(std::slice::from_ref(request))).await;
             let replies = replies.map_err(failure)?;
             // Without this request, the server keeps the session until it expires.
-            let _ = timeout(SILENCE_TIMEOUT, client.close_session()).await;
+            let _ = timeout(IDLE_TIMEOUT, client.close_session()).await;
             Ok(replies)
         })?;
         let reply = replies.first().ok_or(ReplyError::InvalidReply);

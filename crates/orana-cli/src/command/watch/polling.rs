@@ -60,7 +60,7 @@ impl WatchCommand {
         for service in &found.services {
             for instance in found.instances(service)? {
                 let process = instance.process;
-                if !process.takes_calls {
+                if !process.serving {
                     continue;
                 }
                 let mut parameters = instance.parameters;

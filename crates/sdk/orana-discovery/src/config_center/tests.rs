@@ -32,9 +32,9 @@ async fn settle() {
 }
 
 /// A product that never connects and reports no error.
-struct Silent(watch::Sender<ConnectionStatus>);
+struct Unresponsive(watch::Sender<ConnectionStatus>);
 
-impl ConfigBackend for Silent {
+impl ConfigBackend for Unresponsive {
     fn get<'a>(&'a self, _: &'a ConfigKey) -> BoxFuture<'a, Result<ConfigContent, RegistryError>> {
         Box::pin(std::future::pending())
     }
@@ -64,7 +64,7 @@ fn silent(parameters: &str, status: ConnectionStatus) -> ConfigCenter {
     let url = ServiceUrl::parse(&format!("silent://h:1?{parameters}")).unwrap();
     let builder = ConfigCenter::builder(&url);
     let builder = builder.backend("silent", move |_| {
-        Ok(Arc::new(Silent(watch::Sender::new(status.clone()))))
+        Ok(Arc::new(Unresponsive(watch::Sender::new(status.clone()))))
     });
     builder.build().unwrap()
 }
@@ -86,7 +86,7 @@ async fn a_checked_subscription_waits_for_the_first_value_until_the_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unchecked_subscriptions_wait_once_for_a_silent_center() {
+async fn unchecked_subscriptions_wait_once_for_an_unresponsive_center() {
     let center = silent("check=false", ConnectionStatus::Connecting);
     let start = Instant::now();
     let mut subscriptions = Vec::new();

@@ -217,9 +217,9 @@ async fn an_unknown_scheme_is_reported_with_the_supported_ones() {
 }
 
 /// A backend of another crate that never responds.
-struct Silent(watch::Sender<ConnectionStatus>);
+struct Unresponsive(watch::Sender<ConnectionStatus>);
 
-impl RegistryBackend for Silent {
+impl RegistryBackend for Unresponsive {
     fn register<'a>(&'a self, _: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(std::future::pending())
     }
@@ -249,9 +249,9 @@ impl RegistryBackend for Silent {
 async fn an_external_back_end_is_one_line_and_has_timeouts() {
     let registry = Registry::builder(&url("silent://h:1?timeout=2000"))
         .backend("silent", |_| {
-            Ok(Arc::new(Silent(watch::Sender::new(ConnectionStatus::Connected {
-                epoch: 1,
-            }))))
+            Ok(Arc::new(Unresponsive(watch::Sender::new(
+                ConnectionStatus::Connected { epoch: 1 },
+            ))))
         })
         .build()
         .unwrap();

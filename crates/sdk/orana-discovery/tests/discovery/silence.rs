@@ -20,9 +20,9 @@ const MAX_WAIT: Duration = Duration::from_millis(600);
 const NO_WAIT: Duration = Duration::from_millis(50);
 
 /// Never responds. The test sets its connection status.
-struct SilentBackend(watch::Sender<ConnectionStatus>);
+struct UnresponsiveBackend(watch::Sender<ConnectionStatus>);
 
-impl RegistryBackend for SilentBackend {
+impl RegistryBackend for UnresponsiveBackend {
     fn register<'a>(&'a self, _: &'a ServiceUrl) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(std::future::pending())
     }
@@ -48,10 +48,10 @@ impl RegistryBackend for SilentBackend {
     }
 }
 
-fn silent_registry(parameters: &str, status: &watch::Sender<ConnectionStatus>) -> Registry {
+fn unresponsive_registry(parameters: &str, status: &watch::Sender<ConnectionStatus>) -> Registry {
     let status = status.clone();
     Registry::builder(&url(&format!("mute://h:1?{parameters}")))
-        .backend("mute", move |_| Ok(Arc::new(SilentBackend(status.clone()))))
+        .backend("mute", move |_| Ok(Arc::new(UnresponsiveBackend(status.clone()))))
         .build()
         .expect("a registry")
 }
@@ -63,8 +63,8 @@ fn consumer_of(number: usize) -> ServiceUrl {
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_services_together_wait_once_for_a_silent_registry() {
-    let registry = silent_registry("check=false", &watch::Sender::new(ConnectionStatus::Connecting));
+async fn many_services_together_wait_once_for_an_unresponsive_registry() {
+    let registry = unresponsive_registry("check=false", &watch::Sender::new(ConnectionStatus::Connecting));
     let start = Instant::now();
     let mut subscriptions = Vec::new();
     for number in 0..20 {
@@ -78,14 +78,14 @@ async fn many_services_together_wait_once_for_a_silent_registry() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cached_services_wait_once_for_a_silent_registry() {
+async fn cached_services_wait_once_for_an_unresponsive_registry() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("shop.cache");
     let known: String = (0..20)
         .map(|number| format!("com.a.B{number}=dubbo\\://10.0.0.1\\:20880/com.a.B{number}?side\\=provider\n"))
         .collect();
     fs::write(&file, known).unwrap();
-    let registry = silent_registry(
+    let registry = unresponsive_registry(
         &format!("file={}", file.display()),
         &watch::Sender::new(ConnectionStatus::Connecting),
     );
@@ -103,7 +103,7 @@ async fn cached_services_wait_once_for_a_silent_registry() {
 #[tokio::test(start_paused = true)]
 async fn a_checked_request_has_its_complete_timeout() {
     let status = watch::Sender::new(ConnectionStatus::Connecting);
-    let registry = silent_registry("timeout=3000", &status);
+    let registry = unresponsive_registry("timeout=3000", &status);
     sleep(Duration::from_secs(10)).await;
     let start = Instant::now();
     let error = registry.subscribe(&consumer()).await.err().expect("an error");
@@ -114,7 +114,7 @@ async fn a_checked_request_has_its_complete_timeout() {
 #[tokio::test(start_paused = true)]
 async fn requests_wait_again_after_a_reconnect() {
     let status = watch::Sender::new(ConnectionStatus::Connecting);
-    let registry = silent_registry("check=false", &status);
+    let registry = unresponsive_registry("check=false", &status);
     sleep(Duration::from_secs(10)).await;
     let start = Instant::now();
     let _early = registry.subscribe(&consumer_of(0)).await.unwrap();
@@ -136,7 +136,7 @@ async fn a_long_outage_causes_one_warning() {
     let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let _log = tracing::subscriber::set_default(Log(Arc::clone(&warnings)));
     let status = watch::Sender::new(ConnectionStatus::Connecting);
-    let registry = silent_registry("check=false", &status);
+    let registry = unresponsive_registry("check=false", &status);
     let _subscription = registry.subscribe(&consumer()).await.unwrap();
     for attempt in 0..1000 {
         let reason = Arc::from(format!("attempt {attempt}: connection refused"));

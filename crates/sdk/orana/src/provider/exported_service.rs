@@ -77,15 +77,15 @@ impl ExportedService {
     /// # Errors
     /// The URL names an unknown filter. The current URL stays in force.
     pub(super) fn update_url(&self, next: &ServiceUrl) -> Result<ReexportOutcome, UnknownFilter> {
-        let mut in_force = self.current_url.lock();
-        if *in_force == *next {
+        let mut active = self.current_url.lock();
+        if *active == *next {
             return Ok(ReexportOutcome::Unchanged);
         }
         if !next.flag_or("need-reexport", true) {
             return Ok(ReexportOutcome::Declined);
         }
         self.exported.replace(self.builder.build(next)?);
-        *in_force = next.clone();
+        *active = next.clone();
         Ok(ReexportOutcome::Applied)
     }
 }

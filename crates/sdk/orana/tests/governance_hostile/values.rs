@@ -12,7 +12,7 @@ fn override_document(key: &str, value: &str) -> String {
 }
 
 /// Waits until the override with this mark is in force.
-async fn in_force(stage: &Stage, mark: Option<&str>) {
+async fn active(stage: &Stage, mark: Option<&str>) {
     let start = Instant::now();
     while stage.reference().providers()[0].parameter("mark") != mark {
         assert!(start.elapsed() < STEP_TIMEOUT, "{mark:?} does not come");
@@ -26,10 +26,10 @@ async fn an_unknown_load_balancer_is_reported_once_and_random_is_used() {
     let warnings = Warnings::listen();
     for _ in 0..3 {
         stage.write(CONFIGURATORS, &override_document("loadbalance", "nonsense"));
-        in_force(&stage, Some("loadbalance")).await;
+        active(&stage, Some("loadbalance")).await;
         stage.stays(&["east", "north", "west"]).await;
         stage.erase(CONFIGURATORS);
-        in_force(&stage, None).await;
+        active(&stage, None).await;
     }
     let logged = warnings.take();
     assert_eq!(logged.len(), 1, "{logged:?}");
@@ -68,7 +68,7 @@ async fn invalid_values_do_not_fail_calls() {
         ("circuitbreaker", "maybe"),
     ] {
         stage.write(CONFIGURATORS, &override_document(key, value));
-        in_force(&stage, Some(key)).await;
+        active(&stage, Some(key)).await;
         stage.stays(&["east", "north", "west"]).await;
         let logged = warnings.take();
         println!(
@@ -79,7 +79,7 @@ async fn invalid_values_do_not_fail_calls() {
         );
         assert!(logged.len() <= 3, "{key}={value}: {logged:?}");
         stage.erase(CONFIGURATORS);
-        in_force(&stage, None).await;
+        active(&stage, None).await;
     }
     stage.stays(&["east", "north", "west"]).await;
 }
@@ -88,7 +88,7 @@ async fn invalid_values_do_not_fail_calls() {
 async fn an_invalid_forced_mock_is_the_error_of_its_calls() {
     let stage = Stage::set("forced").await;
     stage.write(CONFIGURATORS, &override_document("find.mock", "force:return {{{"));
-    in_force(&stage, Some("find.mock")).await;
+    active(&stage, Some("find.mock")).await;
     // For a method that returns a string, text that is not JSON is the string itself.
     let answer = stage.stock.find("x".into()).await;
     println!("{answer:?}");

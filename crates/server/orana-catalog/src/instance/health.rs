@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use orana_state::setting::{InstanceSwitch, ServingStatus};
+use orana_state::setting::{ServingStatus, StatusOverride};
 
 use super::{Instance, Registration};
 
@@ -22,7 +22,7 @@ pub enum Health {
     /// It does not work.
     Unhealthy(UnhealthyCause),
     /// It shall get no calls.
-    SwitchedOff(SwitchCause),
+    Disabled(DisabledCause),
     /// A drain has taken its address out of all lists.
     Drained,
 }
@@ -43,14 +43,14 @@ pub enum UnhealthyCause {
     Reported,
     /// Its client has missed its beats. Only Nacos clients learn of it: the others would drop the instances of
     /// a mass silence before their expiry is held back.
-    MissedBeats,
+    MissedHeartbeats,
     /// It has failed the check with this description.
     FailedCheck(String),
 }
 
 /// Why an instance is disabled.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SwitchCause {
+pub enum DisabledCause {
     /// Its client has registered it so.
     Registered,
     /// An operator or a script has switched it off.
@@ -70,14 +70,16 @@ pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Hea
     if registration.is_hidden {
         return Health::Hidden;
     }
-    if let Some(switch) = switch(instance, registration).filter(|switch| switch.status != ServingStatus::Up) {
-        return Health::SwitchedOff(SwitchCause::Operator {
-            by: switch.by.clone(),
-            at: switch.at,
+    if let Some(status_override) =
+        status_override(instance, registration).filter(|status_override| status_override.status != ServingStatus::Up)
+    {
+        return Health::Disabled(DisabledCause::Operator {
+            by: status_override.by.clone(),
+            at: status_override.at,
         });
     }
     if !is_enabled(instance, registration) || registration.is_disabled_in_url {
-        return Health::SwitchedOff(SwitchCause::Registered);
+        return Health::Disabled(DisabledCause::Registered);
     }
     if !is_healthy(instance, registration) {
         let outcome = instance.setting.as_ref().and_then(|setting| setting.checked.as_ref());
@@ -95,8 +97,8 @@ pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Hea
     if registration.is_disconnected {
         return Health::Disconnected;
     }
-    if registration.is_silent {
-        return Health::Unhealthy(UnhealthyCause::MissedBeats);
+    if registration.has_missed_heartbeats {
+        return Health::Unhealthy(UnhealthyCause::MissedHeartbeats);
     }
     let warm_up_ms = registration.facts.warm_up_ms;
     if warm_up_ms > 0 && now < registration.started_at.saturating_add(warm_up_ms) {
@@ -105,9 +107,9 @@ pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Hea
     Health::Up
 }
 
-pub(super) fn switch<'i>(instance: &'i Instance, registration: &Registration) -> Option<&'i InstanceSwitch> {
+pub(super) fn status_override<'i>(instance: &'i Instance, registration: &Registration) -> Option<&'i StatusOverride> {
     let setting = instance.setting.as_ref()?;
-    setting.switch_for(registration.protocol, &registration.id())
+    setting.override_for(registration.protocol, &registration.id())
 }
 
 pub(super) fn is_enabled(instance: &Instance, registration: &Registration) -> bool {
@@ -126,16 +128,16 @@ pub(super) fn is_healthy(instance: &Instance, registration: &Registration) -> bo
 
 impl Health {
     /// Whether all consumers call the instance, and it is known to live.
-    pub fn takes_calls(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         matches!(self, Health::Up | Health::Starting(StartPhase::WarmingUp))
     }
 
     /// Whether consumers other than Nacos clients have the instance in their lists.
     pub fn is_listed(&self) -> bool {
-        self.takes_calls()
+        self.is_serving()
             || matches!(
                 self,
-                Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedBeats)
+                Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedHeartbeats)
             )
     }
 
@@ -143,10 +145,10 @@ impl Health {
     pub(super) fn rank(&self) -> u8 {
         match self {
             Health::Up | Health::Starting(StartPhase::WarmingUp) => 0,
-            Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedBeats) => 1,
+            Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => 1,
             Health::Starting(StartPhase::NotReady) => 2,
             Health::Unhealthy(_) => 3,
-            Health::SwitchedOff(_) | Health::Drained => 4,
+            Health::Disabled(_) | Health::Drained => 4,
             Health::Hidden => 5,
         }
     }
@@ -164,10 +166,10 @@ impl fmt::Display for Health {
             }
             Health::Hidden => f.write_str("its client may have exited, so it is hidden until the client reconnects"),
             Health::Unhealthy(UnhealthyCause::Reported) => f.write_str("its client reports that it is down"),
-            Health::Unhealthy(UnhealthyCause::MissedBeats) => f.write_str("its client has missed heartbeats"),
+            Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => f.write_str("its client has missed heartbeats"),
             Health::Unhealthy(UnhealthyCause::FailedCheck(check)) => write!(f, "its health check has failed: {check}"),
-            Health::SwitchedOff(SwitchCause::Registered) => f.write_str("its client has registered it as disabled"),
-            Health::SwitchedOff(SwitchCause::Operator { by, .. }) => write!(f, "`{by}` disabled it"),
+            Health::Disabled(DisabledCause::Registered) => f.write_str("its client has registered it as disabled"),
+            Health::Disabled(DisabledCause::Operator { by, .. }) => write!(f, "`{by}` disabled it"),
             Health::Drained => f.write_str("its address is drained"),
         }
     }
@@ -187,14 +189,14 @@ mod tests {
         change(Arc::make_mut(instance.setting.get_or_insert_default()));
     }
 
-    fn switch_to(instance: &mut Instance, status: ServingStatus) {
-        let switch = InstanceSwitch {
+    fn override_to(instance: &mut Instance, status: ServingStatus) {
+        let status_override = StatusOverride {
             status,
             by: "ann".into(),
             at: 5,
             holders: BTreeSet::new(),
         };
-        set(instance, |setting| setting.switch = Some(switch));
+        set(instance, |setting| setting.status_override = Some(status_override));
     }
 
     fn check(instance: &mut Instance, is_healthy: bool) {
@@ -211,7 +213,7 @@ mod tests {
         let listing = fixture.listing("/dubbo/a.B/providers");
         let provider = listing.instances().next().expect("a provider");
         assert_eq!(provider.health(1499), Health::Starting(StartPhase::WarmingUp));
-        let by_ann = SwitchCause::Operator {
+        let by_ann = DisabledCause::Operator {
             by: "ann".into(),
             at: 5,
         };
@@ -219,8 +221,8 @@ mod tests {
         let cases: [(Change, Health); 13] = [
             (|_| {}, Health::Up),
             (
-                |one| one.registrations[0].is_silent = true,
-                Health::Unhealthy(UnhealthyCause::MissedBeats),
+                |one| one.registrations[0].has_missed_heartbeats = true,
+                Health::Unhealthy(UnhealthyCause::MissedHeartbeats),
             ),
             (|one| one.registrations[0].is_suspect = true, Health::Suspect),
             (
@@ -229,15 +231,15 @@ mod tests {
             ),
             (
                 |one| one.registrations[0].is_enabled = false,
-                Health::SwitchedOff(SwitchCause::Registered),
+                Health::Disabled(DisabledCause::Registered),
             ),
             (
                 |one| check(one, false),
                 Health::Unhealthy(UnhealthyCause::FailedCheck("TCP".into())),
             ),
             (
-                |one| switch_to(one, ServingStatus::OutOfService),
-                Health::SwitchedOff(by_ann),
+                |one| override_to(one, ServingStatus::OutOfService),
+                Health::Disabled(by_ann),
             ),
             (|one| one.registrations[0].is_disconnected = true, Health::Disconnected),
             (|one| one.registrations[0].is_hidden = true, Health::Hidden),
@@ -252,7 +254,7 @@ mod tests {
             (
                 |one| {
                     one.registrations[0].is_enabled = false;
-                    switch_to(one, ServingStatus::Up);
+                    override_to(one, ServingStatus::Up);
                 },
                 Health::Up,
             ),

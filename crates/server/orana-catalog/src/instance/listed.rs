@@ -159,7 +159,7 @@ impl ListedEntry<'_> {
 
     /// The status that an operator has set.
     pub fn set_status(&self) -> Option<ServingStatus> {
-        health::switch(self.instance, self.registration).map(|switch| switch.status)
+        health::status_override(self.instance, self.registration).map(|status_override| status_override.status)
     }
 
     /// The facts of the instance with its setting, in the form that the reader knows.

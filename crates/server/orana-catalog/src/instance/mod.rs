@@ -17,7 +17,7 @@ use orana_state::site::SITE_KEY;
 use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord};
 use smallvec::SmallVec;
 
-pub use health::{Health, StartPhase, SwitchCause, UnhealthyCause, health};
+pub use health::{DisabledCause, Health, StartPhase, UnhealthyCause, health};
 pub use listed::{ListReader, ListedEntry, listed};
 pub use register::NewRegistration;
 pub(crate) use register::check_metadata_size;
@@ -53,7 +53,7 @@ impl Instance {
             .any(|registration| registration.is_heard() && !registration.is_disconnected && registration.is_healthy);
         if lives {
             for registration in &mut registrations {
-                registration.is_silent = false;
+                registration.has_missed_heartbeats = false;
                 registration.is_suspect = false;
                 registration.is_disconnected = false;
             }
@@ -101,8 +101,8 @@ impl Instance {
     }
 
     /// Whether consumers call the instance, as far as no rule says otherwise.
-    pub fn takes_calls(&self) -> bool {
-        self.health(i64::MAX).takes_calls()
+    pub fn is_serving(&self) -> bool {
+        self.health(i64::MAX).is_serving()
     }
 
     /// Whether only other sites have it.
@@ -126,7 +126,7 @@ impl Instance {
     /// Whether the instance keeps the calls of its service at this site, under the policy `fallback`. A weight of 0
     /// takes it out of the traffic, although it is healthy.
     pub fn serves_locally(&self) -> bool {
-        !self.is_remote() && self.takes_calls() && self.record_of(self.primary()).weight > 0.0
+        !self.is_remote() && self.is_serving() && self.record_of(self.primary()).weight > 0.0
     }
 
     /// Whether no client has to renew the instance.

@@ -48,7 +48,7 @@ pub struct Registration {
     /// Whether its URL tells consumers not to call it.
     pub(crate) is_disabled_in_url: bool,
     /// Whether its client has missed its beats.
-    pub(crate) is_silent: bool,
+    pub(crate) has_missed_heartbeats: bool,
     /// Whether the expiry of its lease is held back.
     pub(crate) is_suspect: bool,
     /// Whether it is a suspect only because this member is cut off from those at which it probably renews.
@@ -170,7 +170,7 @@ impl Registration {
             is_healthy: record.is_none_or(|record| record.healthy),
             is_starting: record.is_some_and(|record| record.is_starting),
             is_disabled_in_url: false,
-            is_silent: false,
+            has_missed_heartbeats: false,
             is_suspect: false,
             may_renew_elsewhere: false,
             is_provisional: entry.is_provisional(),
@@ -188,12 +188,16 @@ impl Registration {
         self.lease = entry.lease;
         let suspicion = entry.lease.and_then(|lease| state.suspicion(lease));
         let cause = suspicion.map(|suspicion| suspicion.cause);
-        self.is_suspect = cause == Some(SuspicionCause::Silence);
+        self.is_suspect = cause == Some(SuspicionCause::MissedHeartbeats);
         self.may_renew_elsewhere = self.is_suspect && state.suspects_may_live();
         self.is_disconnected = cause == Some(SuspicionCause::LostConnection);
         self.is_hidden = entry.is_hidden();
-        let silence = entry.protocol.and(entry.lease).and_then(|lease| state.silence(lease));
-        self.is_silent = silence.is_some_and(|silence| silence.is_silent);
+        let heartbeat_status = entry
+            .protocol
+            .and(entry.lease)
+            .and_then(|lease| state.heartbeat_status(lease));
+        self.has_missed_heartbeats =
+            heartbeat_status.is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
         // A URL is a name, which the list of the directory shows.
         let are_data_protected = self.kind != InstanceKind::DubboProvider && entry.is_protected();
         self.is_protected = entry.protocol.is_none() && (is_directory_protected || are_data_protected);
@@ -227,7 +231,7 @@ impl Registration {
 
     /// Whether its client shows signs of life.
     pub(crate) fn is_heard(&self) -> bool {
-        !self.is_silent && !self.is_suspect
+        !self.has_missed_heartbeats && !self.is_suspect
     }
 
     /// The URL of an entry of an interface.

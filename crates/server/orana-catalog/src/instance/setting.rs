@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_member::unix_ms;
 use orana_state::audit::AuditNote;
 use orana_state::setting::{
-    CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, InstanceSwitch, ServingStatus, SettingWrite,
+    CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, ServingStatus, SettingWrite, StatusOverride,
 };
 use orana_state::{CommandAction, InstanceRecord, RefusalReason, ServiceDirectory, Zxid};
 
@@ -51,7 +51,7 @@ impl SettingChange {
         now: i64,
     ) -> InstanceSetting {
         let mut setting = before.clone();
-        let switch = |status, holders| InstanceSwitch {
+        let status_override = |status, holders| StatusOverride {
             status,
             by: by.to_owned(),
             at: now,
@@ -59,25 +59,30 @@ impl SettingChange {
         };
         match self.enabled {
             // Without a switch, the client can disable itself again.
-            Some(true) if registered.is_none_or(|record| record.enabled) => setting.switch = None,
+            Some(true) if registered.is_none_or(|record| record.enabled) => setting.status_override = None,
             Some(enabled) => {
                 let status = if enabled {
                     ServingStatus::Up
                 } else {
                     ServingStatus::OutOfService
                 };
-                let holds_already = |switch: &InstanceSwitch| switch.status == status && switch.holders.is_empty();
-                if !setting.switch.as_ref().is_some_and(holds_already) {
-                    setting.switch = Some(switch(status, BTreeSet::new()));
+                let holds_already = |status_override: &StatusOverride| {
+                    status_override.status == status && status_override.holders.is_empty()
+                };
+                if !setting.status_override.as_ref().is_some_and(holds_already) {
+                    setting.status_override = Some(status_override(status, BTreeSet::new()));
                 }
             }
             None => {}
         }
         if let Some(status) = self.status {
-            let same = setting.switch.take().filter(|switch| Some(switch.status) == status);
-            let mut holders = same.map(|switch| switch.holders).unwrap_or_default();
+            let same = setting
+                .status_override
+                .take()
+                .filter(|status_override| Some(status_override.status) == status);
+            let mut holders = same.map(|status_override| status_override.holders).unwrap_or_default();
             holders.extend(self.holder.clone());
-            setting.switch = status.map(|status| switch(status, holders));
+            setting.status_override = status.map(|status| status_override(status, holders));
         }
         if let Some(weight) = self.weight {
             let own = registered.map_or(DEFAULT_WEIGHT, |record| record.weight);
@@ -107,11 +112,16 @@ impl SettingChange {
 
 /// The verb for the audit log.
 fn action(before: &InstanceSetting, after: &InstanceSetting) -> &'static str {
-    let status = |setting: &InstanceSetting| setting.switch.as_ref().map(|switch| switch.status);
+    let status = |setting: &InstanceSetting| {
+        setting
+            .status_override
+            .as_ref()
+            .map(|status_override| status_override.status)
+    };
     match status(after) {
         same if same == status(before) => "change instance",
-        None | Some(ServingStatus::Up) => "switch on",
-        Some(_) => "switch off",
+        None | Some(ServingStatus::Up) => "enable instance",
+        Some(_) => "disable instance",
     }
 }
 
@@ -243,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_that_has_registered_as_disabled_can_be_switched_on() {
+    fn an_instance_that_has_registered_as_disabled_can_be_enabled() {
         let mut registered = InstanceRecord::new("h", 1, BTreeMap::new());
         for (is_registered_enabled, wanted, expected) in [
             (true, true, None),
@@ -257,7 +267,13 @@ mod tests {
                 ..SettingChange::default()
             };
             let setting = change.apply(&InstanceSetting::default(), Some(&registered), "ann", 1);
-            assert_eq!(setting.switch.as_ref().map(|switch| switch.status), expected);
+            assert_eq!(
+                setting
+                    .status_override
+                    .as_ref()
+                    .map(|status_override| status_override.status),
+                expected
+            );
             assert_eq!(
                 change.apply(&setting, Some(&registered), "bob", 2),
                 setting,

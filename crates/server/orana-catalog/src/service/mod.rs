@@ -59,8 +59,8 @@ pub struct Service {
     /// Whether it has [`ServiceSettings`].
     pub has_settings: bool,
     /// The number of its providers that are serving, as far as no rule says otherwise.
-    pub taking_calls: usize,
-    /// The part of `taking_calls` for which the mapping is the only evidence.
+    pub serving: usize,
+    /// The part of `serving` for which the mapping is the only evidence.
     pub unconfirmed: usize,
     /// The applications of its providers.
     pub provided_by: BTreeSet<Arc<str>>,

@@ -220,7 +220,7 @@ impl<'l> ServiceSources<'l> {
                 ignored: ignored.cloned().collect(),
                 is_protected: self.own.is_some_and(|own| own.is_protected),
                 has_settings: with_settings.contains(&id),
-                taking_calls: 0,
+                serving: 0,
                 unconfirmed: 0,
                 provided_by: BTreeSet::new(),
                 called_by: applications_of(registered_consumers.iter()),
@@ -230,9 +230,9 @@ impl<'l> ServiceSources<'l> {
                 registered_consumers,
             };
             service.provided_by = applications_of(service.providers());
-            service.taking_calls = service.providers().filter(|provider| provider.takes_calls()).count();
+            service.serving = service.providers().filter(|provider| provider.is_serving()).count();
             let unconfirmed = service.mapped_providers.iter().filter(|mapped| !mapped.is_confirmed);
-            service.unconfirmed = unconfirmed.filter(|mapped| mapped.instance().takes_calls()).count();
+            service.unconfirmed = unconfirmed.filter(|mapped| mapped.instance().is_serving()).count();
             Arc::new(service)
         };
         keys.into_iter().map(build).collect()
@@ -336,7 +336,7 @@ mod tests {
     use super::*;
     use crate::fixture::Fixture;
 
-    /// Each service as `ID PROVIDERS/TAKING_CALLS/CONSUMERS`.
+    /// Each service as `ID PROVIDERS/SERVING/CONSUMERS`.
     fn summary(fixture: &Fixture) -> Vec<String> {
         let snapshot = Snapshot::of_state(fixture.state.clone());
         let describe = |service: &Arc<Service>| {
@@ -345,7 +345,7 @@ mod tests {
                 "{} {}/{}/{consumers}",
                 service.id,
                 service.provider_count(),
-                service.taking_calls
+                service.serving
             )
         };
         snapshot.services.iter().map(describe).collect()

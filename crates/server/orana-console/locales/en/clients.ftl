@@ -18,7 +18,7 @@ clients-some-behind = { $count ->
    *[other] { $count } clients are connected; { $behind } not up to date yet.
   }
 clients-incomplete = This list is incomplete
-clients-silent-members = No response from { $members }, so the clients connected there are not shown.
+clients-unresponsive-members = No response from { $members }, so the clients connected there are not shown.
 clients-filter = Filter by address, application or SDK
 clients-protocol = Protocol
 clients-all = All
@@ -75,8 +75,8 @@ clients-instances = { $count ->
     [one] 1 instance
    *[other] { $count } instances
   }
-clients-state-takes-calls = Serving
-clients-state-takes-no-calls = Not serving
+clients-state-serving = Serving
+clients-state-not-serving = Not serving
 clients-state-current = Up to date
 clients-state-behind = Behind
 clients-state-missing = Does not exist

@@ -1,7 +1,7 @@
 ## Messages of the API
 
 message-unknown-member = The cluster has no such member.
-message-silent-member = This member is not responding.
+message-unresponsive-member = This member is not responding.
 
 ## The verdict
 
@@ -20,8 +20,8 @@ cluster-subtitle-versions = Quorum is { $count } members. The members run differ
 
 ## Problems
 
-cluster-notice-no-majority = { $member } has lost quorum
-cluster-advice-no-majority = Since { $since }, its clients can read but not write. Start the missing members, or fix the network between them.
+cluster-notice-no-quorum = { $member } has lost quorum
+cluster-advice-no-quorum = Since { $since }, its clients can read but not write. Start the missing members, or fix the network between them.
 cluster-notice-provisional = { $count ->
     [one] { $member } has lost quorum, and keeps { $count } provisional registration
    *[other] { $member } has lost quorum, and keeps { $count } provisional registrations

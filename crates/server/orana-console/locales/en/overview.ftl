@@ -55,7 +55,7 @@ problem-cause-error-jump = { $method ->
   }
 problem-verdict-error-jump = { $share } of calls to { $subject } are failing.
 problem-action-error-jump = Show calls
-message-fault-silent = { $address } has stopped sending heartbeats.
+message-fault-missed-heartbeats = { $address } has stopped sending heartbeats.
 message-fault-disconnected = { $address } has lost its connection to the registry.
 message-fault-reported = { $address } reports that it is down.
 message-fault-check = { $address } is failing its health check.
@@ -68,9 +68,9 @@ problem-cause-expired = { $count ->
    *[other] { $count } registrations on this host expired after a heartbeat timeout. A process may have crashed.
   }
 problem-action-expired = Show host
-problem-held-back = Self-preservation is active
-problem-cause-held-back = Many clients missed heartbeats at the same time, so their instances stay listed for now. Check the network.
-problem-action-held-back = Show host
+problem-self-preservation = Self-preservation is active
+problem-cause-self-preservation = Many clients missed heartbeats at the same time, so their instances stay listed for now. Check the network.
+problem-action-self-preservation = Show host
 
 ## Problems of rules and configurations
 
@@ -104,10 +104,10 @@ problem-cause-provisional = { $count ->
   }
 problem-verdict-provisional = The cluster has lost quorum: registrations are provisional, and other writes have stopped.
 problem-action-provisional = Open cluster
-problem-no-majority = Quorum lost
-problem-cause-no-majority = Too few members are reachable. Clients can read, but nothing can register or change.
-problem-verdict-no-majority = Writes have stopped: the cluster has lost quorum.
-problem-action-no-majority = Open cluster
+problem-no-quorum = Quorum lost
+problem-cause-no-quorum = Too few members are reachable. Clients can read, but nothing can register or change.
+problem-verdict-no-quorum = Writes have stopped: the cluster has lost quorum.
+problem-action-no-quorum = Open cluster
 problem-slow-disk = Slow disk
 problem-cause-slow-disk = A flush takes { $duration }, and registrations wait for it. Give the data directory a faster disk.
 problem-verdict-slow-disk = The disk of { $subject } slows down writes.

@@ -108,7 +108,7 @@ rules-leaves-consumers = { $count ->
     [one] <span class="level">Leaves 1 consumer without a provider</span>
    *[other] <span class="level">Leaves { $count } consumers without a provider</span>
   }
-rules-switched-off = Disabled
+rules-is-disabled = Disabled
 rules-registered-by-client = Registered by a client, as in Dubbo 2.6
 rules-switch-title-on = Enable rule
 rules-switch-title-off = Disable rule

@@ -176,7 +176,7 @@ services-cut-off = { $count ->
     [one] 1 consumer, no provider
    *[other] { $count } consumers, no provider
   }
-services-taking-calls = { $count ->
+services-serving = { $count ->
     [one] { $count } of { $all } is serving
    *[other] { $count } of { $all } are serving
   }
@@ -187,7 +187,7 @@ services-no-rows = Nothing in this service matches the filter.
 services-instance-up = Serving
 services-instance-starting = Starting
 services-instance-unhealthy = Unhealthy
-services-instance-switched-off = Disabled
+services-instance-disabled = Disabled
 services-instance-drained = Drained
 services-instance-suspect = Missed heartbeats
 services-weight-rule = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by a rule</small>
@@ -198,7 +198,7 @@ services-drain = Drain
 services-undrain = Undrain
 services-set-weight = Set weight
 services-compare = Compare
-services-in-force = { $count } active
+services-active = { $count } active
 services-no-rules = No rules apply to this service.
 services-compare-title = Compare instances
 services-differences = { $count ->

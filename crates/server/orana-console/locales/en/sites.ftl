@@ -36,7 +36,7 @@ sites-error = <b>{ $site }</b> · { $error }
 
 sites-this-site = { $site } <small>this site</small>
 sites-list = List
-sites-taking-calls = { $count ->
+sites-serving = { $count ->
     [one] { $count } is serving
    *[other] { $count } are serving
   }
@@ -81,7 +81,7 @@ message-site-drained = { $count ->
     [one] { $count } local instance is drained.
    *[other] { $count } local instances are drained.
   }
-message-site-switched-off = { $count ->
+message-site-disabled = { $count ->
     [one] { $count } local instance is disabled.
    *[other] { $count } local instances are disabled.
   }
@@ -93,7 +93,7 @@ message-site-starting = { $count ->
     [one] { $count } local instance is not ready yet.
    *[other] { $count } local instances are not ready yet.
   }
-message-site-silent = { $count ->
+message-site-missed-heartbeats = { $count ->
     [one] { $count } local instance is disconnected or missing heartbeats.
    *[other] { $count } local instances are disconnected or missing heartbeats.
   }

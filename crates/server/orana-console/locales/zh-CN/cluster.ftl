@@ -1,7 +1,7 @@
 ## Messages of the API
 
 message-unknown-member = 集群中没有此节点。
-message-silent-member = 此节点没有响应。
+message-unresponsive-member = 此节点没有响应。
 
 ## The verdict
 
@@ -17,8 +17,8 @@ cluster-subtitle-versions = 写入需要 { $count } 个节点。各节点版本�
 
 ## Problems
 
-cluster-notice-no-majority = { $member } 已失去多数派
-cluster-advice-no-majority = 自 { $since } 起，其客户端只能读取，不能写入。请启动缺失的节点，或修复它们之间的网络。
+cluster-notice-no-quorum = { $member } 已失去多数派
+cluster-advice-no-quorum = 自 { $since } 起，其客户端只能读取，不能写入。请启动缺失的节点，或修复它们之间的网络。
 cluster-notice-provisional = { $member } 已失去多数派，已暂存 { $count } 个注册
 cluster-advice-provisional = 自 { $since } 起，该节点将 Nacos、Eureka、HTTP 和 <code>orana://</code> 客户端的临时实例暂存于内存。ZooKeeper 和 <code>dubbo://</code> 客户端无法注册，配置和规则无法变更。请启动缺失的节点，或修复它们之间的网络。
 cluster-notice-unreachable = { $member } 没有响应

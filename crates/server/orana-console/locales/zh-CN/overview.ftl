@@ -43,7 +43,7 @@ problem-cause-error-jump = { $method ->
   }
 problem-verdict-error-jump = { $subject } 有 { $share } 的调用失败。
 problem-action-error-jump = 查看调用
-message-fault-silent = { $address } 已停止续约。
+message-fault-missed-heartbeats = { $address } 已停止续约。
 message-fault-disconnected = { $address } 与注册中心的连接已断开。
 message-fault-reported = { $address } 上报自身不可用。
 message-fault-check = { $address } 未通过健康检查。
@@ -53,9 +53,9 @@ message-fault-check = { $address } 未通过健康检查。
 problem-expired = 注册已过期
 problem-cause-expired = 此主机的 { $count } 个注册因心跳超时而过期，进程可能已崩溃。
 problem-action-expired = 查看主机
-problem-held-back = 已进入自我保护
-problem-cause-held-back = 大量客户端同时心跳超时，其实例暂时保留在列表中。请检查网络。
-problem-action-held-back = 查看主机
+problem-self-preservation = 已进入自我保护
+problem-cause-self-preservation = 大量客户端同时心跳超时，其实例暂时保留在列表中。请检查网络。
+problem-action-self-preservation = 查看主机
 
 ## Problems of rules and configurations
 
@@ -86,10 +86,10 @@ problem-provisional = 失去多数派
 problem-cause-provisional = 响应的节点过少。Nacos、Eureka 和 HTTP 客户端仍可注册，已暂存 { $count } 个注册。ZooKeeper 客户端无法写入，配置无法变更。
 problem-verdict-provisional = 集群失去多数派：注册暂存于内存，其他写入已停止。
 problem-action-provisional = 查看集群
-problem-no-majority = 失去多数派
-problem-cause-no-majority = 响应的节点过少。客户端可以读取，但无法注册或变更。
-problem-verdict-no-majority = 集群失去多数派，写入已停止。
-problem-action-no-majority = 查看集群
+problem-no-quorum = 失去多数派
+problem-cause-no-quorum = 响应的节点过少。客户端可以读取，但无法注册或变更。
+problem-verdict-no-quorum = 集群失去多数派，写入已停止。
+problem-action-no-quorum = 查看集群
 problem-slow-disk = 磁盘缓慢
 problem-cause-slow-disk = 每次刷盘耗时 { $duration }，注册请求需要等待。请为数据目录更换更快的磁盘。
 problem-verdict-slow-disk = { $subject } 的磁盘拖慢了写入。

@@ -93,7 +93,7 @@ rules-state-no-match = 没有已注册的进程读取它
 rules-state-invalid = 其内容有错误
 rules-state-misplaced = 未存放在 dubbo 分组中，Dubbo 不会读取
 rules-leaves-consumers = <span class="level">使 { $count } 个消费者没有提供者</span>
-rules-switched-off = 已关闭
+rules-is-disabled = 已关闭
 rules-registered-by-client = 由客户端以 Dubbo 2.6 的方式注册
 rules-switch-title-on = 开启规则
 rules-switch-title-off = 关闭规则

@@ -47,7 +47,7 @@ pub(super) fn level(event: JournalEvent) -> Level {
         JournalEvent::Registered | JournalEvent::Renewed | JournalEvent::Restored => Level::Ok,
         JournalEvent::Changed | JournalEvent::Removed | JournalEvent::Closed => Level::Idle,
         JournalEvent::Drained => Level::Info,
-        JournalEvent::HeldBack | JournalEvent::Silent | JournalEvent::Disconnected => Level::Warn,
+        JournalEvent::SelfPreservation | JournalEvent::MissedHeartbeats | JournalEvent::Disconnected => Level::Warn,
         JournalEvent::Expired | JournalEvent::Hidden => Level::Down,
     }
 }
@@ -67,7 +67,7 @@ impl TimelineTemplate<'_> {
 
     fn cause(&self, entry: &JournalEntry) -> Sentence {
         match (entry.origin, entry.event) {
-            (EventOrigin::Provisional, JournalEvent::HeldBack) => self.request.say("journal-why-not-heard"),
+            (EventOrigin::Provisional, JournalEvent::SelfPreservation) => self.request.say("journal-why-not-heard"),
             (EventOrigin::OtherSite, JournalEvent::Registered) => self.request.say("journal-why-copy-listed"),
             (EventOrigin::OtherSite, JournalEvent::Removed | JournalEvent::Closed | JournalEvent::Expired) => {
                 self.request.say("journal-why-copy-unlisted")

@@ -103,7 +103,7 @@ impl ClusterMember {
             let refusal = match (check_change(&self.ask_members().await, change), change) {
                 (Err(refusal), _) => refusal.to_string(),
                 // The engine rejects entries until a quorum has answered a new leader.
-                (Ok(()), _) if !self.raft.has_majority() => "the leader has lost quorum; retry the change".to_owned(),
+                (Ok(()), _) if !self.raft.has_quorum() => "the leader has lost quorum; retry the change".to_owned(),
                 // As a voter, it would delay all writes until it has received the data.
                 (Ok(()), ChangeRequest::Promote(added) | ChangeRequest::Replace(_, added))
                     if !self.raft.has_sent_state(added) =>

@@ -28,7 +28,7 @@ const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct RenewalAnswer {
     /// The time since a quorum has last answered the leader; `None` if it has no quorum.
-    pub(super) majority_age: Option<Duration>,
+    pub(super) quorum_age: Option<Duration>,
     /// The reported leases that the leader has ended. A member that receives no log learns it only from here.
     pub(super) ended: Vec<LeaseId>,
     /// Whether the reporting member answers the leader's messages with the log.
@@ -39,16 +39,16 @@ pub(super) struct RenewalAnswer {
 
 /// The time in which each report has found a quorum.
 #[derive(Clone, Copy)]
-pub(super) struct MajorityContact {
+pub(super) struct QuorumContact {
     first: Instant,
     last: Instant,
 }
 
-impl MajorityContact {
+impl QuorumContact {
     /// A report has found a quorum.
-    fn confirmed(previous: Option<MajorityContact>, now: Instant) -> MajorityContact {
+    fn confirmed(previous: Option<QuorumContact>, now: Instant) -> QuorumContact {
         let continued = previous.filter(|previous| previous.is_current(now));
-        MajorityContact {
+        QuorumContact {
             first: continued.map_or(now, |previous| previous.first),
             last: now,
         }
@@ -79,7 +79,7 @@ impl ReplicationState {
             // A failed report is no evidence that the partition has healed.
             Self::Lost => Self::Lost,
             // The grace period starts over once a leader with quorum responds.
-            _ if answer.majority_age.is_none() => Self::Healthy,
+            _ if answer.quorum_age.is_none() => Self::Healthy,
             Self::Healthy => Self::FailingSince(now),
             Self::FailingSince(since) if now - since > MAX_UNREACHED_TIME => Self::Lost,
             Self::FailingSince(_) => self,
@@ -109,7 +109,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             Leadership::Own { .. } => {
                 replication = ReplicationState::Healthy;
                 RenewalAnswer {
-                    majority_age: member.raft.majority_age(),
+                    quorum_age: member.raft.quorum_age(),
                     ended: Vec::new(),
                     receives_log: true,
                     permit: None,
@@ -122,18 +122,18 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
                     () = member.wait_for_other_leader(known) => continue,
                 };
                 replication = replication.after(&answer, now);
-                let is_isolated = answer.majority_age.is_none() || replication == ReplicationState::Lost;
+                let is_isolated = answer.quorum_age.is_none() || replication == ReplicationState::Lost;
                 member.is_leader_isolated.store(is_isolated, Ordering::Relaxed);
                 answer
             }
             Leadership::Unknown => RenewalAnswer::default(),
         };
-        let has_majority = answer.majority_age.is_some() && member.has_majority();
-        contact = has_majority.then(|| MajorityContact::confirmed(contact, now));
-        *member.majority_contact.lock() = contact;
+        let has_quorum = answer.quorum_age.is_some() && member.has_quorum();
+        contact = has_quorum.then(|| QuorumContact::confirmed(contact, now));
+        *member.quorum_contact.lock() = contact;
         // The next report contains the leases of a failed one again. The same leader can return after a time
         // in which this member knew none.
-        if let Some(age) = answer.majority_age {
+        if let Some(age) = answer.quorum_age {
             reported = now;
             // The others can have elected a successor since the leader has last heard from them.
             let confirmed = now.checked_sub(age).unwrap_or(now);
@@ -141,30 +141,30 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             deadlines.withdraw_confirmations(&answer.ended);
             deadlines.confirm_renewals(confirmed, Instant::now());
         }
-        if has_majority {
+        if has_quorum {
             connected_at = now;
-            member.serve_with_majority();
+            member.serve_with_quorum();
         } else {
             if !member.can_others_lead() {
                 others_down_at = now;
             }
-            member.serve_without_majority(connected_at, others_down_at, Instant::now());
+            member.serve_without_quorum(connected_at, others_down_at, Instant::now());
         }
     }
 }
 
 impl ClusterMember {
     /// Whether a quorum has been connected for so long that no member has commands left from an outage.
-    pub(crate) fn has_stable_majority(&self) -> bool {
-        let contact = *self.majority_contact.lock();
+    pub(crate) fn has_stable_quorum(&self) -> bool {
+        let contact = *self.quorum_contact.lock();
         contact.is_some_and(|contact| contact.is_stable(Instant::now()))
     }
 
     /// Tells the leader of the renewals since this time at once. Returns whether a leader with quorum has them.
     pub(crate) async fn report_renewals_since(&self, since: Instant) -> bool {
         match self.raft.leader() {
-            Leadership::Own { .. } => self.raft.has_majority(),
-            Leadership::Other { leader, .. } => self.report_to(leader, since).await.majority_age.is_some(),
+            Leadership::Own { .. } => self.raft.has_quorum(),
+            Leadership::Other { leader, .. } => self.report_to(leader, since).await.quorum_age.is_some(),
             Leadership::Unknown => false,
         }
     }
@@ -181,8 +181,8 @@ impl ClusterMember {
     }
 
     /// Whether the majority has been missing for longer than an election takes.
-    pub(crate) fn has_lost_majority(&self) -> bool {
-        self.refuses_writes.load(Ordering::Relaxed) && !self.has_majority()
+    pub(crate) fn has_lost_quorum(&self) -> bool {
+        self.refuses_writes.load(Ordering::Relaxed) && !self.has_quorum()
     }
 
     /// The time since this member has started, or since its last outage has ended.
@@ -190,9 +190,9 @@ impl ClusterMember {
         self.outage_at.lock().elapsed()
     }
 
-    fn serve_with_majority(&self) {
+    fn serve_with_quorum(&self) {
         let has_refused = self.refuses_writes.swap(false, Ordering::Relaxed);
-        let clients = self.stays.end_diversion();
+        let clients = self.connections.end_shedding();
         if has_refused || clients > 0 {
             tracing::info!(
                 clients,
@@ -204,7 +204,7 @@ impl ClusterMember {
 
     /// If the other members have a leader, it does not receive renewals from here and ends the leases. They had
     /// none at `others_down_at`, so members that return get time for an election before clients are sent to them.
-    fn serve_without_majority(&self, since: Instant, others_down_at: Instant, now: Instant) {
+    fn serve_without_quorum(&self, since: Instant, others_down_at: Instant, now: Instant) {
         let time = now - since;
         if time >= MAX_ELECTION_TIME {
             *self.outage_at.lock() = now;
@@ -218,7 +218,7 @@ impl ClusterMember {
         if !self.can_others_lead() {
             return;
         }
-        let clients = self.stays.divert(since.max(others_down_at), now);
+        let clients = self.connections.shed(since.max(others_down_at), now);
         if clients > 0 {
             tracing::warn!(
                 clients,
@@ -235,7 +235,7 @@ impl ClusterMember {
     }
 
     /// False if too many voters are known to be down for an election.
-    pub(crate) fn can_majority_form(&self) -> bool {
+    pub(crate) fn can_quorum_form(&self) -> bool {
         self.is_majority(|voter| !self.links.is_down(voter))
     }
 
@@ -314,7 +314,7 @@ mod tests {
     fn a_failed_report_does_not_end_a_one_way_partition() {
         let start = Instant::now();
         let response = |receives_log| RenewalAnswer {
-            majority_age: Some(Duration::ZERO),
+            quorum_age: Some(Duration::ZERO),
             ended: Vec::new(),
             receives_log,
             permit: None,
@@ -335,12 +335,12 @@ mod tests {
     }
 
     #[test]
-    fn a_majority_is_stable_after_two_seconds_without_a_pause() {
+    fn a_quorum_is_stable_after_two_seconds_without_a_pause() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut contact = None;
         for (seconds, is_stable) in [(0, false), (1, false), (2, true), (9, false), (10, false), (11, true)] {
-            let confirmed = MajorityContact::confirmed(contact, at(seconds));
+            let confirmed = QuorumContact::confirmed(contact, at(seconds));
             assert_eq!(confirmed.is_stable(at(seconds)), is_stable, "after {seconds} s");
             assert!(!confirmed.is_stable(at(seconds + 2)), "paused after {seconds} s");
             contact = Some(confirmed);

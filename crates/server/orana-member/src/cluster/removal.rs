@@ -82,7 +82,7 @@ impl ClusterMember {
             HandshakeRefusal::LogFormat { readable, .. } if readable == self.links.hello().log_format => 0,
             // The majority was lost for good, and a new cluster was made from the data of `other`. A stranger
             // at a wrong address proves nothing.
-            HandshakeRefusal::Cluster { by, .. } if by == other && !self.has_majority() => u64::MAX,
+            HandshakeRefusal::Cluster { by, .. } if by == other && !self.has_quorum() => u64::MAX,
             _ => return None,
         };
         Some((since, refusal))
@@ -97,7 +97,7 @@ impl ClusterMember {
         for connection in self.links.open_configured().await {
             // The members that a recovery has left behind have no quorum.
             if let Err(refusal @ HandshakeRefusal::Cluster { .. }) = connection.peer().check(&self.hello())
-                && let Ok(answer) = connection.call(method::HAS_MAJORITY, Vec::new(), ANSWER_TIMEOUT).await
+                && let Ok(answer) = connection.call(method::HAS_QUORUM, Vec::new(), ANSWER_TIMEOUT).await
                 && decode(&answer) == Ok(true)
             {
                 return Err(refusal);

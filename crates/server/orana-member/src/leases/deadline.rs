@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{LeaseId, LeaseSilence, State};
+use orana_state::{HeartbeatStatus, LeaseId, State};
 
 use super::LeaseHolder;
 use crate::panic_policy::Mutex;
@@ -18,9 +18,9 @@ pub struct LeaseDeadline {
     pub(super) confirmed_ms: AtomicI64,
     pub(super) period_ms: AtomicU32,
     /// Time without a renewal after which the lease is silent; 0 if it never is.
-    silence_ms: AtomicU32,
+    unhealthy_after_ms: AtomicU32,
     /// Whether the state says that it is.
-    is_silent: AtomicBool,
+    has_missed_heartbeats: AtomicBool,
     /// Whether the state says that the expiry is held back. `renewed_ms` is the start of that time then.
     is_suspect: AtomicBool,
     /// Whether the state says that the client has lost its connection.
@@ -44,8 +44,8 @@ impl LeaseDeadline {
             heard_ms: AtomicI64::new(NEVER_CONFIRMED_MS),
             confirmed_ms: AtomicI64::new(millis(now)),
             period_ms: AtomicU32::new(period_ms),
-            silence_ms: AtomicU32::new(0),
-            is_silent: AtomicBool::new(false),
+            unhealthy_after_ms: AtomicU32::new(0),
+            has_missed_heartbeats: AtomicBool::new(false),
             is_suspect: AtomicBool::new(false),
             is_disconnected: AtomicBool::new(false),
             was_renewed: AtomicBool::new(false),
@@ -108,7 +108,7 @@ impl LeaseDeadline {
         if let Some(lease) = state.lease(id) {
             self.period_ms.store(lease.period_ms, Ordering::Relaxed);
         }
-        self.set_silence(state.silence(id));
+        self.set_heartbeat_status(state.heartbeat_status(id));
         let is_suspect = state.is_suspect(id);
         if is_suspect && !self.is_suspect() {
             self.was_renewed.store(false, Ordering::Relaxed);
@@ -155,28 +155,31 @@ impl LeaseDeadline {
         self.was_renewed.load(Ordering::Relaxed)
     }
 
-    pub(super) fn set_silence(&self, silence: Option<LeaseSilence>) {
-        let after_ms = silence.map_or(0, |silence| silence.after_ms);
-        self.silence_ms.store(after_ms, Ordering::Relaxed);
-        let is_silent = silence.is_some_and(|silence| silence.is_silent);
-        self.is_silent.store(is_silent, Ordering::Relaxed);
+    pub(super) fn set_heartbeat_status(&self, heartbeat_status: Option<HeartbeatStatus>) {
+        let after_ms = heartbeat_status.map_or(0, |heartbeat_status| heartbeat_status.after_ms);
+        self.unhealthy_after_ms.store(after_ms, Ordering::Relaxed);
+        let has_missed_heartbeats =
+            heartbeat_status.is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
+        self.has_missed_heartbeats
+            .store(has_missed_heartbeats, Ordering::Relaxed);
     }
 
     /// The new value, if the state does not know yet whether the lease is silent.
-    pub(super) fn changed_silence(&self, now_ms: i64) -> Option<bool> {
+    pub(super) fn changed_heartbeat_status(&self, now_ms: i64) -> Option<bool> {
         if self.is_under_suspicion() {
             return self.was_renewed().then_some(false);
         }
-        let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
-        let is_silent = silence_ms > 0 && self.renewed_ms.load(Ordering::Relaxed) + silence_ms <= now_ms;
-        (is_silent != self.is_silent.load(Ordering::Relaxed)).then_some(is_silent)
+        let unhealthy_after_ms = i64::from(self.unhealthy_after_ms.load(Ordering::Relaxed));
+        let has_missed_heartbeats =
+            unhealthy_after_ms > 0 && self.renewed_ms.load(Ordering::Relaxed) + unhealthy_after_ms <= now_ms;
+        (has_missed_heartbeats != self.has_missed_heartbeats.load(Ordering::Relaxed)).then_some(has_missed_heartbeats)
     }
 
     /// Gives the lease its full period. A silent one stays silent until its client renews it.
     pub(super) fn restart(&self, now: Instant) {
-        if self.is_silent.load(Ordering::Relaxed) {
-            let silence_ms = i64::from(self.silence_ms.load(Ordering::Relaxed));
-            let renewed_ms = millis(now) - silence_ms;
+        if self.has_missed_heartbeats.load(Ordering::Relaxed) {
+            let unhealthy_after_ms = i64::from(self.unhealthy_after_ms.load(Ordering::Relaxed));
+            let renewed_ms = millis(now) - unhealthy_after_ms;
             self.renewed_ms.fetch_max(renewed_ms, Ordering::Relaxed);
         } else {
             self.postpone(now)

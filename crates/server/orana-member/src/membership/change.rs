@@ -65,29 +65,29 @@ pub enum ChangeRefusal {
     CannotLead(MemberId),
     /// Too few voters are reachable to confirm the change.
     #[error(
-        "only {reachable} of {voters} voters are reachable, and a change needs {majority}; first start the members that \
+        "only {reachable} of {voters} voters are reachable, and a change needs {quorum}; first start the members that \
          are not reachable"
     )]
-    NoMajority {
+    NoQuorum {
         /// Reachable voters.
         reachable: usize,
         /// All voters.
         voters: usize,
         /// The required number.
-        majority: usize,
+        quorum: usize,
     },
     /// After the change, too few voters would be reachable.
     #[error(
-        "after this change only {reachable} of {voters} voters would be reachable, and writes need {majority}; first \
+        "after this change only {reachable} of {voters} voters would be reachable, and writes need {quorum}; first \
          start or remove the members that are not reachable"
     )]
-    MajorityLost {
+    QuorumLost {
         /// Reachable voters after the change.
         reachable: usize,
         /// Voters after the change.
         voters: usize,
         /// The required number.
-        majority: usize,
+        quorum: usize,
     },
     /// The member that should take the place of another one does not answer.
     #[error("the replacement {0} is not reachable; specify the old member first, and then its running replacement")]
@@ -145,23 +145,23 @@ pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(
         let voters = voters.count();
         (voters, reachable, voters / 2 + 1)
     };
-    let (voters, reachable, majority) = count(&|member| member.role != MemberRole::Learner);
-    if reachable < majority {
-        return Err(ChangeRefusal::NoMajority {
+    let (voters, reachable, quorum) = count(&|member| member.role != MemberRole::Learner);
+    if reachable < quorum {
+        return Err(ChangeRefusal::NoQuorum {
             reachable,
             voters,
-            majority,
+            quorum,
         });
     }
-    let (voters, reachable, majority) = count(&|member| {
+    let (voters, reachable, quorum) = count(&|member| {
         Some(member.member) != removed && (member.role != MemberRole::Learner || Some(member.member) == added)
     });
     match removed {
         Some(removed) if voters == 0 => Err(ChangeRefusal::LastVoter(removed)),
-        _ if reachable < majority => Err(ChangeRefusal::MajorityLost {
+        _ if reachable < quorum => Err(ChangeRefusal::QuorumLost {
             reachable,
             voters,
-            majority,
+            quorum,
         }),
         _ => Ok(()),
     }
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_would_cost_the_majority_is_refused() {
+    fn a_change_that_would_cost_the_quorum_is_refused() {
         use ChangeRequest::{Promote, Remove, Replace};
         use MemberRole::{Follower, Leader, Learner};
         let members = [
@@ -201,7 +201,7 @@ mod tests {
         assert_eq!(check(Promote(MemberId(4))), Ok(()));
         assert!(matches!(
             check(Promote(MemberId(5))),
-            Err(ChangeRefusal::MajorityLost { .. })
+            Err(ChangeRefusal::QuorumLost { .. })
         ));
         assert_eq!(check(Remove(MemberId(9))), Err(ChangeRefusal::Unknown(MemberId(9))));
     }
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_needs_a_majority_of_the_present_voters() {
+    fn a_change_needs_a_quorum_of_the_present_voters() {
         let members = [
             member(1, MemberRole::Leader, true),
             member(2, MemberRole::Follower, false),

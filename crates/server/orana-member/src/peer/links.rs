@@ -27,7 +27,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Interval at which a connection is tested.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// Time without a response after which a connection is replaced.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
+const MAX_IDLE_TIME: Duration = Duration::from_secs(5);
 
 /// The purposes for which a connection is always open.
 const PERMANENT: [ConnectionPurpose; 2] = [ConnectionPurpose::Control, ConnectionPurpose::Log];
@@ -262,7 +262,7 @@ async fn renew_handshakes(connection: &PeerConnection, mut hello: watch::Receive
         // Usually the time passes without a change.
         let _ = tokio::time::timeout(PROBE_INTERVAL, hello.changed()).await;
         let current = hello.borrow_and_update().clone();
-        if let Err(PeerError::TimedOut(_)) = connection.renew_hello(&current, MAX_SILENCE).await {
+        if let Err(PeerError::TimedOut(_)) = connection.renew_hello(&current, MAX_IDLE_TIME).await {
             return;
         }
     }
@@ -289,7 +289,7 @@ async fn keep_connected(
                 let end = tokio::select! {
                     end = connection.ended() => end,
                     () = renew_handshakes(&connection, hello) => {
-                        ConnectionEnd::Broken(format!("no response for {MAX_SILENCE:?}"))
+                        ConnectionEnd::Broken(format!("no response for {MAX_IDLE_TIME:?}"))
                     }
                 };
                 if purpose == ConnectionPurpose::Control {

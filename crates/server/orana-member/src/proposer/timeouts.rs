@@ -60,16 +60,16 @@ impl Proposer {
         let mut queue = self.queue.lock();
         queue.timed_out_callers.remove_dropped();
         let undecided = self.time_out_batches(&mut queue, cutoff, now);
-        let rejected = take_overdue_commands(&mut queue, cutoff);
+        let rejected = take_late_commands(&mut queue, cutoff);
         drop(queue);
         let reason = "no quorum confirmed the write in time; it may or may not take effect, and will not be resent";
         fail_completions(undecided, &MemberError::OutcomeUnknown(reason.to_owned()));
-        self.fail_pending(rejected, &MemberError::NoMajority);
+        self.fail_pending(rejected, &MemberError::NoQuorum);
     }
 
     /// If one batch is overdue, all batches time out together: the later ones can hold commands of the same callers.
     fn time_out_batches(&self, queue: &mut ProposalQueue, cutoff: Instant, now: Instant) -> Vec<PendingCompletion> {
-        if !self.replica.has_overdue_batch(cutoff) {
+        if !self.replica.has_late_batch(cutoff) {
             queue.permits.resume();
             return Vec::new();
         }
@@ -105,7 +105,7 @@ impl Proposer {
 }
 
 /// Removes the queued commands that are overdue, and those that follow a failed command of the same caller.
-fn take_overdue_commands(queue: &mut ProposalQueue, cutoff: Instant) -> Vec<PendingCommand> {
+fn take_late_commands(queue: &mut ProposalQueue, cutoff: Instant) -> Vec<PendingCommand> {
     let mut failed_callers = HashSet::new();
     let must_fail = |command: &mut PendingCommand| {
         if !command.waiter.can_time_out() {
@@ -175,7 +175,7 @@ mod tests {
         let (session, other) = (Arc::new(Connection::default()), Arc::new(Connection::default()));
         let write = |caller: &Arc<Connection>, tag| proposer.submit(Command::of_server(WRITE), 1, caller.clone(), tag);
         write(&session, 1);
-        let overdue = proposer.next_batch(&mut 0).expect("a batch").batch;
+        let late = proposer.next_batch(&mut 0).expect("a batch").batch;
         std::thread::sleep(Duration::from_millis(1));
         let cutoff = Instant::now();
         write(&session, 2);
@@ -188,7 +188,7 @@ mod tests {
 
         assert_eq!(*session.undecided.lock(), [1, 2]);
         assert_eq!(*session.rejected.lock(), [3, 4]);
-        assert_eq!(resent(&proposer, overdue), [NO_OP]);
+        assert_eq!(resent(&proposer, late), [NO_OP]);
         assert_eq!(resent(&proposer, recent), [NO_OP]);
         let of_other = proposer.next_batch(&mut 2).expect("a batch").batch;
         assert_eq!(resent(&proposer, of_other), [WRITE]);

@@ -29,7 +29,7 @@ const MAX_SUBJECTS: usize = 2000;
 /// The shortest time between two requests for all changes of a member.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest time for which a merge waits for members that the leader reaches, and that do not answer.
-const MAX_TESTIMONY_WAIT: Duration = Duration::from_secs(1);
+const MAX_CLUSTER_VIEW_WAIT: Duration = Duration::from_secs(1);
 /// The longest time for which a starting member waits until the others have merged.
 const MAX_MERGE_WAIT: Duration = Duration::from_secs(3);
 
@@ -37,7 +37,7 @@ const MAX_MERGE_WAIT: Duration = Duration::from_secs(3);
 enum Question {
     /// Answered with an optional [`Update`].
     Changes(Cursor),
-    /// Answered with a [`Statement`].
+    /// Answered with a [`MemberView`].
     Actions {
         subjects: Vec<Subject>,
         leases: Vec<LeaseId>,
@@ -65,29 +65,29 @@ pub(super) struct Update {
 
 /// What one member knows.
 #[derive(Serialize, Deserialize)]
-struct Statement {
+struct MemberView {
     /// For each subject of the question.
     actions: Vec<Option<ClientAction>>,
     /// The leases of the question whose clients it has heard within their periods.
     heard: Vec<LeaseId>,
     /// Zero if it has no quorum.
-    majority_for: Duration,
+    quorum_for: Duration,
     /// If it leads: the members that it reaches.
     reached: Option<Vec<MemberId>>,
 }
 
 /// What this member knows, and all others that have answered.
 #[derive(Default)]
-pub(super) struct Testimony {
+pub(super) struct ClusterView {
     actions: BTreeMap<Subject, ClientAction>,
     pub(super) heard: BTreeSet<LeaseId>,
     /// The longest time for which one of them has had quorum.
-    pub(super) majority_for: Duration,
+    pub(super) quorum_for: Duration,
     witnesses: BTreeSet<MemberId>,
     reached: Option<Vec<MemberId>>,
 }
 
-impl Testimony {
+impl ClusterView {
     pub(super) fn last_action(&self, subject: &Subject) -> Option<ClientAction> {
         self.actions.get(subject).copied()
     }
@@ -98,14 +98,14 @@ impl Testimony {
         reached.is_some_and(|reached| reached.iter().all(|member| self.witnesses.contains(member)))
     }
 
-    fn add(&mut self, subjects: &[Subject], statement: Statement) {
+    fn add(&mut self, subjects: &[Subject], statement: MemberView) {
         for (subject, action) in subjects.iter().zip(statement.actions) {
             if let Some(action) = action.filter(|action| Some(*action) > self.last_action(subject)) {
                 self.actions.insert(subject.clone(), action);
             }
         }
         self.heard.extend(statement.heard);
-        self.majority_for = self.majority_for.max(statement.majority_for);
+        self.quorum_for = self.quorum_for.max(statement.quorum_for);
         self.reached = statement.reached.or(self.reached.take());
     }
 }
@@ -194,19 +194,19 @@ impl MemberQueryHandler for LocalMember {
 }
 
 impl LocalMember {
-    fn statement(&self, subjects: &[Subject], mut leases: Vec<LeaseId>) -> Statement {
+    fn statement(&self, subjects: &[Subject], mut leases: Vec<LeaseId>) -> MemberView {
         let replicated = self.replica.state.read().clone();
         leases.retain(|lease| self.has_heard(*lease, &replicated));
         let members = self.raft.members().into_iter().map(|(report, _)| report);
         let reached = members.filter(|report| report.is_reachable).map(|report| report.member);
-        let has_majority = self.cluster.has_majority() && !self.provisional.has_overlay();
-        Statement {
+        let has_quorum = self.cluster.has_quorum() && !self.provisional.has_overlay();
+        MemberView {
             actions: subjects
                 .iter()
                 .map(|subject| self.replica.recent_actions.last(subject))
                 .collect(),
             heard: leases,
-            majority_for: if has_majority {
+            quorum_for: if has_quorum {
                 self.cluster.connected_for()
             } else {
                 Duration::ZERO
@@ -275,36 +275,40 @@ async fn follow_member(member: &LocalMember, other: MemberId) {
 }
 
 /// Asks the other members. This one may have got a snapshot in place of the commands.
-pub(super) async fn collect_testimony(member: &LocalMember, subjects: &[Subject], leases: &[LeaseId]) -> Testimony {
+pub(super) async fn collect_cluster_view(
+    member: &LocalMember,
+    subjects: &[Subject],
+    leases: &[LeaseId],
+) -> ClusterView {
     let started = Instant::now();
-    let mut testimony = Testimony::default();
+    let mut cluster_view = ClusterView::default();
     // A member that has just returned can be in the majority before it answers questions.
-    while started.elapsed() < MAX_TESTIMONY_WAIT {
+    while started.elapsed() < MAX_CLUSTER_VIEW_WAIT {
         let mut questions = FuturesUnordered::new();
         for other in member.cluster.other_members() {
-            if !testimony.witnesses.contains(&other) {
+            if !cluster_view.witnesses.contains(&other) {
                 questions.push(async move { (other, question_member(member, other, subjects, leases).await) });
             }
         }
         let own = block_in_place(|| member.statement(subjects, leases.to_vec()));
-        testimony.add(subjects, own);
-        testimony.witnesses.insert(member.raft.status().member);
+        cluster_view.add(subjects, own);
+        cluster_view.witnesses.insert(member.raft.status().member);
         // A member that the leader does not reach may never answer.
-        while !testimony.is_complete()
+        while !cluster_view.is_complete()
             && let Some((other, statements)) = questions.next().await
         {
             let Some(statements) = statements else { continue };
-            testimony.witnesses.insert(other);
+            cluster_view.witnesses.insert(other);
             for (subjects, statement) in statements {
-                testimony.add(subjects, statement);
+                cluster_view.add(subjects, statement);
             }
         }
-        if testimony.is_complete() {
+        if cluster_view.is_complete() {
             break;
         }
         tokio::time::sleep(TICK).await;
     }
-    testimony
+    cluster_view
 }
 
 /// The statements of a member with their subjects. `None` if it has left a question unanswered.
@@ -313,7 +317,7 @@ async fn question_member<'s>(
     other: MemberId,
     subjects: &'s [Subject],
     leases: &[LeaseId],
-) -> Option<Vec<(&'s [Subject], Statement)>> {
+) -> Option<Vec<(&'s [Subject], MemberView)>> {
     let mut statements = Vec::new();
     let mut leases = leases.to_vec();
     let without_subjects = subjects.is_empty().then_some(subjects);
@@ -332,7 +336,7 @@ async fn question_member<'s>(
 pub(crate) async fn wait_for_merges(member: &LocalMember) {
     let wait_for = async |other: MemberId| {
         while member.provisional.mode() == WriteMode::Replicated
-            && member.cluster.has_majority()
+            && member.cluster.has_quorum()
             && member.ask(other, &Question::HasOverlay).await == Some(true)
         {
             tokio::time::sleep(TICK).await;
@@ -350,18 +354,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_testimony_needs_the_leader_and_each_member_that_it_reaches() {
+    fn a_cluster_view_needs_the_leader_and_each_member_that_it_reaches() {
         for (reached, witnesses, is_complete) in [
             (None, &[1, 2][..], false),
             (Some(&[1, 2, 3][..]), &[1, 2], false),
             (Some(&[1, 2]), &[1, 2], true),
         ] {
-            let testimony = Testimony {
+            let cluster_view = ClusterView {
                 reached: reached.map(|reached| reached.iter().copied().map(MemberId).collect()),
                 witnesses: witnesses.iter().copied().map(MemberId).collect(),
-                ..Testimony::default()
+                ..ClusterView::default()
             };
-            assert_eq!(testimony.is_complete(), is_complete, "{reached:?}, {witnesses:?}");
+            assert_eq!(cluster_view.is_complete(), is_complete, "{reached:?}, {witnesses:?}");
         }
     }
 }

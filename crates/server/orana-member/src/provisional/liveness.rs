@@ -19,7 +19,7 @@ const UNKNOWN_SUBJECT_MS: i64 = 600_000;
 
 /// What a review depends on, besides the overlay.
 #[derive(Clone, Copy)]
-pub(super) struct ReviewSituation {
+pub(super) struct ReviewContext {
     /// Milliseconds since 1970.
     pub(super) now: i64,
     pub(super) others_may_lead: bool,
@@ -35,7 +35,7 @@ pub(super) struct SuspectOrder {
 
 enum LeaseVerdict {
     /// Its client has missed its beats.
-    Silent,
+    MissedHeartbeats,
     Expired,
     Suspect,
 }
@@ -56,22 +56,22 @@ impl Overlay {
     }
 
     /// The leases for [`Overlay::review`]. Visits all leases.
-    pub(super) fn overdue_leases(&self, situation: ReviewSituation) -> Vec<LeaseId> {
+    pub(super) fn late_leases(&self, situation: ReviewContext) -> Vec<LeaseId> {
         let leases = self.state.leases().map(|(id, _)| id);
         leases.filter(|id| self.judge(*id, situation).is_some()).collect()
     }
 
     /// Ends these leases or puts them under suspicion, unless their clients have been heard in the meantime.
-    pub(super) fn review(&mut self, leases: &[LeaseId], situation: ReviewSituation, observers: &Observers) {
+    pub(super) fn review(&mut self, leases: &[LeaseId], situation: ReviewContext, observers: &Observers) {
         let now = situation.now;
         for &lease in leases {
             match self.judge(lease, situation) {
-                Some(LeaseVerdict::Silent) => self.report_silence(lease, true, now, observers),
-                Some(LeaseVerdict::Suspect) => self.order(CommandAction::HoldBack { lease, term: 0 }, now, observers),
+                Some(LeaseVerdict::MissedHeartbeats) => self.report_heartbeat_status(lease, true, now, observers),
+                Some(LeaseVerdict::Suspect) => self.order(CommandAction::Preserve { lease, term: 0 }, now, observers),
                 Some(LeaseVerdict::Expired) => {
                     self.order(CommandAction::Expire { lease, term: 0 }, now, observers);
                     if self.base.lease(lease).is_some() {
-                        self.lapsed.insert(lease);
+                        self.expired.insert(lease);
                     }
                 }
                 None => {}
@@ -85,14 +85,15 @@ impl Overlay {
         (self.judged.replace(zxid) != Some(zxid)).then(|| self.state.clone())
     }
 
-    fn judge(&self, lease: LeaseId, situation: ReviewSituation) -> Option<LeaseVerdict> {
+    fn judge(&self, lease: LeaseId, situation: ReviewContext) -> Option<LeaseVerdict> {
         let period_ms = i64::from(self.state.lease(lease)?.period_ms);
         let renewed_at = self.renewed_at(lease);
         let quiet_ms = situation.now - renewed_at.unwrap_or(self.based_at).max(self.resumed_at);
         if quiet_ms < period_ms {
-            let silence = self.state.silence(lease).filter(|_| renewed_at.is_some())?;
-            let has_fallen_silent = !silence.is_silent && quiet_ms >= i64::from(silence.after_ms);
-            return has_fallen_silent.then_some(LeaseVerdict::Silent);
+            let heartbeat_status = self.state.heartbeat_status(lease).filter(|_| renewed_at.is_some())?;
+            let has_stopped_renewing =
+                !heartbeat_status.has_missed_heartbeats && quiet_ms >= i64::from(heartbeat_status.after_ms);
+            return has_stopped_renewing.then_some(LeaseVerdict::MissedHeartbeats);
         }
         if self.state.is_suspect(lease) {
             return None;
@@ -102,8 +103,8 @@ impl Overlay {
         if renewed_at.is_some() && (!situation.others_may_lead || is_provisional()) {
             return Some(LeaseVerdict::Expired);
         }
-        let is_overdue = situation.now - self.based_at >= period_ms;
-        (is_overdue && self.state.has_listed_providers(lease)).then_some(LeaseVerdict::Suspect)
+        let is_late = situation.now - self.based_at >= period_ms;
+        (is_late && self.state.has_listed_providers(lease)).then_some(LeaseVerdict::Suspect)
     }
 
     /// Skips the leases whose clients have been heard in the meantime.
@@ -115,8 +116,8 @@ impl Overlay {
             }
             if order.is_shown_again {
                 // Only the end of a suspicion shows hidden registrations.
-                self.report_silence(lease, false, now, observers);
-                self.order(CommandAction::HoldBack { lease, term: 0 }, now, observers);
+                self.report_heartbeat_status(lease, false, now, observers);
+                self.order(CommandAction::Preserve { lease, term: 0 }, now, observers);
             }
             if !order.hidden_from.is_empty() {
                 let directories = order.hidden_from.clone();

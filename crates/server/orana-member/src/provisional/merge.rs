@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State};
 
-use super::exchange::{self, Testimony};
+use super::exchange::{self, ClusterView};
 use super::overlay::{Overlay, Subject};
 use super::plan::{MergeStep, StepKind, repeated_ending, retirement};
 use super::{TICK, WriteMode};
@@ -58,7 +58,7 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
     let result = tokio::select! {
         biased;
         result = merge.write_all() => result,
-        () = wait_for_lost_majority(member) => Err(MemberError::NoMajority),
+        () = wait_for_lost_quorum(member) => Err(MemberError::NoQuorum),
     };
     registry.merged_commands.fetch_add(merge.applied, Ordering::Relaxed);
     if let Err(error) = result {
@@ -76,8 +76,8 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
     true
 }
 
-async fn wait_for_lost_majority(member: &LocalMember) {
-    while member.cluster.has_majority() {
+async fn wait_for_lost_quorum(member: &LocalMember) {
+    while member.cluster.has_quorum() {
         tokio::time::sleep(TICK).await;
     }
 }
@@ -93,7 +93,7 @@ impl Merge<'_> {
         let silent = self
             .member
             .provisional
-            .read(|overlay| overlay.silent_leases(&replicated));
+            .read(|overlay| overlay.unresponsive_leases(&replicated));
         let mut silent = silent.unwrap_or_default();
         for _ in 0..MAX_ROUNDS {
             if !self.write_round(std::mem::take(&mut silent)).await? {
@@ -122,7 +122,7 @@ impl Merge<'_> {
         if self.member.cluster.report_renewals_since(since).await {
             Ok(living)
         } else {
-            Err(MemberError::NoMajority)
+            Err(MemberError::NoQuorum)
         }
     }
 
@@ -145,10 +145,13 @@ impl Merge<'_> {
         let started = Instant::now();
         loop {
             let state = self.member.replica.state.read().clone();
-            let is_doubted = |lease: &LeaseId| {
-                state.suspicion(*lease).is_some() || state.silence(*lease).is_some_and(|silence| silence.is_silent)
+            let is_unconfirmed = |lease: &LeaseId| {
+                state.suspicion(*lease).is_some()
+                    || state
+                        .heartbeat_status(*lease)
+                        .is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats)
             };
-            if !living.iter().any(is_doubted) || started.elapsed() > MAX_LISTING_WAIT {
+            if !living.iter().any(is_unconfirmed) || started.elapsed() > MAX_LISTING_WAIT {
                 return Ok(());
             }
             self.report_living().await?;
@@ -165,17 +168,17 @@ impl Merge<'_> {
         }
         self.propose_all(endings).await?;
         let subjects: Vec<Subject> = steps.iter().map(|step| step.subject.clone()).collect();
-        let testimony = exchange::collect_testimony(self.member, &subjects, &silent).await;
+        let cluster_view = exchange::collect_cluster_view(self.member, &subjects, &silent).await;
         steps.retain(|step| {
             let own = self.member.replica.recent_actions.last(&step.subject);
-            let is_superseded = step.is_superseded(own.max(testimony.last_action(&step.subject)));
+            let is_superseded = step.is_superseded(own.max(cluster_view.last_action(&step.subject)));
             if is_superseded {
                 self.settled.insert(step.subject.clone());
             }
             !is_superseded
         });
         self.write_steps(steps).await?;
-        self.retire(&silent, &testimony).await?;
+        self.retire(&silent, &cluster_view).await?;
         Ok(true)
     }
 
@@ -240,12 +243,12 @@ impl Merge<'_> {
     }
 
     /// Keeps instances out of the lists that have renewed nowhere.
-    async fn retire(&self, silent: &[LeaseId], testimony: &Testimony) -> Result<(), MemberError> {
-        if !testimony.is_complete() || testimony.majority_for > MAX_COMMON_RETURN {
+    async fn retire(&self, silent: &[LeaseId], cluster_view: &ClusterView) -> Result<(), MemberError> {
+        if !cluster_view.is_complete() || cluster_view.quorum_for > MAX_COMMON_RETURN {
             return Ok(());
         }
         let replicated = self.member.replica.state.read().clone();
-        let unheard = silent.iter().filter(|lease| !testimony.heard.contains(lease));
+        let unheard = silent.iter().filter(|lease| !cluster_view.heard.contains(lease));
         let commands = unheard.flat_map(|lease| retirement(*lease, &replicated)).collect();
         self.propose_all(commands).await.map(drop)
     }

@@ -27,7 +27,7 @@ use orana_state::{LeaseId, Zxid};
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
-use self::liveness::{ReviewSituation, suspect_orders};
+use self::liveness::{ReviewContext, suspect_orders};
 use self::overlay::{Observers, Overlay};
 use crate::blocking::block_in_place;
 use crate::clock::unix_ms;
@@ -146,7 +146,7 @@ async fn follow_outage(member: &Arc<LocalMember>) {
     while member.cluster.removal().is_none() && Arc::strong_count(member) > 1 {
         let now = Instant::now();
         member.collect_renewals(std::mem::replace(&mut collected_at, now), now);
-        if member.cluster.has_majority() {
+        if member.cluster.has_quorum() {
             if merge::run(member, unix_ms()).await {
                 break;
             }
@@ -179,10 +179,10 @@ impl LocalMember {
             return true;
         }
         let cluster = &self.cluster;
-        if cluster.has_majority() || !self.may_have_overlay() || cluster.removal().is_some() {
+        if cluster.has_quorum() || !self.may_have_overlay() || cluster.removal().is_some() {
             return false;
         }
-        if !cluster.has_lost_majority() && cluster.can_majority_form() {
+        if !cluster.has_lost_quorum() && cluster.can_quorum_form() {
             return false;
         }
         let base = self.replica.state.read_recursive().clone();
@@ -252,7 +252,7 @@ impl LocalMember {
     /// The searches take long with many leases, so readers of the fork wait only for their results.
     fn review_overlay(&self) {
         let registry = &self.provisional;
-        let situation = ReviewSituation {
+        let situation = ReviewContext {
             now: unix_ms(),
             others_may_lead: self.cluster.can_others_lead(),
         };
@@ -264,8 +264,8 @@ impl LocalMember {
                 }
             }
         });
-        let overdue = registry.read(|overlay| overlay.overdue_leases(situation));
-        for leases in overdue.unwrap_or_default().chunks(REVIEW_SLICE) {
+        let late = registry.read(|overlay| overlay.late_leases(situation));
+        for leases in late.unwrap_or_default().chunks(REVIEW_SLICE) {
             self.change_overlay(|overlay, observers| overlay.review(leases, situation, observers));
         }
         let Some(fork) = self.change_overlay(|overlay, _| overlay.take_unjudged()).flatten() else {
@@ -289,8 +289,8 @@ impl LocalMember {
         let now_ms = unix_ms();
         self.change_overlay(|overlay, observers| {
             overlay.note_awake(now_ms);
-            for (lease, silence) in heard {
-                overlay.renew(lease, now_ms - silence.as_millis() as i64, observers);
+            for (lease, heartbeat_status) in heard {
+                overlay.renew(lease, now_ms - heartbeat_status.as_millis() as i64, observers);
             }
         });
     }

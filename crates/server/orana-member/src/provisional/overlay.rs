@@ -52,7 +52,7 @@ pub(super) struct Overlay {
     /// Those of them whose deadlines are not marked yet.
     pub(super) newly_retained: Vec<LeaseId>,
     /// The leases of `base` that have expired in the fork.
-    pub(super) lapsed: BTreeSet<LeaseId>,
+    pub(super) expired: BTreeSet<LeaseId>,
     /// Differs from that of any other overlay.
     pub(super) id: Zxid,
     pub(super) last_number: u64,
@@ -72,7 +72,7 @@ impl Subject {
     /// `None` if the command is about something else than registrations and their leases.
     pub(super) fn of(action: &CommandAction) -> Option<Subject> {
         match action {
-            CommandAction::GrantDrawn { lease, .. } | CommandAction::Revoke(lease) => Some(Subject::Lease(*lease)),
+            CommandAction::GrantWithId { lease, .. } | CommandAction::Revoke(lease) => Some(Subject::Lease(*lease)),
             CommandAction::Register(registration) => Subject::of_key(&registration.key),
             CommandAction::Deregister { key, .. } => Subject::of_key(key),
             _ => None,
@@ -149,7 +149,7 @@ impl Overlay {
             renewals: BTreeMap::new(),
             retained: BTreeSet::new(),
             newly_retained: Vec::new(),
-            lapsed: BTreeSet::new(),
+            expired: BTreeSet::new(),
             id,
             last_number: 0,
             change_bytes: 0,
@@ -185,15 +185,15 @@ impl Overlay {
     /// Applies the command of a client of this member, which [`Overlay::accepts`]. It may have waited for a quorum
     /// since its [`Command::client_time`].
     pub(super) fn write(&mut self, command: &Command, now: i64, observers: &Observers) -> CommandOutcome {
-        let heard_at = command.client_time().unwrap_or(now);
+        let last_contact_at = command.client_time().unwrap_or(now);
         let previous = Subject::of(&command.action).and_then(|subject| self.changed_at(&subject));
-        if previous.is_some_and(|previous| heard_at < previous && previous < now) {
+        if previous.is_some_and(|previous| last_contact_at < previous && previous < now) {
             // A later command of the client has overtaken this one, and has replaced its effect.
             return self.state.clone().apply_command(command, &mut Vec::new());
         }
         let change = Change {
             // The clock of the member that has got the previous command may be ahead.
-            at: previous.map_or(heard_at, |previous| heard_at.max(previous + 1)),
+            at: previous.map_or(last_contact_at, |previous| last_contact_at.max(previous + 1)),
             command: command.clone(),
         };
         self.apply(change, observers)
@@ -229,9 +229,12 @@ impl Overlay {
         }
         let renewal = self.number(at);
         self.renewals.insert(lease, renewal);
-        let is_silent = self.state.silence(lease).is_some_and(|silence| silence.is_silent);
-        if is_silent || self.state.suspicion(lease).is_some() {
-            self.report_silence(lease, false, at, observers);
+        let has_missed_heartbeats = self
+            .state
+            .heartbeat_status(lease)
+            .is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
+        if has_missed_heartbeats || self.state.suspicion(lease).is_some() {
+            self.report_heartbeat_status(lease, false, at, observers);
         }
         true
     }
@@ -270,10 +273,16 @@ impl Overlay {
         ended.collect()
     }
 
-    pub(super) fn report_silence(&mut self, lease: LeaseId, is_silent: bool, now: i64, observers: &Observers) {
-        let action = CommandAction::ReportSilence {
+    pub(super) fn report_heartbeat_status(
+        &mut self,
+        lease: LeaseId,
+        has_missed_heartbeats: bool,
+        now: i64,
+        observers: &Observers,
+    ) {
+        let action = CommandAction::ReportHeartbeatStatus {
             lease,
-            is_silent,
+            has_missed_heartbeats,
             term: 0,
         };
         self.execute(&Command::of_server(action), now, observers);

@@ -104,19 +104,23 @@ impl Overlay {
 
     /// The ids that the living leases have in another state. Those whose clients have missed their beats are left out.
     pub(super) fn healthy_leases_in(&self, replicated: &State, now: i64) -> Vec<LeaseId> {
-        let is_silent = |lease| self.state.silence(lease).is_some_and(|silence| silence.is_silent);
-        let healthy = self.living_leases(now).filter(|lease| !is_silent(*lease));
+        let has_missed_heartbeats = |lease| {
+            self.state
+                .heartbeat_status(lease)
+                .is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats)
+        };
+        let healthy = self.living_leases(now).filter(|lease| !has_missed_heartbeats(*lease));
         let stored = healthy.filter_map(|lease| Subject::renewed_by(&self.state, lease).lease_in(replicated));
         stored.collect()
     }
 
     /// The leases of the replicated state whose instances have left the lists of the fork for lack of renewals.
-    pub(super) fn silent_leases(&self, replicated: &State) -> Vec<LeaseId> {
+    pub(super) fn unresponsive_leases(&self, replicated: &State) -> Vec<LeaseId> {
         let hidden = self
             .state
             .suspects()
             .filter(|lease| !self.state.has_listed_providers(*lease));
-        let mut silent: BTreeSet<LeaseId> = hidden.chain(self.lapsed.iter().copied()).collect();
+        let mut silent: BTreeSet<LeaseId> = hidden.chain(self.expired.iter().copied()).collect();
         // A command from the first moment of the outage can be in the log, too.
         for (subject, change) in &self.changes {
             if !is_ending(&change.entry.command.action) && subject.lease_in(&self.state).is_none() {
@@ -146,7 +150,7 @@ impl Overlay {
             let last = actions.last(&Subject::renewed_by(&base, *lease));
             base.lease(*lease).is_some() && last.is_none_or(|last| last.zxid <= self.base.zxid())
         };
-        self.lapsed.retain(is_unchanged);
+        self.expired.retain(is_unchanged);
         let suspects = self.state.suspects().filter(is_unchanged);
         let suspects: Vec<_> = suspects.map(|id| (id, self.state.listed_directories(id))).collect();
         let mut fork = base.fork(self.state.zxid());
@@ -162,8 +166,8 @@ impl Overlay {
         let renewals = renewals.into_iter();
         let renewals = renewals.filter_map(|(subject, renewal)| Some((subject.lease_in(&self.state)?, renewal)));
         self.renewals = BTreeMap::from_iter(renewals);
-        self.lapsed.retain(|lease| !self.renewals.contains_key(lease));
-        for lease in self.lapsed.clone() {
+        self.expired.retain(|lease| !self.renewals.contains_key(lease));
+        for lease in self.expired.clone() {
             self.order(CommandAction::Expire { lease, term: 0 }, now, &[]);
         }
         for (lease, listed) in suspects {
@@ -173,12 +177,12 @@ impl Overlay {
                 .difference(&listed)
                 .cloned()
                 .collect();
-            self.order(CommandAction::HoldBack { lease, term: 0 }, now, &[]);
+            self.order(CommandAction::Preserve { lease, term: 0 }, now, &[]);
             self.order(CommandAction::Hide { lease, directories }, now, &[]);
         }
         // The majority does not hear these clients, and may have put them under suspicion.
         for lease in self.living_leases(now).collect::<Vec<_>>() {
-            self.report_silence(lease, false, now, &[]);
+            self.report_heartbeat_status(lease, false, now, &[]);
         }
     }
 
@@ -191,10 +195,10 @@ impl Overlay {
         let keys = self.state.registration_keys(id, None);
         let period_ms = lease.period_ms;
         let secret = lease.secret;
-        let owner = match self.state.silence(id) {
+        let owner = match self.state.heartbeat_status(id) {
             _ if self.is_shared(id) => RegistrationOwner::Lease(id),
-            Some(silence) => RegistrationOwner::BeatLease {
-                silence_ms: silence.after_ms,
+            Some(heartbeat_status) => RegistrationOwner::HeartbeatLease {
+                unhealthy_after_ms: heartbeat_status.after_ms,
                 period_ms,
                 secret,
             },
@@ -204,7 +208,7 @@ impl Overlay {
             if !self.retained.contains(&id) {
                 return steps;
             }
-            let grant = CommandAction::GrantDrawn {
+            let grant = CommandAction::GrantWithId {
                 lease: id,
                 period_ms,
                 secret,

@@ -89,7 +89,7 @@ impl MemberHandle {
     /// and can grant it again after the majority has expired it.
     pub fn instance_lease_grant(&self, period_ms: u32, secret: [u8; 16], random: u64) -> CommandAction {
         if self.local.may_have_overlay() {
-            CommandAction::GrantDrawn {
+            CommandAction::GrantWithId {
                 lease: LeaseId::drawn(random),
                 period_ms,
                 secret,
@@ -159,7 +159,7 @@ impl MemberHandle {
         if self.local.begin_overlay_if_due() {
             return Ok(());
         }
-        self.check_majority()
+        self.check_quorum()
     }
 
     /// Renews a lease of [`MemberHandle::read_instances`] in memory; nothing is written to the log. Returns false if

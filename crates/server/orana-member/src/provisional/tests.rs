@@ -10,7 +10,7 @@ use orana_state::{
 
 use super::RecentActions;
 use super::exchange::Cursor;
-use super::liveness::{ReviewSituation, suspect_orders};
+use super::liveness::{ReviewContext, suspect_orders};
 use super::overlay::Overlay;
 
 const PERIOD_MS: i64 = 3000;
@@ -19,18 +19,18 @@ const CUT: i64 = 10_000;
 
 /// The state of the members that still have quorum.
 #[derive(Default)]
-struct Majority {
+struct Quorum {
     state: State,
     actions: RecentActions,
 }
 
-impl Majority {
-    fn with_instances(ports: &[u16]) -> Majority {
-        let mut majority = Majority::default();
+impl Quorum {
+    fn with_instances(ports: &[u16]) -> Quorum {
+        let mut quorum = Quorum::default();
         for port in ports {
-            majority.request(register(*port, "old"), 0);
+            quorum.request(register(*port, "old"), 0);
         }
-        majority
+        quorum
     }
 
     fn apply(&mut self, command: &Command, at: i64) {
@@ -48,7 +48,7 @@ impl Majority {
         self.apply(&Command::of_server(CommandAction::Expire { lease, term: 0 }), at);
     }
 
-    fn cut_off(&self) -> Overlay {
+    fn isolate(&self) -> Overlay {
         Overlay::new(self.state.clone(), Zxid::of_new_fork(1), CUT)
     }
 
@@ -98,8 +98,8 @@ fn renew(overlay: &mut Overlay, port: u16, at: i64) {
 }
 
 fn review(overlay: &mut Overlay, now: i64, others_may_lead: bool) {
-    let situation = ReviewSituation { now, others_may_lead };
-    overlay.review(&overlay.overdue_leases(situation), situation, &[]);
+    let situation = ReviewContext { now, others_may_lead };
+    overlay.review(&overlay.late_leases(situation), situation, &[]);
     overlay.follow_orders(&suspect_orders(&overlay.state, 50), now, &[]);
 }
 
@@ -117,82 +117,82 @@ fn listed(state: &State) -> Vec<String> {
 fn the_later_action_of_a_client_wins() {
     enum Place {
         Minority,
-        Majority,
+        Quorum,
     }
-    use Place::{Majority as AtMajority, Minority as AtMinority};
+    use Place::{Minority as AtMinority, Quorum as AtQuorum};
     type Requests = Vec<(Place, Command)>;
     let cases: [(Requests, &[&str]); 8] = [
         (vec![(AtMinority, register(2, "new"))], &["new:2", "old:1"]),
         (vec![(AtMinority, register(1, "new"))], &["new:1"]),
         (vec![(AtMinority, deregister(1))], &[]),
         (
-            vec![(AtMinority, register(2, "new")), (AtMajority, deregister(2))],
+            vec![(AtMinority, register(2, "new")), (AtQuorum, deregister(2))],
             &["old:1"],
         ),
         (
-            vec![(AtMinority, register(1, "new")), (AtMajority, register(1, "old"))],
+            vec![(AtMinority, register(1, "new")), (AtQuorum, register(1, "old"))],
             &["old:1"],
         ),
         (
-            vec![(AtMinority, deregister(1)), (AtMajority, register(1, "old"))],
+            vec![(AtMinority, deregister(1)), (AtQuorum, register(1, "old"))],
             &["old:1"],
         ),
         (
-            vec![(AtMajority, register(2, "new")), (AtMinority, deregister(2))],
+            vec![(AtQuorum, register(2, "new")), (AtMinority, deregister(2))],
             &["old:1"],
         ),
         (
-            vec![(AtMajority, deregister(1)), (AtMinority, register(1, "new"))],
+            vec![(AtQuorum, deregister(1)), (AtMinority, register(1, "new"))],
             &["new:1"],
         ),
     ];
     for (number, (requests, expected)) in cases.into_iter().enumerate() {
-        let mut majority = Majority::with_instances(&[1]);
-        let mut overlay = majority.cut_off();
+        let mut quorum = Quorum::with_instances(&[1]);
+        let mut overlay = quorum.isolate();
         for (at, (place, command)) in (CUT..).zip(requests) {
             match place {
                 AtMinority => _ = overlay.write(&command, at, &[]),
-                AtMajority => majority.request(command, at),
+                AtQuorum => quorum.request(command, at),
             }
         }
-        majority.merge(&overlay, CUT + 100);
-        assert_eq!(listed(&majority.state), expected, "case {number}");
+        quorum.merge(&overlay, CUT + 100);
+        assert_eq!(listed(&quorum.state), expected, "case {number}");
     }
 }
 
 #[test]
 fn an_expired_instance_returns_only_if_it_has_renewed_at_the_minority() {
-    let mut majority = Majority::with_instances(&[1, 2, 3]);
-    let mut overlay = majority.cut_off();
+    let mut quorum = Quorum::with_instances(&[1, 2, 3]);
+    let mut overlay = quorum.isolate();
     renew(&mut overlay, 1, CUT + 2500);
     renew(&mut overlay, 3, CUT + 2500);
-    majority.request(deregister(3), CUT + 2600);
-    majority.expire(1, CUT + PERIOD_MS);
-    majority.expire(2, CUT + PERIOD_MS);
-    majority.merge(&overlay, CUT + 4000);
-    assert_eq!(listed(&majority.state), ["old:1"]);
+    quorum.request(deregister(3), CUT + 2600);
+    quorum.expire(1, CUT + PERIOD_MS);
+    quorum.expire(2, CUT + PERIOD_MS);
+    quorum.merge(&overlay, CUT + 4000);
+    assert_eq!(listed(&quorum.state), ["old:1"]);
 }
 
 #[test]
 fn two_minorities_agree_in_either_order() {
     for is_ending_first in [false, true] {
-        let mut majority = Majority::default();
-        let mut overlays = [majority.cut_off(), majority.cut_off()];
+        let mut quorum = Quorum::default();
+        let mut overlays = [quorum.isolate(), quorum.isolate()];
         overlays[0].write(&register(1, "new"), CUT, &[]);
         overlays[1].write(&deregister(1), CUT + 1, &[]);
         if is_ending_first {
             overlays.reverse();
         }
         for overlay in &overlays {
-            majority.merge(overlay, CUT + 100);
+            quorum.merge(overlay, CUT + 100);
         }
-        assert!(listed(&majority.state).is_empty());
+        assert!(listed(&quorum.state).is_empty());
     }
 }
 
 #[test]
 fn suspects_are_listed_while_fewer_than_half_are_known_to_live() {
-    let mut overlay = Majority::with_instances(&[1, 2, 3]).cut_off();
+    let mut overlay = Quorum::with_instances(&[1, 2, 3]).isolate();
     renew(&mut overlay, 1, CUT + 2000);
     review(&mut overlay, CUT + PERIOD_MS, true);
     assert_eq!(overlay.state.suspects().count(), 2);
@@ -201,7 +201,7 @@ fn suspects_are_listed_while_fewer_than_half_are_known_to_live() {
     overlay.write(&register(4, "new"), CUT + 3100, &[]);
     review(&mut overlay, CUT + 3200, true);
     assert_eq!(listed(&overlay.state), ["new:4", "old:1"]);
-    assert_eq!(overlay.silent_leases(&overlay.base).len(), 2);
+    assert_eq!(overlay.unresponsive_leases(&overlay.base).len(), 2);
 
     overlay.write(&deregister(4), CUT + 3300, &[]);
     review(&mut overlay, CUT + 3400, true);
@@ -209,9 +209,9 @@ fn suspects_are_listed_while_fewer_than_half_are_known_to_live() {
 }
 
 #[test]
-fn a_silent_instance_expires_unless_it_may_have_moved() {
+fn an_unresponsive_instance_expires_unless_it_may_have_moved() {
     for (others_may_lead, expected) in [(true, &["old:1"][..]), (false, &[])] {
-        let mut overlay = Majority::with_instances(&[1]).cut_off();
+        let mut overlay = Quorum::with_instances(&[1]).isolate();
         renew(&mut overlay, 1, CUT);
         overlay.write(&register(2, "new"), CUT, &[]);
         review(&mut overlay, CUT + PERIOD_MS - 1, others_may_lead);
@@ -224,19 +224,19 @@ fn a_silent_instance_expires_unless_it_may_have_moved() {
 }
 
 #[test]
-fn an_expired_registration_that_has_also_reached_the_log_counts_as_silent() {
-    let mut majority = Majority::default();
-    let mut overlay = majority.cut_off();
+fn an_expired_registration_that_has_also_reached_the_log_counts_as_unresponsive() {
+    let mut quorum = Quorum::default();
+    let mut overlay = quorum.isolate();
     overlay.write(&register(1, "new"), CUT, &[]);
-    majority.request(register(1, "new"), CUT);
-    assert!(overlay.silent_leases(&majority.state).is_empty());
+    quorum.request(register(1, "new"), CUT);
+    assert!(overlay.unresponsive_leases(&quorum.state).is_empty());
     review(&mut overlay, CUT + PERIOD_MS, false);
-    assert_eq!(overlay.silent_leases(&majority.state), [lease_of(&majority.state, 1)]);
+    assert_eq!(overlay.unresponsive_leases(&quorum.state), [lease_of(&quorum.state, 1)]);
 }
 
 #[test]
 fn a_pause_of_the_process_expires_nothing() {
-    let mut overlay = Majority::default().cut_off();
+    let mut overlay = Quorum::default().isolate();
     overlay.write(&register(1, "new"), CUT, &[]);
     overlay.note_awake(CUT + 60_000);
     review(&mut overlay, CUT + 60_000, false);
@@ -245,37 +245,37 @@ fn a_pause_of_the_process_expires_nothing() {
 
 #[test]
 fn members_of_a_minority_share_changes_and_renewals() {
-    let majority = Majority::with_instances(&[1]);
-    let mut first = majority.cut_off();
-    let mut second = Overlay::new(majority.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let quorum = Quorum::with_instances(&[1]);
+    let mut first = quorum.isolate();
+    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
     first.write(&register(2, "new"), CUT, &[]);
     first.write(&deregister(1), CUT, &[]);
     let update = first.update_after(Cursor::default());
     let cursor = update.next;
-    assert!(second.receive_update(update, &majority.actions, &[]));
+    assert!(second.receive_update(update, &quorum.actions, &[]));
     assert_eq!(listed(&second.state), ["new:2"]);
 
     renew(&mut first, 2, CUT + 2000);
-    assert!(second.receive_update(first.update_after(cursor), &majority.actions, &[]));
+    assert!(second.receive_update(first.update_after(cursor), &quorum.actions, &[]));
     review(&mut second, CUT + 4000, false);
     assert_eq!(listed(&second.state), ["new:2"]);
 
     // An echo changes nothing.
     let before = first.last_number;
-    first.receive_update(second.update_after(Cursor::default()), &majority.actions, &[]);
+    first.receive_update(second.update_after(Cursor::default()), &quorum.actions, &[]);
     assert_eq!(first.last_number, before);
 }
 
 #[test]
 fn a_new_fork_has_the_changes_of_both_sides() {
-    let mut majority = Majority::with_instances(&[1, 2]);
-    let mut overlay = majority.cut_off();
+    let mut quorum = Quorum::with_instances(&[1, 2]);
+    let mut overlay = quorum.isolate();
     overlay.write(&register(3, "new"), CUT, &[]);
     overlay.write(&deregister(2), CUT, &[]);
     renew(&mut overlay, 1, CUT + 1);
-    majority.expire(1, CUT + 2);
-    majority.request(register(4, "new"), CUT + 3);
-    overlay.rebase(majority.state.clone(), &majority.actions, CUT + 4);
+    quorum.expire(1, CUT + 2);
+    quorum.request(register(4, "new"), CUT + 3);
+    overlay.rebase(quorum.state.clone(), &quorum.actions, CUT + 4);
     assert_eq!(listed(&overlay.state), ["new:3", "new:4", "old:1"]);
     assert_eq!(overlay.living_leases(CUT + 5).count(), 2);
 }

@@ -265,12 +265,12 @@ impl RaftEngine {
     }
 
     /// Whether this member leads and a quorum has answered lately.
-    pub(crate) fn has_majority(&self) -> bool {
-        self.majority_age().is_some()
+    pub(crate) fn has_quorum(&self) -> bool {
+        self.quorum_age().is_some()
     }
 
     /// The time since a quorum has last answered this leader. `None` if it does not lead, or that is too long ago.
-    pub(crate) fn majority_age(&self) -> Option<Duration> {
+    pub(crate) fn quorum_age(&self) -> Option<Duration> {
         let metrics = self.metrics();
         if metrics.state != ServerState::Leader {
             return None;

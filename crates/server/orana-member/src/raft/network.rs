@@ -49,7 +49,7 @@ pub(crate) mod method {
     pub(crate) const LOAD: u8 = 16;
     /// A question about data that each member keeps for itself.
     pub(crate) const QUERY: u8 = 17;
-    pub(crate) const HAS_MAJORITY: u8 = 18;
+    pub(crate) const HAS_QUORUM: u8 = 18;
 }
 
 /// Maximum time until a follower has received and flushed entries. The engine sends them again after an

@@ -209,19 +209,19 @@ impl ClientAccess {
     pub(super) async fn call<T>(
         &self,
         member: usize,
-        patience: Duration,
+        max_wait: Duration,
         request: impl FnOnce(oneshot::Sender<T>) -> ClientRequest,
     ) -> Option<T> {
         let (sender, response) = oneshot::channel();
         let port = self.ports.lock()[member].clone()?;
         port.send(request(sender)).ok()?;
-        timeout(patience, response).await.ok()?.ok()
+        timeout(max_wait, response).await.ok()?.ok()
     }
 
     /// Reads the state of a member with all writes that were acknowledged before.
-    pub(super) async fn synchronize(&self, member: usize, patience: Duration) -> Option<State> {
+    pub(super) async fn synchronize(&self, member: usize, max_wait: Duration) -> Option<State> {
         let (before, reads) = self.history.lock().start_read();
-        let state = self.call(member, patience, ClientRequest::Synchronize).await?;
+        let state = self.call(member, max_wait, ClientRequest::Synchronize).await?;
         self.history.lock().finish_read(&state, before, reads);
         Some(state)
     }
@@ -236,8 +236,8 @@ impl ClientAccess {
             identities: Arc::from([]),
             action,
         };
-        let patience = Duration::from_secs(3);
-        self.call(member, patience, |response| ClientRequest::Write(command, response))
+        let max_wait = Duration::from_secs(3);
+        self.call(member, max_wait, |response| ClientRequest::Write(command, response))
             .await
     }
 }
@@ -458,7 +458,7 @@ pub(super) async fn hold_leases(access: Arc<ClientAccess>, client: usize) {
         let (period_ms, secret) = (period.as_millis() as u32, [1; 16]);
         let grant = match random(0..2) {
             0 => CommandAction::Grant { period_ms, secret },
-            _ => CommandAction::GrantDrawn {
+            _ => CommandAction::GrantWithId {
                 lease: LeaseId::drawn(random(0..u64::MAX)),
                 period_ms,
                 secret,

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::clients::{ClientAccess, ClientRequest};
 use super::instance_port::{InstanceConnection, InstanceRequest, InstanceResponse, Receipt};
-use super::listings::{LeaseNumber, Wish};
+use super::listings::{LeaseNumber, RequestedState};
 use super::log;
 use super::system::random;
 
@@ -23,8 +23,8 @@ pub(super) const MAX_PERIOD: Duration = Duration::from_secs(7);
 const MIN_PERIOD_MS: u64 = 3_000;
 const RETRY_DELAY: Duration = Duration::from_millis(150);
 /// A write waits until its member has noticed an outage, or has given up.
-const LONG_PATIENCE: Duration = Duration::from_secs(6);
-const SHORT_PATIENCE: Duration = Duration::from_secs(1);
+const LONG_MAX_WAIT: Duration = Duration::from_secs(6);
+const SHORT_MAX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LeaseKind {
@@ -180,8 +180,8 @@ impl InstanceClient {
         let secret = [1; 16];
         let owner = match (self.lease, self.kind) {
             (Some(lease), _) => RegistrationOwner::Lease(lease),
-            (None, LeaseKind::Beat) => RegistrationOwner::BeatLease {
-                silence_ms: period_ms / 2,
+            (None, LeaseKind::Beat) => RegistrationOwner::HeartbeatLease {
+                unhealthy_after_ms: period_ms / 2,
                 period_ms,
                 secret,
             },
@@ -198,7 +198,10 @@ impl InstanceClient {
                 owner: owner.clone(),
             });
             if self
-                .write(InstanceRequest::Write(action), Wish::Listed(key.clone(), record))
+                .write(
+                    InstanceRequest::Write(action),
+                    RequestedState::Listed(key.clone(), record),
+                )
                 .await?
             {
                 return Continue(());
@@ -213,7 +216,10 @@ impl InstanceClient {
             ends_lease: self.lease.is_none(),
         };
         while !self
-            .write(InstanceRequest::Write(action.clone()), Wish::Removed(key.clone()))
+            .write(
+                InstanceRequest::Write(action.clone()),
+                RequestedState::Removed(key.clone()),
+            )
             .await?
         {}
         Continue(())
@@ -225,14 +231,14 @@ impl InstanceClient {
                 Some(connection) => InstanceRequest::Close(connection.clone()),
                 None => InstanceRequest::Write(CommandAction::Revoke(lease)),
             };
-            if self.write(request, Wish::AllRemoved).await? {
+            if self.write(request, RequestedState::AllRemoved).await? {
                 return Break(true);
             }
         }
     }
 
     /// Continues with false if the client must try again.
-    async fn write(&mut self, request: InstanceRequest, wish: Wish) -> ControlFlow<bool, bool> {
+    async fn write(&mut self, request: InstanceRequest, wish: RequestedState) -> ControlFlow<bool, bool> {
         let member = self.member;
         let process = self.access.listings.lock().process(member);
         let until = Instant::now() + self.period;
@@ -262,13 +268,13 @@ impl InstanceClient {
         if self.connection.is_some() && !access.listings.lock().has_granting_process(self.number) {
             return InstanceResponse::Unknown;
         }
-        let patience = if is_bound || random(0..2) == 0 {
-            LONG_PATIENCE
+        let max_wait = if is_bound || random(0..2) == 0 {
+            LONG_MAX_WAIT
         } else {
-            SHORT_PATIENCE
+            SHORT_MAX_WAIT
         };
         let response = if access.is_serving(member) {
-            let response = access.call(member, patience, |response| ClientRequest::Instance(request, response));
+            let response = access.call(member, max_wait, |response| ClientRequest::Instance(request, response));
             response.await.unwrap_or(InstanceResponse::Failed)
         } else {
             InstanceResponse::Refused
@@ -315,7 +321,7 @@ impl InstanceClient {
 /// Keeps one ZooKeeper session after the other at a member. Its connection renews it also without quorum.
 async fn hold_sessions(access: Arc<ClientAccess>, member: usize) {
     let call = |request| {
-        access.call(member, LONG_PATIENCE, |response| {
+        access.call(member, LONG_MAX_WAIT, |response| {
             ClientRequest::Instance(request, response)
         })
     };

@@ -38,7 +38,7 @@ pub(super) struct ProcessId {
 }
 
 /// What a write asks for.
-pub(super) enum Wish {
+pub(super) enum RequestedState {
     Listed(RegistrationKey, Vec<u8>),
     Removed(RegistrationKey),
     AllRemoved,
@@ -159,13 +159,15 @@ impl Listings {
         process.is_some_and(|process| self.running(process).is_some())
     }
 
-    pub(super) fn begin_write(&mut self, number: LeaseNumber, member: usize, wish: &Wish) {
+    pub(super) fn begin_write(&mut self, number: LeaseNumber, member: usize, wish: &RequestedState) {
         let lease = &mut self.leases[number.0];
         lease.has_unordered_write |= lease.late_copy_at.is_some_and(|other| other != member);
         lease.guard.take_if(|(process, _)| process.member != member);
         match wish {
-            Wish::Listed(key, _) | Wish::Removed(key) => _ = lease.instances.insert(key.clone(), Expectation::Open),
-            Wish::AllRemoved => lease.instances.values_mut().for_each(|one| *one = Expectation::Open),
+            RequestedState::Listed(key, _) | RequestedState::Removed(key) => {
+                _ = lease.instances.insert(key.clone(), Expectation::Open)
+            }
+            RequestedState::AllRemoved => lease.instances.values_mut().for_each(|one| *one = Expectation::Open),
         }
     }
 
@@ -178,21 +180,21 @@ impl Listings {
         &mut self,
         number: LeaseNumber,
         process: Option<ProcessId>,
-        wish: Wish,
+        wish: RequestedState,
         receipt: &Receipt,
         until: Instant,
     ) {
         self.note_witness(number, process, receipt);
         let lease = &mut self.leases[number.0];
         match wish {
-            Wish::Listed(key, record) => {
+            RequestedState::Listed(key, record) => {
                 lease.instances.insert(key, Expectation::Record(record));
                 self.note_renewal(number, process, receipt, until);
             }
-            Wish::Removed(key) => {
+            RequestedState::Removed(key) => {
                 lease.instances.insert(key, Expectation::Absent);
             }
-            Wish::AllRemoved => {
+            RequestedState::AllRemoved => {
                 lease.instances.values_mut().for_each(|one| *one = Expectation::Absent);
                 lease.revoked_at = Some(Instant::now());
                 lease.guard = None;
@@ -256,7 +258,7 @@ impl Listings {
         !lease.has_unordered_write && lease.guard.is_some_and(is_guard)
     }
 
-    fn is_in_doubt(&self, lease: &LeaseHistory) -> bool {
+    fn is_unconfirmed(&self, lease: &LeaseHistory) -> bool {
         let remembers = |(process, snapshots): &(ProcessId, u64)| {
             let member = self.running(*process);
             // A client that has written at one member only depends on nothing but its overlay.
@@ -297,7 +299,7 @@ impl Listings {
         if zxid == self.checked || self.check_calm().is_err() {
             return Ok(());
         }
-        for lease in self.leases.iter().filter(|lease| !self.is_in_doubt(lease)) {
+        for lease in self.leases.iter().filter(|lease| !self.is_unconfirmed(lease)) {
             if lease.revoked_at.is_none_or(|at| now > at + CLOSING_TIME) {
                 let result = first.read(|state| lease.compare(state, false));
                 result.map_err(|fault| format!("all members have merged, but {fault}"))?;
@@ -307,9 +309,9 @@ impl Listings {
         Ok(())
     }
 
-    pub(super) fn check_majority(&self) -> Result<(), String> {
-        let cut_off = self.serving().find(|(_, handle)| !handle.has_majority());
-        cut_off.map_or(Ok(()), |(member, _)| Err(format!("member {member} has lost quorum")))
+    pub(super) fn check_quorum(&self) -> Result<(), String> {
+        let isolated = self.serving().find(|(_, handle)| !handle.has_quorum());
+        isolated.map_or(Ok(()), |(member, _)| Err(format!("member {member} has lost quorum")))
     }
 
     pub(super) fn check_merged(&self) -> Result<(), String> {
@@ -323,7 +325,7 @@ impl Listings {
         let mut zxid = None;
         for (member, handle) in self.serving() {
             let own = handle.read(State::zxid);
-            if !handle.has_stable_majority() || own != *zxid.get_or_insert(own) {
+            if !handle.has_stable_quorum() || own != *zxid.get_or_insert(own) {
                 return Err(format!("member {member} does not keep up with the others"));
             }
         }
@@ -334,7 +336,7 @@ impl Listings {
     pub(super) fn check_final(&self) -> Result<(), String> {
         for (member, handle) in self.serving() {
             for lease in &self.leases {
-                let result = handle.read_instances(|state| lease.compare_finally(state, self.is_in_doubt(lease)));
+                let result = handle.read_instances(|state| lease.compare_finally(state, self.is_unconfirmed(lease)));
                 result.map_err(|fault| format!("at member {member}, {fault}"))?;
             }
         }
@@ -361,8 +363,8 @@ impl LeaseHistory {
         Ok(())
     }
 
-    fn compare_finally(&self, state: &State, is_in_doubt: bool) -> Result<(), String> {
-        if !self.is_abandoned && !is_in_doubt {
+    fn compare_finally(&self, state: &State, is_unconfirmed: bool) -> Result<(), String> {
+        if !self.is_abandoned && !is_unconfirmed {
             return self.compare(state, true);
         }
         for (key, expectation) in &self.instances {
@@ -402,12 +404,12 @@ fn check_sessions(sessions: &mut BTreeMap<LeaseId, Session>, state: &State) -> R
     Ok(())
 }
 
-impl fmt::Display for Wish {
+impl fmt::Display for RequestedState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Wish::Listed(key, _) => write!(f, "register {}", key.name),
-            Wish::Removed(key) => write!(f, "deregister {}", key.name),
-            Wish::AllRemoved => write!(f, "end the lease"),
+            RequestedState::Listed(key, _) => write!(f, "register {}", key.name),
+            RequestedState::Removed(key) => write!(f, "deregister {}", key.name),
+            RequestedState::AllRemoved => write!(f, "end the lease"),
         }
     }
 }
@@ -418,7 +420,7 @@ impl fmt::Display for Listings {
             f,
             "{} leases of instances, {} of them in doubt, {} provisional answers with a promise",
             self.leases.len(),
-            self.leases.iter().filter(|lease| self.is_in_doubt(lease)).count(),
+            self.leases.iter().filter(|lease| self.is_unconfirmed(lease)).count(),
             self.guards
         )
     }

@@ -30,7 +30,7 @@ pub(super) struct Network {
 
 impl Network {
     /// Cuts the way from one member to another.
-    pub(super) fn cut(&self, from: usize, to: usize) {
+    pub(super) fn partition(&self, from: usize, to: usize) {
         self.cuts.lock().insert((from, to));
     }
 
@@ -38,7 +38,7 @@ impl Network {
         self.cuts.lock().remove(&(from, to));
     }
 
-    fn is_cut(&self, from: usize, to: usize) -> bool {
+    fn is_partitioned(&self, from: usize, to: usize) -> bool {
         self.cuts.lock().contains(&(from, to))
     }
 
@@ -84,7 +84,7 @@ impl PeerTransport for SimulatedTransport {
             let (network, from) = (&self.network, self.member);
             let known = network.listeners.lock().get(address).cloned();
             let (to, listener) = known.ok_or(ErrorKind::HostUnreachable)?;
-            while network.is_cut(from, to) || network.is_cut(to, from) {
+            while network.is_partitioned(from, to) || network.is_partitioned(to, from) {
                 tokio::time::sleep(RETRANSMISSION).await;
             }
             tokio::time::sleep(latency()).await;
@@ -167,7 +167,7 @@ impl AsyncRead for SimulatedStream {
                 content.reader = Some(context.waker().clone());
                 return Poll::Pending;
             };
-            let arrival = if pipe.network.is_cut(pipe.from, pipe.to) {
+            let arrival = if pipe.network.is_partitioned(pipe.from, pipe.to) {
                 now + RETRANSMISSION
             } else {
                 *arrival
@@ -193,7 +193,7 @@ impl AsyncWrite for SimulatedStream {
     fn poll_write(self: Pin<&mut Self>, _context: &mut Context<'_>, data: &[u8]) -> Poll<Result<usize>> {
         let pipe = &self.outgoing;
         // The system of the other member reports this, unless its way is cut.
-        if pipe.content.lock().has_no_reader && !pipe.network.is_cut(pipe.to, pipe.from) {
+        if pipe.content.lock().has_no_reader && !pipe.network.is_partitioned(pipe.to, pipe.from) {
             return Poll::Ready(Err(Error::from(ErrorKind::BrokenPipe)));
         }
         if !data.is_empty() {

@@ -369,10 +369,10 @@ impl World {
                 log(format_args!("member {member} freezes for {duration:?}"));
                 self.members[member].paused_until = now() + duration;
             }
-            5 => self.cut(member, other, duration),
+            5 => self.partition(member, other, duration),
             6 => {
-                self.cut(member, other, duration);
-                self.cut(other, member, duration);
+                self.partition(member, other, duration);
+                self.partition(other, member, duration);
             }
             7..=9 => {
                 let member = self.access.leader().unwrap_or(member);
@@ -384,8 +384,8 @@ impl World {
                 };
                 let duration = Duration::from_millis(duration);
                 for other in (0..MAX_MEMBERS).filter(|other| *other != member) {
-                    self.cut(member, other, duration);
-                    self.cut(other, member, duration);
+                    self.partition(member, other, duration);
+                    self.partition(other, member, duration);
                 }
             }
             10 => {
@@ -475,11 +475,11 @@ impl World {
         }
     }
 
-    fn cut(&mut self, from: usize, to: usize, duration: Duration) {
+    fn partition(&mut self, from: usize, to: usize, duration: Duration) {
         log(format_args!(
             "member {to} receives nothing from member {from} for {duration:?}"
         ));
-        self.network.cut(from, to);
+        self.network.partition(from, to);
         self.schedule(duration, Event::Repair(from, to));
     }
 

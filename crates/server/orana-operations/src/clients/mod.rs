@@ -70,7 +70,7 @@ impl Operations {
                 page: selected.page,
                 protocols,
                 behind,
-                silent_members: table.silent_members,
+                unresponsive_members: table.unresponsive_members,
                 clients: selected.rows,
             })
         })

@@ -148,7 +148,7 @@ impl<'s> SubjectResolver<'s> {
         let resolved = visible.map(|service| {
             let row = ClientUse {
                 state: Some(UseState::Current),
-                instances: Some(service.taking_calls),
+                instances: Some(service.serving),
                 ..service_use(UseKind::Subscribes, &service.id)
             };
             ResolvedSubject::new(row, service.revision)

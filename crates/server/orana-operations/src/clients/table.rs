@@ -24,7 +24,7 @@ use crate::search_words::SearchWords;
 pub(crate) struct ClientTable {
     /// By address.
     pub(crate) clients: Vec<KnownClient>,
-    pub(crate) silent_members: Vec<String>,
+    pub(crate) unresponsive_members: Vec<String>,
 }
 
 pub(crate) struct KnownClient {
@@ -90,11 +90,11 @@ impl ClientTable {
     pub(super) fn new(answers: Vec<MemberClients>, snapshot: &Snapshot, caller: &Caller) -> ClientTable {
         let resolver = SubjectResolver::new(snapshot, caller);
         let mut builder = TableBuilder::default();
-        let mut silent_members = Vec::new();
+        let mut unresponsive_members = Vec::new();
         for answer in answers {
             match answer.report {
                 Some(report) => builder.add_report(&answer.address, report, &resolver),
-                None => silent_members.push(answer.address),
+                None => unresponsive_members.push(answer.address),
             }
         }
         let readable = |service: &&Arc<Service>| service.is_visible(caller) && may_read_details(service, caller);
@@ -116,7 +116,7 @@ impl ClientTable {
         });
         ClientTable {
             clients,
-            silent_members,
+            unresponsive_members,
         }
     }
 
@@ -210,10 +210,10 @@ impl TableBuilder {
             row.since = Some(registration.registered_at);
             if kind == UseKind::Registers {
                 row.address = Some(instance.address.to_string());
-                row.state = Some(if instance.takes_calls() {
-                    UseState::TakesCalls
+                row.state = Some(if instance.is_serving() {
+                    UseState::Serving
                 } else {
-                    UseState::TakesNoCalls
+                    UseState::NotServing
                 });
             }
             client.registered.push(row);

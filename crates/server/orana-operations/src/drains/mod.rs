@@ -38,7 +38,7 @@ use crate::operations::{audit_note, record_change};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 use outlook::DrainOutlook;
-use plan::{DrainRefusal, DrainSituation, plan_drain};
+use plan::{DrainContext, DrainRefusal, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
 
@@ -248,7 +248,7 @@ impl Operations {
             return Err(caller.refuse_foreign(&address).into());
         }
         let existing = DrainRecord::read(&snapshot.state, &address)?;
-        let situation = DrainSituation {
+        let situation = DrainContext {
             author: caller.name(),
             is_limited: caller.patterns().is_some(),
             is_drainer: caller.role() == Some(Role::Drainer),

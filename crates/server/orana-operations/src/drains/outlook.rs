@@ -24,7 +24,7 @@ pub(super) struct DrainOutlook {
 pub(super) fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
     let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
     let known = service.instances.iter().chain(confirmed.map(|one| one.instance()));
-    known.filter(|instance| instance.takes_calls())
+    known.filter(|instance| instance.is_serving())
 }
 
 /// The directories of the applications that an interface is mapped to.

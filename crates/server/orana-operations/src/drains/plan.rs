@@ -16,7 +16,7 @@ use crate::shorten;
 
 /// What a decision depends on, besides the services and the request.
 #[derive(Default)]
-pub(super) struct DrainSituation<'a> {
+pub(super) struct DrainContext<'a> {
     /// The user, or the address of an anonymous client.
     pub(super) author: &'a str,
     /// Whether the account of the author has patterns.
@@ -89,7 +89,7 @@ pub(super) fn plan_drain(
     target: &DrainTarget,
     outlook: &DrainOutlook,
     request: &StartDrain,
-    situation: DrainSituation<'_>,
+    situation: DrainContext<'_>,
 ) -> Result<DrainRecord, DrainRefusal> {
     let instances = target.instances(snapshot);
     let may_drain_in_advance =
@@ -184,14 +184,14 @@ mod tests {
             duration: "1s".parse().ok(),
             ..StartDrain::default()
         };
-        let situation = DrainSituation {
+        let situation = DrainContext {
             is_limited: flags.contains("limited"),
             is_drainer: flags.contains("drainer"),
             is_foreign: flags.contains("foreign"),
             dubbo_apply_time: Duration::from_secs(5),
             now: 100,
             existing,
-            ..DrainSituation::default()
+            ..DrainContext::default()
         };
         let target = DrainTarget::parse_existing(address, None).unwrap();
         let outlook = DrainOutlook::new(&snapshot, vec![target.clone()], &BTreeSet::new());

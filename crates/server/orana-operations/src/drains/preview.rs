@@ -17,11 +17,11 @@ const MAX_ADDRESSES: usize = 100;
 
 fn describe(service: &Service, outlook: &DrainOutlook) -> DrainedService {
     let providers = outlook.with_copies(service).providers();
-    let remaining = providers.filter(|provider| provider.takes_calls() && !outlook.covers(service, provider));
+    let remaining = providers.filter(|provider| provider.is_serving() && !outlook.covers(service, provider));
     DrainedService {
         id: service.id.to_string(),
         namespace: service.id.namespace.to_string(),
-        taking_calls: service.taking_calls,
+        serving: service.serving,
         remaining: remaining.count(),
         needs_force: outlook.empties(service),
         taken_over_by: outlook.taken_over_by(service),

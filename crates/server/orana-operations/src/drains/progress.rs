@@ -34,7 +34,7 @@ pub(super) struct DrainTimes {
     /// Since when all subscribers have the new list.
     told_at: Option<i64>,
     /// Since when each of these members does not answer.
-    silent_since: BTreeMap<String, i64>,
+    unresponsive_since: BTreeMap<String, i64>,
     /// When the drained process was last registered.
     process_seen_at: Option<i64>,
 }
@@ -43,7 +43,7 @@ pub(super) struct DrainProgress {
     subscribers: usize,
     /// The subscribers with an old list.
     behind: Vec<Arc<Subscriber>>,
-    silent_members: Vec<String>,
+    unresponsive_members: Vec<String>,
     followers: Vec<FollowerDrain>,
     /// The time from which a stop is safe, in milliseconds since 1970.
     safe_at: Option<i64>,
@@ -70,12 +70,13 @@ impl DrainProgress {
 
 impl DrainTimes {
     /// Whether a member that does not answer may still have clients.
-    fn may_have_unknown_clients(&mut self, silent_members: &[String], now: i64) -> bool {
-        self.silent_since.retain(|member, _| silent_members.contains(member));
-        for member in silent_members {
-            self.silent_since.entry(member.clone()).or_insert(now);
+    fn may_have_unknown_clients(&mut self, unresponsive_members: &[String], now: i64) -> bool {
+        self.unresponsive_since
+            .retain(|member, _| unresponsive_members.contains(member));
+        for member in unresponsive_members {
+            self.unresponsive_since.entry(member.clone()).or_insert(now);
         }
-        self.silent_since.values().any(|since| now - since < MOVE_MS)
+        self.unresponsive_since.values().any(|since| now - since < MOVE_MS)
     }
 
     /// Without quorum, the clients of the silent members need not move.
@@ -84,11 +85,11 @@ impl DrainTimes {
         drain: &DrainRecord,
         report: SubscriberReport,
         followers: Vec<FollowerDrain>,
-        has_majority: bool,
+        has_quorum: bool,
         now: i64,
     ) -> DrainProgress {
-        if !has_majority {
-            self.silent_since.clear();
+        if !has_quorum {
+            self.unresponsive_since.clear();
         }
         // A client that follows several services is told once it has all of their lists.
         let mut by_client: BTreeMap<_, Arc<Subscriber>> = BTreeMap::new();
@@ -105,7 +106,7 @@ impl DrainTimes {
             .into_values()
             .filter(|subscriber| subscriber.revision < drain.created.0)
             .collect();
-        let may_have_others = self.may_have_unknown_clients(&report.silent_members, now);
+        let may_have_others = self.may_have_unknown_clients(&report.unresponsive_members, now);
         let are_followers_done = followers
             .iter()
             .all(|follower| matches!(follower.state, FollowerDrainState::Told | FollowerDrainState::Expired));
@@ -117,7 +118,7 @@ impl DrainTimes {
         DrainProgress {
             subscribers,
             behind,
-            silent_members: report.silent_members,
+            unresponsive_members: report.unresponsive_members,
             followers,
             safe_at: self.told_at.map(|told_at| told_at + drain.apply_ms),
         }
@@ -178,7 +179,7 @@ impl Operations {
             drain,
             report,
             followers,
-            self.member.has_majority(),
+            self.member.has_quorum(),
             unix_ms(),
         )
     }
@@ -243,7 +244,7 @@ impl Operations {
             consumers,
             followers: progress.followers,
             taken_over_by,
-            silent_members: progress.silent_members,
+            unresponsive_members: progress.unresponsive_members,
             serves_elsewhere,
             calls_last_minute: self.calls_at(&drain.address).await,
         })
@@ -310,7 +311,7 @@ mod tests {
     }
 
     /// One client that has these revisions of the drained services.
-    fn report(revisions: &[i64], silent_members: usize) -> SubscriberReport {
+    fn report(revisions: &[i64], unresponsive_members: usize) -> SubscriberReport {
         let subscriber = |revision: &i64| Subscriber {
             protocol: ProtocolKind::Nacos,
             address: ([10, 0, 0, 1], 1).into(),
@@ -324,14 +325,14 @@ mod tests {
                 .iter()
                 .map(|revision| vec![subscriber(revision).into()])
                 .collect(),
-            silent_members: vec!["10.0.0.9:7711".to_owned(); silent_members],
+            unresponsive_members: vec!["10.0.0.9:7711".to_owned(); unresponsive_members],
         }
     }
 
     #[test]
     fn a_drain_is_safe_some_time_after_all_subscribers_have_all_lists() {
         let mut times = DrainTimes::default();
-        for (now, revisions, silent_members, expected) in [
+        for (now, revisions, unresponsive_members, expected) in [
             (0, [10, 9], 0, DrainState::Telling),
             (100, [10, 10], 0, DrainState::Applying),
             (599, [10, 11], 0, DrainState::Applying),
@@ -341,13 +342,19 @@ mod tests {
             (70_700, [10, 11], 1, DrainState::Applying),
             (71_200, [10, 11], 1, DrainState::Safe),
         ] {
-            let progress = times.progress(&drain(), report(&revisions, silent_members), Vec::new(), true, now);
+            let progress = times.progress(
+                &drain(),
+                report(&revisions, unresponsive_members),
+                Vec::new(),
+                true,
+                now,
+            );
             assert_eq!((progress.state(now), progress.subscribers), (expected, 1), "at {now}");
         }
     }
 
     #[test]
-    fn a_member_without_a_majority_never_says_that_a_stop_is_safe() {
+    fn a_member_without_quorum_never_says_that_a_stop_is_safe() {
         let mut times = DrainTimes::default();
         for now in [0, 100_000, 200_000] {
             let progress = times.progress(&drain(), report(&[], 2), Vec::new(), false, now);

@@ -98,7 +98,7 @@ fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirecto
     let mut ids = Vec::new();
     for service in services {
         unlisted.remove(service.id.directory());
-        if service.taking_calls == 0 {
+        if service.serving == 0 {
             ids.push(service.id.to_string());
         }
     }
@@ -138,7 +138,7 @@ impl FollowedDrain {
             .collect();
         report.without_provider = services_without_provider(&catalog.snapshot().await?, &followed);
         let times = &mut self.times;
-        let progress = times.progress(arrived, subscribers, Vec::new(), member.has_majority(), unix_ms());
+        let progress = times.progress(arrived, subscribers, Vec::new(), member.has_quorum(), unix_ms());
         report.is_told = progress.is_told();
         report.consumers = operations.describe_consumers(arrived, &progress).await?;
         Ok(report)

@@ -89,7 +89,7 @@ impl DrainTarget {
     pub(super) fn serves_elsewhere(&self, snapshot: &Snapshot, caller: &Caller) -> Vec<String> {
         let mut namespaces = Vec::new();
         for (service, instance) in snapshot.instances_at(&self.address) {
-            if !self.includes(service) && instance.takes_calls() && service.is_visible(caller) {
+            if !self.includes(service) && instance.is_serving() && service.is_visible(caller) {
                 namespaces.push(service.id.namespace.to_string());
             }
         }

@@ -265,11 +265,11 @@ impl Operations {
         let config = Config::read(&snapshot.state, &id)?;
         let latest = describe_current(&snapshot.state, &config)?;
         drop(snapshot);
-        let (listeners, silent_members) = self.catalog.ask_for_listeners(&id).await;
+        let (listeners, unresponsive_members) = self.catalog.ask_for_listeners(&id).await;
         Ok(ListenerList {
             latest,
             listeners: describe_each(&config, listeners),
-            incomplete: !silent_members.is_empty(),
+            incomplete: !unresponsive_members.is_empty(),
         })
     }
 

@@ -67,7 +67,7 @@ pub(crate) fn is_before_dubbo_27(release: &str) -> bool {
 
 /// The consumers of an interface that only subscribe, as `APPLICATION@HOST`; the application can be empty. With
 /// Nacos, Dubbo registers no consumer by default, and only Nacos has further namespaces.
-pub(crate) fn silent_consumers(service: &Service, subscribers: &[Arc<Subscriber>]) -> BTreeSet<String> {
+pub(crate) fn unresponsive_consumers(service: &Service, subscribers: &[Arc<Subscriber>]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for consumer in service.consumers(subscribers) {
         if let (None, Some(subscriber)) = (consumer.registered, consumer.subscriber)
@@ -122,7 +122,7 @@ impl RoutedService {
             .collect()
     }
 
-    /// Adds the result of [`silent_consumers`].
+    /// Adds the result of [`unresponsive_consumers`].
     pub(crate) fn with_consumers(mut self, names: &BTreeSet<String>) -> RoutedService {
         let added: Vec<_> = names.iter().map(|name| self.assumed_consumer(name)).collect();
         self.consumers.extend(added);

@@ -8,7 +8,9 @@ use orana_core::ServiceUrl;
 use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, path};
 
-use super::routed_service::{RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, silent_consumers};
+use super::routed_service::{
+    RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, unresponsive_consumers,
+};
 use crate::{OperationResult, Operations};
 
 /// The ends of the keys of the rules that change what a consumer reaches.
@@ -187,6 +189,6 @@ impl Operations {
         let directories = std::slice::from_ref(service.id.directory());
         let report = self.catalog.subscribers(directories, 0).await;
         let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);
-        Some(routed.with_consumers(&silent_consumers(service, subscribers)))
+        Some(routed.with_consumers(&unresponsive_consumers(service, subscribers)))
     }
 }

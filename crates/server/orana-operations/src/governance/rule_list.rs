@@ -25,7 +25,7 @@ fn state_of(key: &str, text: &str, services: usize) -> RuleState {
     } else if services == 0 {
         RuleState::NoMatch
     } else {
-        RuleState::InForce
+        RuleState::Active
     }
 }
 
@@ -183,10 +183,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rule_is_in_force_if_it_is_valid_enabled_and_concerns_a_service() {
+    fn a_rule_is_active_if_it_is_valid_enabled_and_concerns_a_service() {
         let rule = |enabled| format!("scope: application\nkey: shop\nenabled: {enabled}\nconditions:\n- => region=a\n");
         for (text, services, expected) in [
-            (rule(true), 1, RuleState::InForce),
+            (rule(true), 1, RuleState::Active),
             (rule(true), 0, RuleState::NoMatch),
             (rule(false), 0, RuleState::Disabled),
             ("conditions: [".to_owned(), 1, RuleState::Invalid),

@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
 use orana_api::services as api;
-use orana_catalog::{Health, Instance, Service, StartPhase, SwitchCause, UnhealthyCause};
+use orana_catalog::{DisabledCause, Health, Instance, Service, StartPhase, UnhealthyCause};
 use orana_member::unix_ms;
 use orana_state::InstanceRecord;
 use orana_state::setting::{CheckMethod, HealthCheck, ServingStatus};
@@ -33,8 +33,8 @@ impl OwnStatus {
         let setting = instance.setting.as_deref().cloned().unwrap_or_default();
         let is_enabled = setting.is_enabled(primary.protocol, &primary.id(), registered.enabled);
         let is_healthy = setting.is_healthy(primary.lease.is_none(), registered.healthy);
-        let serving = match setting.switch_for(primary.protocol, &primary.id()) {
-            Some(switch) => switch.status,
+        let serving = match setting.override_for(primary.protocol, &primary.id()) {
+            Some(status_override) => status_override.status,
             None if !is_enabled => ServingStatus::OutOfService,
             None if is_healthy => ServingStatus::Up,
             None if registered.is_starting => ServingStatus::Starting,
@@ -60,18 +60,18 @@ impl OwnStatus {
 
 fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
     Some(match health {
-        _ if is_disabled_by_rule && health.takes_calls() => StateCause::DisabledByRule,
+        _ if is_disabled_by_rule && health.is_serving() => StateCause::DisabledByRule,
         Health::Up => return None,
         Health::Starting(StartPhase::NotReady) => StateCause::NotReady,
         Health::Starting(StartPhase::WarmingUp) => StateCause::WarmingUp,
-        Health::Suspect => StateCause::HeldBack,
+        Health::Suspect => StateCause::SelfPreservation,
         Health::Disconnected => StateCause::Disconnected,
         Health::Hidden => StateCause::Hidden,
         Health::Unhealthy(UnhealthyCause::Reported) => StateCause::ReportedUnhealthy,
-        Health::Unhealthy(UnhealthyCause::MissedBeats) => StateCause::MissedBeats,
+        Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => StateCause::MissedHeartbeats,
         Health::Unhealthy(UnhealthyCause::FailedCheck(_)) => StateCause::FailedCheck,
-        Health::SwitchedOff(SwitchCause::Registered) => StateCause::DisabledByClient,
-        Health::SwitchedOff(SwitchCause::Operator { .. }) => StateCause::DisabledByOperator,
+        Health::Disabled(DisabledCause::Registered) => StateCause::DisabledByClient,
+        Health::Disabled(DisabledCause::Operator { .. }) => StateCause::DisabledByOperator,
         Health::Drained => StateCause::Drained,
     })
 }
@@ -148,9 +148,8 @@ impl Operations {
             .zip(remaining)
             .map(|(period, left)| period.saturating_sub(left.as_millis() as u64));
         let mut others: Vec<&Instance> = service.providers().collect();
-        others.retain(|other| {
-            other.address != address && other.takes_calls() && standing.disabling_rule(other).is_none()
-        });
+        others
+            .retain(|other| other.address != address && other.is_serving() && standing.disabling_rule(other).is_none());
         let weight_of_others: f64 = others.iter().map(|other| other.record().weight).sum();
         Ok(InstanceDetails {
             process: describe_process(provider, Side::Provider, rule, now),
@@ -158,7 +157,7 @@ impl Operations {
             namespace: service.id.namespace.to_string(),
             cause,
             enabled: status.is_enabled && cause != Some(StateCause::DisabledByClient),
-            healthy: status.is_healthy && cause != Some(StateCause::MissedBeats),
+            healthy: status.is_healthy && cause != Some(StateCause::MissedHeartbeats),
             status: status.eureka_name().to_owned(),
             lease_ms,
             renewed_ms_ago,
@@ -172,7 +171,7 @@ impl Operations {
                 .health_check(&owner_of(&service, provider), provider)
                 .map(describe_check),
             registered_weight: registered.weight / provider.weight_unit(),
-            others_taking_calls: others.len(),
+            others_serving: others.len(),
             weight_of_others: weight_of_others / provider.weight_unit(),
             metadata: metadata(&service, provider, &registered.metadata, caller),
             drains,

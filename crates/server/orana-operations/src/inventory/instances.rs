@@ -170,8 +170,8 @@ impl Operations {
             let mut providers: Vec<&Instance> = standing.service.providers().collect();
             providers.retain(|provider| words.occur_in(&format!("{} {}", provider.address, provider.application())));
             providers.sort_by_cached_key(|provider| {
-                let takes_calls = provider.takes_calls() && standing.disabling_rule(provider).is_none();
-                (takes_calls, provider.address.host.len(), provider.address.to_string())
+                let is_serving = provider.is_serving() && standing.disabling_rule(provider).is_none();
+                (is_serving, provider.address.host.len(), provider.address.to_string())
             });
             let now = unix_ms();
             let selected = operations.pages(&request).describing(&providers, |provider| {

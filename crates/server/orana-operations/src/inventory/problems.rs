@@ -127,7 +127,7 @@ fn of_remote_only(standing: &ServiceStanding, sources: &ProblemSources<'_>) -> O
     if local.peek().is_none() && at.is_none_or(|at| at < sources.now - MOVE_MS) {
         return None;
     }
-    let serving = service.providers().filter(|one| one.is_remote() && one.takes_calls());
+    let serving = service.providers().filter(|one| one.is_remote() && one.is_serving());
     let sites: Vec<String> = serving.filter_map(Instance::site).collect();
     let count = Some(sites.len()).filter(|count| *count > 0)?;
     Some(OpenProblem {
@@ -147,7 +147,7 @@ fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
             .providers()
             .find_map(|provider| fault_of(provider, sources.now))?;
         Some(OpenProblem {
-            count: Some(standing.taking_calls),
+            count: Some(standing.serving),
             at: last_departure(service, &sources.departures),
             cause: Some(cause),
             ..of_service(OpenProblemKind::Degraded, standing)
@@ -164,10 +164,10 @@ fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
 fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
     let address = &instance.address;
     Some(match instance.health(now) {
-        Health::Up | Health::Starting(_) | Health::SwitchedOff(_) | Health::Drained => return None,
-        Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedBeats) => {
+        Health::Up | Health::Starting(_) | Health::Disabled(_) | Health::Drained => return None,
+        Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => {
             message!(
-                "fault-silent",
+                "fault-missed-heartbeats",
                 "{address} has stopped sending heartbeats",
                 address = address
             )
@@ -202,7 +202,7 @@ fn last_departure(service: &Service, departures: &[JournalEntry]) -> Option<i64>
         let is_local = entry.origin != EventOrigin::OtherSite;
         is_named && is_local && entry.side == Side::Provider && entry.namespace == *service.id.namespace
     };
-    let failing = service.providers().filter(|one| !one.takes_calls() && !one.is_remote());
+    let failing = service.providers().filter(|one| !one.is_serving() && !one.is_remote());
     let changes = failing.map(|provider| provider.primary().changed_at);
     changes
         .chain(departures.iter().find(is_own).map(|entry| entry.at))
@@ -236,8 +236,8 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let mut by_host: BTreeMap<String, Vec<&JournalEntry>> = BTreeMap::new();
     let is_recent_expiry = |entry: &&JournalEntry| {
         // A minority holds back each client that it does not hear. Its problem is the missing majority.
-        let is_held_back = entry.event == JournalEvent::HeldBack && entry.origin != EventOrigin::Provisional;
-        let is_expiry = entry.event == JournalEvent::Expired || is_held_back;
+        let is_preserved = entry.event == JournalEvent::SelfPreservation && entry.origin != EventOrigin::Provisional;
+        let is_expiry = entry.event == JournalEvent::Expired || is_preserved;
         let is_local_provider = entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite;
         is_expiry && is_local_provider && entry.at >= sources.now - RECENT_MS
     };
@@ -247,8 +247,8 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     }
     let describe = |(host, entries): (&String, &Vec<&JournalEntry>)| {
         let newest = entries.first()?;
-        let kind = if newest.event == JournalEvent::HeldBack {
-            OpenProblemKind::HeldBack
+        let kind = if newest.event == JournalEvent::SelfPreservation {
+            OpenProblemKind::SelfPreservation
         } else {
             OpenProblemKind::Expired
         };
@@ -265,7 +265,7 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
 
 fn of_rule(rule: &RuleSummary) -> Option<OpenProblem> {
     let kind = match rule.state {
-        RuleState::InForce | RuleState::Disabled => return None,
+        RuleState::Active | RuleState::Disabled => return None,
         RuleState::NoMatch => OpenProblemKind::NoMatch,
         RuleState::Invalid => OpenProblemKind::Invalid,
         RuleState::Misplaced => OpenProblemKind::Misplaced,
@@ -348,7 +348,7 @@ mod tests {
             ],
             services: &Vec::from_iter(snapshot.services.iter().map(standing)),
             departures: vec![
-                expiry("h:1", Side::Provider, JournalEvent::HeldBack),
+                expiry("h:1", Side::Provider, JournalEvent::SelfPreservation),
                 expiry("h:2", Side::Provider, JournalEvent::Expired),
                 expiry("c1", Side::Consumer, JournalEvent::Expired),
             ],
@@ -368,7 +368,7 @@ mod tests {
             (OpenProblemKind::Blocked, "a.Routed::", Some(1)),
             (OpenProblemKind::OnlyDrained, "a.Off::", Some(0)),
             (OpenProblemKind::Undecodable, "drains/h", None),
-            (OpenProblemKind::HeldBack, "h", Some(2)),
+            (OpenProblemKind::SelfPreservation, "h", Some(2)),
             (OpenProblemKind::NoAdministrator, "m:7711", None),
         ];
         assert_eq!(Vec::from_iter(found), expected);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use orana_access::ProtocolKind;
 use orana_api::processes::{Consumer, InstanceState, ListState, Process, Registration};
 use orana_api::{Protocol, Side};
-use orana_catalog::{Health, Instance, Service, SwitchCause};
+use orana_catalog::{DisabledCause, Health, Instance, Service};
 use orana_state::ClientProtocol;
 
 use crate::masking::{MASK, is_secret_entry};
@@ -37,7 +37,7 @@ pub(crate) fn describe_health(health: &Health) -> InstanceState {
         Health::Starting(_) => InstanceState::Starting,
         Health::Suspect | Health::Disconnected | Health::Hidden => InstanceState::Suspect,
         Health::Unhealthy(_) => InstanceState::Unhealthy,
-        Health::SwitchedOff(_) => InstanceState::SwitchedOff,
+        Health::Disabled(_) => InstanceState::Disabled,
         Health::Drained => InstanceState::Drained,
     }
 }
@@ -72,22 +72,22 @@ pub(super) fn describe_process(instance: &Instance, side: Side, disabling_rule: 
         tag: url.parameter("dubbo.tag").map(str::to_owned),
         state: describe_health(&health),
         provisional: instance.registrations.iter().any(|one| one.is_provisional),
-        takes_calls: side == Side::Provider && health.takes_calls(),
+        serving: side == Side::Provider && health.is_serving(),
         reason: (health != Health::Up).then(|| health.to_string()),
-        switched_off_by: None,
-        switched_off_at: None,
+        disabled_by: None,
+        disabled_at: None,
         lease: primary.lease.map(|lease| lease.to_string()),
         registered_through: describe_protocol(primary.protocol),
         registrations: registrations.collect(),
     };
-    if let Health::SwitchedOff(SwitchCause::Operator { by, at }) = health {
-        process.switched_off_by = Some(by);
-        process.switched_off_at = Some(at);
+    if let Health::Disabled(DisabledCause::Operator { by, at }) = health {
+        process.disabled_by = Some(by);
+        process.disabled_at = Some(at);
     } else if let Some(rule) = disabling_rule
-        && process.takes_calls
+        && process.serving
     {
-        process.state = InstanceState::SwitchedOff;
-        process.takes_calls = false;
+        process.state = InstanceState::Disabled;
+        process.serving = false;
         process.reason = Some(format!("a rule disables it: {rule}"));
     }
     process

@@ -56,11 +56,11 @@ fn registered_through(service: &Service) -> BTreeSet<Protocol> {
 
 /// The providers that an operator, a rule or their own client has taken out.
 fn count_withdrawn(standing: &ServiceStanding) -> usize {
-    if standing.taking_calls == standing.service.provider_count() {
+    if standing.serving == standing.service.provider_count() {
         return 0;
     }
     let is_withdrawn = |provider: &&Instance| {
-        matches!(provider.health(i64::MAX), Health::Drained | Health::SwitchedOff(_))
+        matches!(provider.health(i64::MAX), Health::Drained | Health::Disabled(_))
             || standing.disabling_rule(provider).is_some()
     };
     standing.service.providers().filter(is_withdrawn).count()
@@ -91,7 +91,7 @@ pub(super) fn describe(standing: &ServiceStanding, caller: &Caller, rates: &Call
         dubbo_group: id.key().and_then(ServiceKey::group).map(str::to_owned),
         version: id.key().and_then(ServiceKey::version).map(str::to_owned),
         providers: service.provider_count(),
-        taking_calls: standing.taking_calls,
+        serving: standing.serving,
         withdrawn: count_withdrawn(standing),
         remote: service.providers().filter(|provider| provider.is_remote()).count(),
         protocols: protocols.into_iter().map(str::to_owned).collect(),
@@ -121,9 +121,9 @@ fn passes(standing: &ServiceStanding, filter: ServiceFilter, neighbours: usize, 
         ServiceFilter::Failing => standing.is_failing(),
         ServiceFilter::Problem => Urgency::of(standing, rates).is_problem(),
         ServiceFilter::NoConsumer => {
-            service.kind == ServiceKind::Interface && standing.taking_calls > 0 && standing.consumers == 0
+            service.kind == ServiceKind::Interface && standing.serving > 0 && standing.consumers == 0
         }
-        ServiceFilter::OnlyDrained => service.provider_count() > 0 && service.taking_calls == 0,
+        ServiceFilter::OnlyDrained => service.provider_count() > 0 && service.serving == 0,
         ServiceFilter::UnderRule => !standing.rule_keys.is_empty(),
         ServiceFilter::SeveralVersions => neighbours > 1,
     }
@@ -277,7 +277,7 @@ impl Operations {
 
     /// How the last provider went, if none is serving.
     async fn last_departure(&self, caller: &Caller, service: &Service) -> Option<JournalEntry> {
-        if service.taking_calls > 0 {
+        if service.serving > 0 {
             return None;
         }
         let mut subjects = service.mapped_applications.clone();

@@ -11,10 +11,10 @@ use orana_catalog::{Health, Instance, StartPhase, UnhealthyCause};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LocalAbsence {
     Drained,
-    SwitchedOff,
+    Disabled,
     Unhealthy,
     Starting,
-    Silent,
+    MissedHeartbeats,
     WithoutWeight,
 }
 
@@ -26,9 +26,9 @@ impl LocalAbsence {
         }
         Some(match instance.health(i64::MAX) {
             Health::Drained => LocalAbsence::Drained,
-            Health::SwitchedOff(_) => LocalAbsence::SwitchedOff,
-            Health::Suspect | Health::Disconnected | Health::Hidden => LocalAbsence::Silent,
-            Health::Unhealthy(UnhealthyCause::MissedBeats) => LocalAbsence::Silent,
+            Health::Disabled(_) => LocalAbsence::Disabled,
+            Health::Suspect | Health::Disconnected | Health::Hidden => LocalAbsence::MissedHeartbeats,
+            Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => LocalAbsence::MissedHeartbeats,
             Health::Unhealthy(_) => LocalAbsence::Unhealthy,
             Health::Starting(StartPhase::NotReady) => LocalAbsence::Starting,
             Health::Up | Health::Starting(StartPhase::WarmingUp) => LocalAbsence::WithoutWeight,
@@ -38,8 +38,8 @@ impl LocalAbsence {
     fn describe(self, count: usize) -> Message {
         match self {
             LocalAbsence::Drained => message!("site-drained", "drained local instances: {count}", count = count),
-            LocalAbsence::SwitchedOff => message!(
-                "site-switched-off",
+            LocalAbsence::Disabled => message!(
+                "site-disabled",
                 "local instances that are disabled: {count}",
                 count = count
             ),
@@ -49,8 +49,8 @@ impl LocalAbsence {
                 "local instances that are not ready yet: {count}",
                 count = count
             ),
-            LocalAbsence::Silent => message!(
-                "site-silent",
+            LocalAbsence::MissedHeartbeats => message!(
+                "site-missed-heartbeats",
                 "local instances whose client is disconnected or missing heartbeats: {count}",
                 count = count
             ),

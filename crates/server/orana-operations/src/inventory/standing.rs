@@ -12,7 +12,7 @@ use orana_member::unix_ms;
 use orana_state::ServiceDirectory;
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleVerdict};
-use crate::governance::{RuleBook, RuleRevisions, ServiceClauses, silent_consumers, subscriber_name};
+use crate::governance::{RuleBook, RuleRevisions, ServiceClauses, subscriber_name, unresponsive_consumers};
 use crate::{OperationResult, Operations};
 
 /// The time for the consumers of one service. Those that are not tried count as not blocked.
@@ -29,7 +29,7 @@ pub(super) struct ServiceStanding {
     /// The applications of registered consumers and of subscribers.
     pub(super) called_by: BTreeSet<Arc<str>>,
     pub(super) rule_keys: Vec<String>,
-    pub(super) taking_calls: usize,
+    pub(super) serving: usize,
     pub(super) state: ServiceState,
     verdict: Arc<RuleVerdict>,
 }
@@ -41,7 +41,7 @@ pub(crate) struct VerdictCache(Mutex<HashMap<ServiceId, CachedVerdict>>);
 struct CachedVerdict {
     serial: u64,
     rules: RuleRevisions,
-    silent_consumers: BTreeSet<String>,
+    unresponsive_consumers: BTreeSet<String>,
     verdict: Arc<RuleVerdict>,
 }
 
@@ -52,7 +52,7 @@ struct ServiceCounts {
     /// The providers that are serving as far as the registry knows.
     healthy: usize,
     /// The part of `healthy` that no override disables.
-    taking_calls: usize,
+    serving: usize,
     /// The part of `healthy` for which Dubbo 3's mapping is the only evidence.
     unconfirmed: usize,
     consumers: usize,
@@ -66,11 +66,11 @@ impl ServiceCounts {
             ServiceState::Unused
         } else if self.healthy == 0 {
             ServiceState::NoProvider
-        } else if self.has_blocked_consumers || self.taking_calls == 0 {
+        } else if self.has_blocked_consumers || self.serving == 0 {
             ServiceState::Blocked
         } else if self.healthy == self.unconfirmed || self.has_untried_rules {
             ServiceState::Unknown
-        } else if self.taking_calls < self.providers {
+        } else if self.serving < self.providers {
             ServiceState::Degraded
         } else {
             ServiceState::Ok
@@ -91,17 +91,17 @@ impl ServiceStanding {
         let mut called_by = service.called_by.clone();
         called_by.extend(labels.map(Arc::from));
 
-        let mut taking_calls = service.taking_calls;
+        let mut serving = service.serving;
         if !verdict.disabled.is_empty() {
-            let healthy = service.providers().filter(|provider| provider.takes_calls());
-            taking_calls = healthy
+            let healthy = service.providers().filter(|provider| provider.is_serving());
+            serving = healthy
                 .filter(|provider| verdict.disabling_rule(provider).is_none())
                 .count();
         }
         let counts = ServiceCounts {
             providers: service.provider_count(),
-            healthy: service.taking_calls,
-            taking_calls,
+            healthy: service.serving,
+            serving,
             unconfirmed: service.unconfirmed,
             consumers: consumers.len(),
             has_blocked_consumers: !verdict.blocked.is_empty(),
@@ -114,7 +114,7 @@ impl ServiceStanding {
             subscribers,
             called_by,
             rule_keys,
-            taking_calls,
+            serving,
             verdict,
         }
     }
@@ -193,9 +193,11 @@ impl VerdictCache {
             return Ok(Arc::default());
         };
         let is_late = Instant::now() > deadline;
-        let silent_consumers = silent_consumers(service, subscribers);
+        let unresponsive_consumers = unresponsive_consumers(service, subscribers);
         let is_current = |cached: &CachedVerdict| {
-            cached.serial == service.serial && cached.rules == rules && cached.silent_consumers == silent_consumers
+            cached.serial == service.serial
+                && cached.rules == rules
+                && cached.unresponsive_consumers == unresponsive_consumers
         };
         match self.0.lock().get(&service.id) {
             Some(cached) if is_late || is_current(cached) => {
@@ -213,7 +215,7 @@ impl VerdictCache {
             return Ok(Arc::default());
         };
         let texts = book.texts(&service.id.namespace);
-        let routed = routed.with_consumers(&silent_consumers);
+        let routed = routed.with_consumers(&unresponsive_consumers);
         let mut verdict = dry_run::judge(&routed, &texts, Instant::now() + VERDICT_TIME).await?;
         verdict.cause = verdict
             .main_rule()
@@ -228,7 +230,7 @@ impl VerdictCache {
             CachedVerdict {
                 serial: service.serial,
                 rules,
-                silent_consumers,
+                unresponsive_consumers,
                 verdict: verdict.clone(),
             },
         );
@@ -285,7 +287,7 @@ mod tests {
 
     #[test]
     fn the_state_is_what_consumers_get() {
-        for ([providers, healthy, taking_calls, unconfirmed, consumers], has_blocked_consumers, expected) in [
+        for ([providers, healthy, serving, unconfirmed, consumers], has_blocked_consumers, expected) in [
             ([0, 0, 0, 0, 0], false, ServiceState::Unused),
             ([0, 0, 0, 0, 1], false, ServiceState::NoProvider),
             ([2, 0, 0, 0, 0], false, ServiceState::NoProvider),
@@ -300,7 +302,7 @@ mod tests {
             let counts = ServiceCounts {
                 providers,
                 healthy,
-                taking_calls,
+                serving,
                 unconfirmed,
                 consumers,
                 has_blocked_consumers,

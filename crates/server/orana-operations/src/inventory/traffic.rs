@@ -19,7 +19,7 @@ use super::standing::ServiceStanding;
 use super::urgency::Urgency;
 use super::{ServiceRef, find_service, visible_services};
 use crate::governance::shares::{RoutedShare, routed_shares};
-use crate::governance::{ServiceClauses, silent_consumers};
+use crate::governance::{ServiceClauses, unresponsive_consumers};
 use crate::masking::is_secret_entry;
 use crate::monitor::{CallRates, CallTotals, GroupBy};
 use crate::{OperationResult, Operations};
@@ -55,7 +55,7 @@ fn callers(standing: &ServiceStanding, rates: &CallRates) -> Vec<CallerGroup> {
             continue;
         };
         let application = row.application.unwrap_or_default();
-        let is_cut_off = standing.taking_calls == 0 || standing.blocks(&consumer);
+        let is_cut_off = standing.serving == 0 || standing.blocks(&consumer);
         let group = groups.entry(application).or_default();
         group.consumers += 1;
         group.without_provider += usize::from(is_cut_off);
@@ -74,7 +74,7 @@ fn callers(standing: &ServiceStanding, rates: &CallRates) -> Vec<CallerGroup> {
 
 /// The clients of other services spread their calls by the registered weights.
 fn plain_shares(service: &Service) -> BTreeMap<String, RoutedShare> {
-    let serving = service.providers().filter(|provider| provider.takes_calls());
+    let serving = service.providers().filter(|provider| provider.is_serving());
     let weights: Vec<(String, f64)> = serving
         .map(|provider| (provider.address.to_string(), provider.record().weight))
         .collect();
@@ -95,7 +95,7 @@ fn describe_share(provider: &Instance, routed: Option<&RoutedShare>, has_weight_
     let registered = provider.record().weight;
     let (weight, cause) = match routed {
         None if provider.is_drained => (0.0, Some(WeightCause::Drain)),
-        None if !provider.takes_calls() => (0.0, Some(WeightCause::State)),
+        None if !provider.is_serving() => (0.0, Some(WeightCause::State)),
         None => (0.0, Some(WeightCause::Rule)),
         Some(routed) if routed.weight < routed.full_weight => (routed.weight.into(), Some(WeightCause::WarmUp)),
         Some(routed) if has_weight_rule || routed.weight != registered as u32 => {
@@ -188,7 +188,7 @@ impl Operations {
         let mut of_rules = None;
         let mut weighted = BTreeSet::new();
         if let Some(routed) = book.routed(&service, unix_ms()) {
-            let routed = routed.with_consumers(&silent_consumers(&service, &standing.subscribers));
+            let routed = routed.with_consumers(&unresponsive_consumers(&service, &standing.subscribers));
             let texts = book.texts(&namespace);
             of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
             let clauses = ServiceClauses::read(&book, &namespace, &routed);

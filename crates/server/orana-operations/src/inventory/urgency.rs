@@ -58,7 +58,7 @@ pub(super) fn totals(standings: &[ServiceStanding], rates: &CallRates) -> Servic
         totals.interfaces += usize::from(standing.service.kind == ServiceKind::Interface);
         totals.applications += usize::from(standing.service.kind == ServiceKind::Application);
         totals.providers += standing.service.provider_count();
-        totals.taking_calls += standing.taking_calls;
+        totals.serving += standing.serving;
     }
     totals
 }

@@ -88,7 +88,7 @@ pub(super) struct SiteFollower {
     pass: Option<OfferPass>,
     pass_interval: Duration,
     /// The copies stay for `keep` after this time, in milliseconds since 1970.
-    heard_at: i64,
+    last_contact_at: i64,
 }
 
 impl SiteFollower {
@@ -106,7 +106,7 @@ impl SiteFollower {
             address: 0,
             pass: None,
             pass_interval: MIN_PASS_INTERVAL,
-            heard_at: unix_ms(),
+            last_contact_at: unix_ms(),
         }
     }
 
@@ -116,10 +116,11 @@ impl SiteFollower {
         while self.operations.member.catch_up().await.is_err() {
             sleep(MIN_RETRY_DELAY).await;
         }
-        let silent_since = (self.operations.member).read(|state| LinkRecord::silent_since(state, &self.link.name));
-        self.heard_at = silent_since.unwrap_or(self.heard_at);
+        let unresponsive_since =
+            (self.operations.member).read(|state| LinkRecord::unresponsive_since(state, &self.link.name));
+        self.last_contact_at = unresponsive_since.unwrap_or(self.last_contact_at);
         self.progress
-            .send_modify(|progress| progress.status.answered_at = silent_since);
+            .send_modify(|progress| progress.status.answered_at = unresponsive_since);
         let mut failures = 0_usize;
         let mut of_earlier_address = None;
         let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_DELAY_AFTER_REFUSAL);
@@ -185,7 +186,7 @@ impl SiteFollower {
             // The copies have expired in the meantime.
             return Ok(());
         }
-        self.heard_at = unix_ms();
+        self.last_contact_at = unix_ms();
         let stored = self.operations.store_silence(&self.link.name, None).await;
         stored.map_err(LinkFailure::local)?;
         if !page.has_more {
@@ -264,7 +265,7 @@ impl SiteFollower {
             status.state = state;
             status.error = error;
             status.lag_ms = Some(lag.as_millis() as u64);
-            status.answered_at = Some(self.heard_at);
+            status.answered_at = Some(self.last_contact_at);
             status.copies_end_at = None;
             status.revision = Some(page.revision);
             status.skipped = page.skipped.saturating_add(shortfall.count);
@@ -273,8 +274,8 @@ impl SiteFollower {
 
     async fn note_failure(&self, failure: LinkFailure) {
         let name = &self.link.name;
-        let copies_end_at = self.heard_at.saturating_add(self.link.keep.as_millis() as i64);
-        let mut written = self.operations.store_silence(name, Some(self.heard_at)).await;
+        let copies_end_at = self.last_contact_at.saturating_add(self.link.keep.as_millis() as i64);
+        let mut written = self.operations.store_silence(name, Some(self.last_contact_at)).await;
         // The lease alone would last longer after a change of leader, or in a mass expiry.
         if unix_ms() >= copies_end_at
             && self

@@ -51,10 +51,11 @@ impl Operations {
     /// Stores the time of the last answer of a site, or forgets it. A new leader gives each lease its full period,
     /// but reads this.
     pub(super) async fn store_silence(&self, name: &str, since: Option<i64>) -> OperationResult<()> {
-        if self.member.read(|state| LinkRecord::silent_since(state, name)) == since {
+        if self.member.read(|state| LinkRecord::unresponsive_since(state, name)) == since {
             return Ok(());
         }
-        self.write_link_record(LinkRecord::set_silent_since(name, since)).await
+        self.write_link_record(LinkRecord::set_unresponsive_since(name, since))
+            .await
     }
 
     /// Removes all copies of a site.

@@ -74,7 +74,7 @@ fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: i64
         None if statuses.is_some() => {}
         None => {
             link.state = LinkState::Unknown;
-            link.answered_at = LinkRecord::silent_since(state, name);
+            link.answered_at = LinkRecord::unresponsive_since(state, name);
             link.error = Some("this site has no leader, so it follows no other site now".to_owned());
         }
     }

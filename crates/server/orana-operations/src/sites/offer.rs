@@ -178,7 +178,7 @@ impl Operations {
 
     /// The lists of a minority can be old, and have provisional instances.
     fn check_offering(&self) -> OperationResult<()> {
-        self.member.check_majority()?;
+        self.member.check_quorum()?;
         if self.member.is_provisional() {
             let detail = "this member still merges its provisional registrations";
             return Err(OperationError::new(ProblemCode::Unavailable, detail));

@@ -61,7 +61,7 @@ impl Operations {
     }
 
     fn follows_sites(&self) -> bool {
-        self.member.is_leader() && self.member.has_majority()
+        self.member.is_leader() && self.member.has_quorum()
     }
 
     /// Runs until it is dropped, which ends the followers, too.

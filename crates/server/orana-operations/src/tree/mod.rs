@@ -207,7 +207,7 @@ impl<'s> OpenNode<'s> {
             } else {
                 watchers(&table, path::parent(&self.path))
             },
-            silent_members: table.silent_members,
+            unresponsive_members: table.unresponsive_members,
             service,
             instance: instance.flatten(),
             config: config.as_ref().map(describe_config_id),

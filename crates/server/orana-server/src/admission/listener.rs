@@ -28,7 +28,7 @@ const DISPLACEMENT_DELAY: Duration = Duration::from_millis(1);
 /// A socket stays readable while bytes wait in it, so more bytes can only be polled for.
 const PEEK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time after which a silent client of `dubbo://` is served, so that it gets a heartbeat to answer.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The answer to an HTTP client without TLS on a port that requires it.
 const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 33\r\n\
@@ -170,7 +170,7 @@ impl ListeningPort {
         let mut first = [0];
         let peeked = socket.peek(&mut first);
         let length = if self.kind.speaks_dubbo() {
-            let Ok(length) = timeout(SILENCE_TIMEOUT, peeked).await else {
+            let Ok(length) = timeout(IDLE_TIMEOUT, peeked).await else {
                 return Ok(false);
             };
             length?

@@ -26,7 +26,7 @@ pub(super) async fn create(member: &MemberHandle, operations: &Operations, file:
             return Ok(());
         }
         // A new member knows the users of its cluster only after it has caught up.
-        if member.has_majority() && member.catch_up().await.is_ok() && !operations.has_administrator() {
+        if member.has_quorum() && member.catch_up().await.is_ok() && !operations.has_administrator() {
             let text = std::fs::read_to_string(file).map_err(|error| failed(error.to_string()))?;
             let password = text.trim_end_matches(['\r', '\n']).to_owned();
             // No one could type such a password, and a corrected file would not be read.

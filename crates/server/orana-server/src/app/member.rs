@@ -127,7 +127,7 @@ fn describe_client(registration: &RegistrationRef<'_>) -> Option<ClientDescripti
     Some(ClientDescription {
         address: record.address(),
         renewal_interval: match registration.protocol {
-            ClientProtocol::Nacos => nacos::beat_interval(&record),
+            ClientProtocol::Nacos => nacos::heartbeat_interval(&record),
             ClientProtocol::Eureka => eureka::renewal_interval(&record),
             ClientProtocol::Http | ClientProtocol::Import | ClientProtocol::Site => None,
         },

@@ -30,7 +30,7 @@ pub(super) fn render(
 ) -> String {
     let member = &server.member;
     let status = member.status();
-    let census = member.state_stats();
+    let instance_counter = member.state_stats();
     let watches = member.watch_stats();
     let counts = &server.zookeeper.stats;
     let admitted = server.admission.counters(PortKind::ZooKeeper);
@@ -43,7 +43,7 @@ pub(super) fn render(
     page.about("1 if this member is the leader. The sum over all members is 1, except during an election")
         .gauge("leader", u64::from(status.role == "leader"));
     page.about("1 while the cluster has quorum. Without quorum, clients can read, and register provisionally")
-        .gauge("majority_connected", u64::from(status.has_majority));
+        .gauge("has_quorum", u64::from(status.has_quorum));
     page.about("Members of the cluster. A single server is a cluster of one")
         .gauge("members", member.members().len() as u64);
     page.about("Committed log entries that this member has not applied yet")
@@ -60,11 +60,12 @@ pub(super) fn render(
         .gauge("raft_applied_index", status.last_applied);
     page.about("Index of the last entry in the newest snapshot")
         .gauge("raft_snapshot_index", status.last_snapshot);
-    page.about("Nodes in the tree").gauge("tree_nodes", census.nodes as u64);
+    page.about("Nodes in the tree")
+        .gauge("tree_nodes", instance_counter.nodes as u64);
     page.about("Ephemeral nodes in the tree")
-        .gauge("tree_ephemerals", census.ephemerals as u64);
+        .gauge("tree_ephemerals", instance_counter.ephemerals as u64);
     page.about("Bytes of paths and data in the tree")
-        .gauge("tree_bytes", census.bytes);
+        .gauge("tree_bytes", instance_counter.bytes);
     let usage = member.state_usage();
     page.about("Estimated memory of all nodes, instances, configurations and sessions")
         .gauge("state_bytes", usage.bytes);
@@ -73,7 +74,7 @@ pub(super) fn render(
     page.about("Estimated memory of the watches and subscriptions of all clients")
         .gauge("subscription_bytes", member.subscription_budget().used_bytes() as u64);
     page.about("Leases. Each ZooKeeper session is one")
-        .gauge("leases", census.leases as u64);
+        .gauge("leases", instance_counter.leases as u64);
     page.about(
         "Leases kept by self-preservation, because many clients missed heartbeats at the same time or this member has \
          lost quorum",

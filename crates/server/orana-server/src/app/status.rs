@@ -10,7 +10,7 @@ use super::adapters::ConnectedAdapters;
 pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
     let member = &adapters.member;
     let status = member.status();
-    let census = member.state_stats();
+    let instance_counter = member.state_stats();
     let watches = member.watch_stats();
     let dubbo = &adapters.dubbo;
     ServerStatus {
@@ -19,22 +19,22 @@ pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
         term: status.term,
         cluster: ClusterStatus {
             members: member.members().len(),
-            majority: status.has_majority,
+            quorum: status.has_quorum,
             removed: status.removal,
             lag: status.lag,
         },
         provisional: describe_provisional(member),
         uptime_ms: status.uptime.as_millis() as u64,
-        zxid: census.zxid.to_string(),
+        zxid: instance_counter.zxid.to_string(),
         index: LogStatus {
             log: status.last_log,
             applied: status.last_applied,
             snapshot: status.last_snapshot,
         },
-        leases: census.leases,
+        leases: instance_counter.leases,
         suspects: member.read_instances(|state| state.suspects().count()),
-        nodes: census.nodes,
-        ephemerals: census.ephemerals,
+        nodes: instance_counter.nodes,
+        ephemerals: instance_counter.ephemerals,
         watches: WatchStatus {
             observers: watches.observers,
             paths: watches.paths,
@@ -48,7 +48,7 @@ pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
             subscriptions: dubbo.stats.subscriptions.load(Relaxed),
         },
         bytes: MemoryStatus {
-            tree: census.bytes,
+            tree: instance_counter.bytes,
             outstanding: member.outstanding_bytes(),
         },
         disk: DiskStatus {

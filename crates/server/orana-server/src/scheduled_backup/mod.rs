@@ -26,7 +26,7 @@ use crate::config::ServerConfig;
 /// The wall clock can jump, so the loop looks at it at least this often. It is also the delay after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a member whose backup is due looks for a quorum.
-const MAJORITY_INTERVAL: Duration = Duration::from_millis(500);
+const QUORUM_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The scheduled backups of this member.
 pub(crate) struct BackupScheduler {
@@ -82,7 +82,7 @@ impl BackupScheduler {
             let backup = self.member.back_up().await;
             // Copies of a state that may be old must not displace the earlier backups.
             if !backup.header().is_current {
-                sleep(MAJORITY_INTERVAL).await;
+                sleep(QUORUM_INTERVAL).await;
                 continue;
             }
             let created = backup.header().created as i64 * 1_000;

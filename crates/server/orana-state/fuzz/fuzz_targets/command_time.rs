@@ -14,7 +14,8 @@ use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
 use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{
     AclEntry, ClientProtocol, Command, CommandAction, InstanceAddress, InstanceKind, InstanceRecord, LeaseId,
-    NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State, WriteOp, Zxid,
+    NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State, WriteOp,
+    Zxid,
 };
 
 const SMALL_SCALE: usize = 100;
@@ -66,12 +67,18 @@ enum Step {
     Single(Write),
     Repeated(Write),
     Alternating(Write, Write),
-    Register { directory: Directory, is_dubbo: bool, is_repeated: bool },
+    Register {
+        directory: Directory,
+        is_dubbo: bool,
+        is_repeated: bool,
+    },
     Copies(Directory),
     Setting(Directory),
-    Drain { ends: bool },
+    Drain {
+        ends: bool,
+    },
     Hide(Directory),
-    HoldBack,
+    Preserve,
     Heal,
     Revoke,
 }
@@ -113,15 +120,30 @@ impl Write {
         };
         let own_acl = vec![own_entry, AclEntry::open()];
         match self.kind {
-            WriteKind::Create { is_ephemeral, has_own_acl } => WriteOp::CreateWithParents {
+            WriteKind::Create {
+                is_ephemeral,
+                has_own_acl,
+            } => WriteOp::CreateWithParents {
                 path,
                 data,
                 acl: if has_own_acl { own_acl } else { vec![AclEntry::open()] },
-                lifetime: if is_ephemeral { NodeLifetime::Ephemeral } else { NodeLifetime::Persistent },
+                lifetime: if is_ephemeral {
+                    NodeLifetime::Ephemeral
+                } else {
+                    NodeLifetime::Persistent
+                },
                 siblings: Vec::new(),
             },
-            WriteKind::SetData => WriteOp::SetData { path, data, version: -1 },
-            WriteKind::SetAcl => WriteOp::SetAcl { path, acl: own_acl, version: -1 },
+            WriteKind::SetData => WriteOp::SetData {
+                path,
+                data,
+                version: -1,
+            },
+            WriteKind::SetAcl => WriteOp::SetAcl {
+                path,
+                acl: own_acl,
+                version: -1,
+            },
             WriteKind::Delete => WriteOp::Delete { path, version: -1 },
             WriteKind::Check => WriteOp::Check { path, version: -1 },
         }
@@ -137,7 +159,11 @@ fn register(directory: Directory, is_dubbo: bool, number: usize) -> CommandActio
             protocol: ClientProtocol::Nacos,
             client: None,
         },
-        kind: if is_dubbo { InstanceKind::DubboApplication } else { InstanceKind::Plain },
+        kind: if is_dubbo {
+            InstanceKind::DubboApplication
+        } else {
+            InstanceKind::Plain
+        },
         record: InstanceRecord::new("h", number as u16 + 1, BTreeMap::new()).encode(),
         owner: RegistrationOwner::Lease(SESSION),
     })
@@ -147,12 +173,18 @@ impl Step {
     fn build(self, scale: usize) -> Vec<CommandAction> {
         let action = match self {
             Step::Single(write) => CommandAction::Write(write.build(0, scale)),
-            Step::Repeated(write) => CommandAction::Multi((0..scale).map(|number| write.build(number, scale)).collect()),
+            Step::Repeated(write) => {
+                CommandAction::Multi((0..scale).map(|number| write.build(number, scale)).collect())
+            }
             Step::Alternating(first, second) => {
                 let pairs = (0..scale).flat_map(|number| [first.build(number, scale), second.build(number, scale)]);
                 CommandAction::Multi(pairs.collect())
             }
-            Step::Register { directory, is_dubbo, is_repeated } => {
+            Step::Register {
+                directory,
+                is_dubbo,
+                is_repeated,
+            } => {
                 let count = if is_repeated { scale } else { 1 };
                 return (0..count).map(|number| register(directory, is_dubbo, number)).collect();
             }
@@ -193,10 +225,13 @@ impl Step {
                 };
                 return vec![CommandAction::ReportDisconnection, hide];
             }
-            Step::HoldBack => CommandAction::HoldBack { lease: SESSION, term: 0 },
-            Step::Heal => CommandAction::ReportSilence {
+            Step::Preserve => CommandAction::Preserve {
                 lease: SESSION,
-                is_silent: false,
+                term: 0,
+            },
+            Step::Heal => CommandAction::ReportHeartbeatStatus {
+                lease: SESSION,
+                has_missed_heartbeats: false,
                 term: 0,
             },
             Step::Revoke => CommandAction::Revoke(SESSION),
@@ -237,5 +272,8 @@ fuzz_target!(|steps: [Step; 4]| {
         time > MIN_TIME && large > measure(&steps, SMALL_SCALE).1 * MAX_SLOWDOWN
     };
     // The host may have paused during one measurement.
-    assert!(!(0..3).all(|_| is_superlinear()), "the last command is not linear: {steps:#?}");
+    assert!(
+        !(0..3).all(|_| is_superlinear()),
+        "the last command is not linear: {steps:#?}"
+    );
 });

@@ -373,7 +373,7 @@ fn records_of_the_system_part_are_invisible_and_have_versions() {
 }
 
 #[test]
-fn a_registration_is_silent_until_its_client_returns_or_its_lease_ends() {
+fn a_registration_is_unresponsive_until_its_client_returns_or_its_lease_ends() {
     let mut registry = Registry::new();
     let CommandAction::Register(registration) = registration(ClientProtocol::Nacos, InstanceKind::Plain, "a1", b"r")
     else {
@@ -381,8 +381,8 @@ fn a_registration_is_silent_until_its_client_returns_or_its_lease_ends() {
     };
     let register = || {
         CommandAction::Register(Registration {
-            owner: RegistrationOwner::BeatLease {
-                silence_ms: 15_000,
+            owner: RegistrationOwner::HeartbeatLease {
+                unhealthy_after_ms: 15_000,
                 period_ms: 30_000,
                 secret: [2; 16],
             },
@@ -392,10 +392,19 @@ fn a_registration_is_silent_until_its_client_returns_or_its_lease_ends() {
     let (Ok(CommandEffect::Registered { lease: Some(lease), .. }), _) = registry.apply(None, register()) else {
         panic!("no lease");
     };
-    let report = |is_silent, term| CommandAction::ReportSilence { lease, is_silent, term };
-    let is_silent = |registry: &Registry| registry.state.silence(lease).map(|silence| silence.is_silent);
+    let report = |has_missed_heartbeats, term| CommandAction::ReportHeartbeatStatus {
+        lease,
+        has_missed_heartbeats,
+        term,
+    };
+    let has_missed_heartbeats = |registry: &Registry| {
+        registry
+            .state
+            .heartbeat_status(lease)
+            .map(|heartbeat_status| heartbeat_status.has_missed_heartbeats)
+    };
     let changed = |registry: &Registry| registry.state.registrations_changed("public", "/services/shop");
-    assert_eq!(is_silent(&registry), Some(false));
+    assert_eq!(has_missed_heartbeats(&registry), Some(false));
     let before = changed(&registry);
     assert_eq!(
         registry.apply(None, report(true, 7)).0,
@@ -403,14 +412,18 @@ fn a_registration_is_silent_until_its_client_returns_or_its_lease_ends() {
         "of another leader"
     );
     let (result, changes) = registry.apply(None, report(true, 0));
-    assert_eq!(result, Ok(CommandEffect::SilenceReported));
+    assert_eq!(result, Ok(CommandEffect::HeartbeatStatusReported));
     assert_eq!(describe(&changes), ["DataSet /services/shop/a1"]);
-    assert!(is_silent(&registry) == Some(true) && changed(&registry) > before);
+    assert!(has_missed_heartbeats(&registry) == Some(true) && changed(&registry) > before);
     assert!(registry.apply(None, report(true, 0)).1.is_empty(), "reported twice");
     assert!(registry.apply(None, register()).0.is_ok());
-    assert_eq!(is_silent(&registry), Some(false), "the client has registered again");
+    assert_eq!(
+        has_missed_heartbeats(&registry),
+        Some(false),
+        "the client has registered again"
+    );
     assert!(registry.apply(None, CommandAction::Revoke(lease)).0.is_ok());
-    assert_eq!(is_silent(&registry), None);
+    assert_eq!(has_missed_heartbeats(&registry), None);
     assert_eq!(registry.apply(None, report(false, 0)).0, Err(RefusalReason::LeaseGone));
 }
 
@@ -476,13 +489,13 @@ fn a_suspect_keeps_its_registrations_and_loses_its_locks() {
     registry.create(session, "lock-1", b"h");
     let (result, changes) = registry.apply(
         None,
-        CommandAction::HoldBack {
+        CommandAction::Preserve {
             lease: session,
             term: 0,
         },
     );
     assert_eq!(describe(&changes), ["Deleted /services/shop/lock-1"]);
-    let Ok(CommandEffect::HeldBack(suspect)) = result else {
+    let Ok(CommandEffect::SelfPreservation(suspect)) = result else {
         panic!("{result:?}")
     };
     assert!(registry.state.lease(session).is_none() && registry.state.is_suspect(suspect));
@@ -503,9 +516,9 @@ fn hide(lease: LeaseId) -> CommandAction {
 }
 
 fn heal(lease: LeaseId) -> CommandAction {
-    CommandAction::ReportSilence {
+    CommandAction::ReportHeartbeatStatus {
         lease,
-        is_silent: false,
+        has_missed_heartbeats: false,
         term: 0,
     }
 }
@@ -563,7 +576,7 @@ fn a_new_session_replaces_the_registrations_of_a_lost_connection_but_not_its_loc
             .create(new, "a1", CURATOR)
             .contains(&"Created /services/shop/a1".to_owned())
     );
-    let (ended, _) = registry.apply(None, CommandAction::HoldBack { lease: lost, term: 0 });
+    let (ended, _) = registry.apply(None, CommandAction::Preserve { lease: lost, term: 0 });
     assert_eq!(ended, Ok(CommandEffect::Revoked));
     assert_eq!(registry.names(), ["a1", "other"]);
 }
@@ -572,10 +585,10 @@ fn a_new_session_replaces_the_registrations_of_a_lost_connection_but_not_its_loc
 fn a_new_registration_heals_a_suspect() {
     let mut registry = Registry::new();
     let (lease, _) = registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");
-    let deposed = registry.apply(None, CommandAction::HoldBack { lease, term: 1 });
+    let deposed = registry.apply(None, CommandAction::Preserve { lease, term: 1 });
     assert_eq!(deposed.0, Err(RefusalReason::LeaseRenewed));
-    let held = registry.apply(None, CommandAction::HoldBack { lease, term: 0 });
-    assert_eq!(held.0, Ok(CommandEffect::HeldBack(lease)));
+    let held = registry.apply(None, CommandAction::Preserve { lease, term: 0 });
+    assert_eq!(held.0, Ok(CommandEffect::SelfPreservation(lease)));
     registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");
     assert!(!registry.state.is_suspect(lease));
 }

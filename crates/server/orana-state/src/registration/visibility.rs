@@ -39,7 +39,7 @@ impl State {
     }
 
     /// A node cannot say that its instance is disabled or unhealthy, so ZooKeeper clients do not see it.
-    pub(super) fn takes_calls(&self, registration: NodeSlot) -> bool {
+    pub(super) fn is_registration_serving(&self, registration: NodeSlot) -> bool {
         self.is_in_service(registration) && !self.is_entry_hidden(registration)
     }
 
@@ -50,7 +50,7 @@ impl State {
             // A record in an unknown format stays listed.
             return true;
         };
-        self.takes_calls_with_setting(registration, reported)
+        self.is_serving_with_setting(registration, reported)
     }
 
     /// The first registration with this name and one of these kinds. `except` does not count.
@@ -62,7 +62,7 @@ impl State {
         except: Option<NodeSlot>,
     ) -> Option<NodeSlot> {
         self.first_registration(directory, name, |registration, slot| {
-            kinds.contains(registration.kind) && except != Some(slot) && self.takes_calls(slot)
+            kinds.contains(registration.kind) && except != Some(slot) && self.is_registration_serving(slot)
         })
     }
 
@@ -128,12 +128,12 @@ impl State {
                 .child(slot, node.as_bytes())
                 .filter(|_| kind != ChangeKind::Deleted);
             let other = |kinds| self.first_visible(slot, kinds, name, own).is_some();
-            let takes_calls = own.is_some_and(|own| self.takes_calls(own));
+            let is_serving = own.is_some_and(|own| self.is_registration_serving(own));
             // The record of a removed registration is gone. A needless event does no harm.
-            let took_calls = kind != ChangeKind::Created
-                && own.is_none_or(|own| takes_calls != (self.tree.node(own).pzxid == self.zxid));
-            let was_visible = (took_calls && before.contains(instance)) || other(before);
-            let is_visible = (takes_calls && after.contains(instance)) || other(after);
+            let was_serving = kind != ChangeKind::Created
+                && own.is_none_or(|own| is_serving != (self.tree.node(own).pzxid == self.zxid));
+            let was_visible = (was_serving && before.contains(instance)) || other(before);
+            let is_visible = (is_serving && after.contains(instance)) || other(after);
             self.publish_visibility([directory, name], in_tree, was_visible, is_visible, changes);
         }
         self.publish_kinds(directory, slot, before, after, name, changes);

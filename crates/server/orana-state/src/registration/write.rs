@@ -52,7 +52,7 @@ impl State {
         let owner = match (registration.owner.own_lease(), &registration.owner) {
             (None, RegistrationOwner::Lease(lease)) => NodeOwner::Lease(*lease),
             (None, _) => NodeOwner::Persistent,
-            (Some((period_ms, secret, silence_ms)), _) => {
+            (Some((period_ms, secret, unhealthy_after_ms)), _) => {
                 let lease = match previous {
                     Some(NodeOwner::Lease(lease)) if self.lease(lease).is_some_and(|lease| lease.owned == 1) => {
                         self.set_period(lease, period_ms);
@@ -64,7 +64,7 @@ impl State {
                         lease
                     }
                 };
-                self.expect_renewals(lease, silence_ms, changes);
+                self.expect_renewals(lease, unhealthy_after_ms, changes);
                 NodeOwner::Lease(lease)
             }
         };
@@ -233,9 +233,9 @@ impl State {
         if self.tree.node(slot).data() == Some(record) {
             return;
         }
-        let took_calls = self.takes_calls(slot);
+        let was_serving = self.is_registration_serving(slot);
         self.set_system_data(slot, record, changes);
-        if took_calls != self.takes_calls(slot) {
+        if was_serving != self.is_registration_serving(slot) {
             // A registration has no children. Its `pzxid` says when it has last entered or left the list.
             self.tree.node_mut(slot).pzxid = self.zxid;
         }

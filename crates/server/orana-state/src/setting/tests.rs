@@ -76,8 +76,8 @@ impl Fixture {
         }));
     }
 
-    fn switch(&mut self, status: ServingStatus, holders: &[&str]) -> Vec<(ChangeKind, String)> {
-        let switch = InstanceSwitch {
+    fn status_override(&mut self, status: ServingStatus, holders: &[&str]) -> Vec<(ChangeKind, String)> {
+        let status_override = StatusOverride {
             status,
             by: "ann".into(),
             at: self.now,
@@ -88,7 +88,7 @@ impl Fixture {
             directory: directory(),
             instance: instance(),
             setting: InstanceSetting {
-                switch: Some(switch),
+                status_override: Some(status_override),
                 ..InstanceSetting::default()
             },
             expected: stored.map_or(Zxid(0), |stored| stored.changed),
@@ -109,11 +109,14 @@ fn a_switch_hides_the_nodes_of_all_clients_of_an_instance() {
     fixture.register(key(ClientProtocol::Nacos, "n"));
     let events = |kind| [(kind, "n".to_owned()), (kind, "z".to_owned())];
     assert_eq!(
-        fixture.switch(ServingStatus::OutOfService, &[]),
+        fixture.status_override(ServingStatus::OutOfService, &[]),
         events(ChangeKind::Deleted)
     );
     assert!(fixture.listed().is_empty());
-    assert_eq!(fixture.switch(ServingStatus::Up, &[]), events(ChangeKind::Created));
+    assert_eq!(
+        fixture.status_override(ServingStatus::Up, &[]),
+        events(ChangeKind::Created)
+    );
     assert_eq!(fixture.listed(), ["z", "n"]);
 }
 
@@ -122,7 +125,7 @@ fn a_setting_outlives_its_instance_for_a_minute() {
     for (absence, listed) in [(SETTING_RETENTION_MS - 1, 0), (SETTING_RETENTION_MS, 1)] {
         let mut fixture = Fixture::default();
         fixture.register(key(ClientProtocol::Nacos, "h:1"));
-        fixture.switch(ServingStatus::OutOfService, &[]);
+        fixture.status_override(ServingStatus::OutOfService, &[]);
         fixture.now += 10 * SETTING_RETENTION_MS;
         fixture.deregister(key(ClientProtocol::Nacos, "h:1"));
         fixture.now += absence;
@@ -137,7 +140,7 @@ fn a_switch_of_eureka_ends_with_its_registration_and_spares_the_next_process() {
     let mut fixture = Fixture::default();
     fixture.register(key(ClientProtocol::Eureka, "old"));
     fixture.register(key(ClientProtocol::Nacos, "h:1"));
-    fixture.switch(ServingStatus::OutOfService, &["old"]);
+    fixture.status_override(ServingStatus::OutOfService, &["old"]);
     fixture.register(key(ClientProtocol::Eureka, "new"));
     assert_eq!(fixture.listed(), ["new"]);
     let events = fixture.deregister(key(ClientProtocol::Eureka, "old"));

@@ -109,16 +109,16 @@ impl State {
         setting: &mut InstanceSetting,
     ) {
         let entries: Vec<InstanceRef<'_>> = self.entries_of(directory, instance).collect();
-        if let Some(switch) = &mut setting.switch
-            && !switch.holders.is_empty()
+        if let Some(status_override) = &mut setting.status_override
+            && !status_override.holders.is_empty()
         {
             let is_registered = |id: &String| {
                 let mut entries = entries.iter();
                 entries.any(|entry| entry.protocol == Some(ClientProtocol::Eureka) && entry.name == **id)
             };
-            switch.holders.retain(is_registered);
-            if switch.holders.is_empty() {
-                setting.switch = None;
+            status_override.holders.retain(is_registered);
+            if status_override.holders.is_empty() {
+                setting.status_override = None;
             }
         }
         if entries.is_empty() {

@@ -57,7 +57,7 @@ impl State {
             }
         }
         match (&command.action, result) {
-            (_, Ok(CommandEffect::Disconnected(lease))) | (CommandAction::ReportSilence { lease, .. }, _) => {
+            (_, Ok(CommandEffect::Disconnected(lease))) | (CommandAction::ReportHeartbeatStatus { lease, .. }, _) => {
                 touched.extend(self.registered_services(*lease));
             }
             (CommandAction::WriteSiteCopies(write), _) => _ = touched.insert(write.directory.clone()),
@@ -222,16 +222,18 @@ impl State {
     /// Whether an entry is serving, has a weight and is known to live. `Instance::serves_locally` of the catalog
     /// judges the same.
     fn is_serving(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>, kind: InstanceKind) -> bool {
-        let is_doubted = entry.lease.is_some_and(|lease| {
-            let is_silent = self.silence(lease).is_some_and(|silence| silence.is_silent);
-            is_silent || (self.suspicion(lease).is_some() && !self.suspects_may_live())
+        let is_unconfirmed = entry.lease.is_some_and(|lease| {
+            let has_missed_heartbeats = self
+                .heartbeat_status(lease)
+                .is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
+            has_missed_heartbeats || (self.suspicion(lease).is_some() && !self.suspects_may_live())
         });
         let is_enabled = match kind {
             InstanceKind::DubboProvider => is_enabled_provider(&entry.name),
             InstanceKind::Plain if entry.protocol.is_none() && !is_spring_node_up(entry.data) => false,
             _ => self.has_weight(directory, entry),
         };
-        is_enabled && !is_doubted && !entry.is_hidden() && self.is_counted(directory, entry)
+        is_enabled && !is_unconfirmed && !entry.is_hidden() && self.is_counted(directory, entry)
     }
 }
 

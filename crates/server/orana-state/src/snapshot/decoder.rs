@@ -6,12 +6,12 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::acl::{AclId, AclTable, InternedAcl};
+use crate::heartbeat_status::HeartbeatStatus;
 use crate::id::LeaseId;
 use crate::lease::Lease;
 use crate::lease_table::LeaseTable;
 use crate::members::Members;
 use crate::node::NodeSlot;
-use crate::silence::LeaseSilence;
 use crate::snapshot::record::{HeaderRecord, SnapshotRecord};
 use crate::snapshot::{FORMAT, MAGIC, SnapshotError};
 use crate::state::{FIRST_LOG_FORMAT, State};
@@ -27,7 +27,7 @@ const MAX_EXTRA_LISTS: u32 = 1 << 20;
 pub(super) struct SnapshotDecoder {
     header: Option<HeaderRecord>,
     leases: Vec<(LeaseId, Lease)>,
-    silences: LeaseTable<LeaseSilence>,
+    silences: LeaseTable<HeartbeatStatus>,
     suspicions: BTreeMap<LeaseId, Suspicion>,
     hidden: HiddenEntries,
     members: Members,
@@ -88,10 +88,10 @@ impl SnapshotDecoder {
             SnapshotRecord::Attachment(lease, attachment) => {
                 Arc::make_mut(&mut self.members.attachments).insert(lease, attachment);
             }
-            SnapshotRecord::Silence(lease, silence) => self.silences.insert(lease, silence),
+            SnapshotRecord::MissedHeartbeats(lease, heartbeat_status) => self.silences.insert(lease, heartbeat_status),
             SnapshotRecord::Suspect(lease) => {
                 let suspicion = Suspicion {
-                    cause: SuspicionCause::Silence,
+                    cause: SuspicionCause::MissedHeartbeats,
                     since: self.header.as_ref().map_or(0, |header| header.at),
                 };
                 self.suspicions.insert(lease, suspicion);

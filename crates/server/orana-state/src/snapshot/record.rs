@@ -6,12 +6,12 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use crate::acl::{AclId, InternedAcl};
+use crate::heartbeat_status::HeartbeatStatus;
 use crate::id::{LeaseId, Zxid};
 use crate::lease::Lease;
 use crate::members::{LeaseAttachment, MemberBatch};
 use crate::node::{ArcBytes, NodeSlot, TreeNode};
 use crate::owner_list::OwnerList;
-use crate::silence::LeaseSilence;
 use crate::suspect::Suspicion;
 
 #[derive(Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub(super) enum SnapshotRecord<'a> {
     LogFormat(u32),
     /// Missing if the system part is empty.
     SystemRoot(NodeSlot),
-    Silence(LeaseId, LeaseSilence),
+    MissedHeartbeats(LeaseId, HeartbeatStatus),
     /// Before format 5.
     Suspect(LeaseId),
     NameTemplate(ArcBytes),
@@ -61,7 +61,7 @@ impl SnapshotRecord<'_> {
             SnapshotRecord::Header(_) => 0,
             SnapshotRecord::Lease(..) | SnapshotRecord::Batch(..) | SnapshotRecord::Attachment(..) => 1,
             SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
-            SnapshotRecord::Silence(..) | SnapshotRecord::Suspect(_) => 1,
+            SnapshotRecord::MissedHeartbeats(..) | SnapshotRecord::Suspect(_) => 1,
             SnapshotRecord::Suspicion(..) | SnapshotRecord::Hidden(..) => 1,
             SnapshotRecord::Acl(..) | SnapshotRecord::NameTemplate(_) => 2,
             SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) | SnapshotRecord::NodeWithRecentData(..) => 3,

@@ -226,7 +226,7 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
         SnapshotRecord::Attachment(lease, _) => *lease = LeaseId(wide),
         SnapshotRecord::Batch(member, _) => *member = u64::from(number),
         SnapshotRecord::LogFormat(format) => *format = number.max(2),
-        SnapshotRecord::Silence(lease, _) | SnapshotRecord::Suspect(lease) => *lease = LeaseId(wide),
+        SnapshotRecord::MissedHeartbeats(lease, _) | SnapshotRecord::Suspect(lease) => *lease = LeaseId(wide),
         SnapshotRecord::SystemRoot(root) => *root = slot,
         SnapshotRecord::End { .. } => {}
     }

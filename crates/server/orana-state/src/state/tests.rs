@@ -380,7 +380,7 @@ fn a_member_can_draw_the_id_of_a_lease() {
     let mut fixture = Fixture::new();
     let lease = LeaseId::drawn(u64::MAX);
     assert!(lease.0 > 0 && lease.0 < Zxid::ORIGIN.0 && LeaseId::drawn(0) != lease);
-    let grant = |secret| CommandAction::GrantDrawn {
+    let grant = |secret| CommandAction::GrantWithId {
         lease,
         period_ms: 4000,
         secret: [secret; 16],

@@ -183,7 +183,7 @@ fn later_commands() -> Vec<Command> {
         command(None, CommandAction::Refuse(RefusalReason::LeaseMoved)),
         command(
             None,
-            CommandAction::GrantDrawn {
+            CommandAction::GrantWithId {
                 lease: LeaseId::drawn(7),
                 period_ms: 6000,
                 secret: [7; 16],
@@ -215,8 +215,8 @@ fn later_commands() -> Vec<Command> {
             }),
         ),
         register(
-            RegistrationOwner::BeatLease {
-                silence_ms: 15_000,
+            RegistrationOwner::HeartbeatLease {
+                unhealthy_after_ms: 15_000,
                 period_ms: 30_000,
                 secret: [8; 16],
             },
@@ -224,9 +224,9 @@ fn later_commands() -> Vec<Command> {
         ),
         command(
             None,
-            CommandAction::ReportSilence {
+            CommandAction::ReportHeartbeatStatus {
                 lease: LEASE,
-                is_silent: true,
+                has_missed_heartbeats: true,
                 term: 3,
             },
         ),
@@ -238,7 +238,7 @@ fn later_commands() -> Vec<Command> {
                 expected: Zxid(7),
             },
         ),
-        command(None, CommandAction::HoldBack { lease: LEASE, term: 3 }),
+        command(None, CommandAction::Preserve { lease: LEASE, term: 3 }),
         command(
             None,
             CommandAction::Audited(Box::new(orana_state::audit::AuditedChange {
@@ -297,10 +297,10 @@ fn is_covered(command: &Command) {
     };
     match &command.action {
         CommandAction::Grant { .. } | CommandAction::Revoke(_) | CommandAction::Reap(_) => {}
-        CommandAction::Expire { .. } | CommandAction::Attach { .. } | CommandAction::GrantDrawn { .. } => {}
+        CommandAction::Expire { .. } | CommandAction::Attach { .. } | CommandAction::GrantWithId { .. } => {}
         CommandAction::UseLogFormat(_) | CommandAction::Deregister { .. } | CommandAction::WriteRecord(_) => {}
-        CommandAction::ReportSilence { .. }
-        | CommandAction::HoldBack { .. }
+        CommandAction::ReportHeartbeatStatus { .. }
+        | CommandAction::Preserve { .. }
         | CommandAction::ReportDisconnection
         | CommandAction::Hide { .. }
         | CommandAction::ForgetDeletedText(_)
@@ -312,7 +312,7 @@ fn is_covered(command: &Command) {
         | CommandAction::UpdateRegistration { .. } => {}
         CommandAction::Register(registration) => match registration.owner {
             RegistrationOwner::Persistent | RegistrationOwner::Lease(_) | RegistrationOwner::OwnLease { .. } => {}
-            RegistrationOwner::BeatLease { .. } => {}
+            RegistrationOwner::HeartbeatLease { .. } => {}
         },
         CommandAction::Write(one) => write(one),
         CommandAction::Multi(writes) => writes.iter().for_each(write),
@@ -372,7 +372,7 @@ fn the_encoding_of_the_commands_of_format_2_is_stable() {
     let methods = [CheckMethod::Manual, CheckMethod::Tcp, http].into_iter().cycle();
     let set = |(status, method)| {
         let setting = InstanceSetting {
-            switch: Some(InstanceSwitch {
+            status_override: Some(StatusOverride {
                 status,
                 by: "ann".into(),
                 at: 5,

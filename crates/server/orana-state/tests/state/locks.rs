@@ -87,7 +87,7 @@ fn treatment_of(node: &str, data: &str) -> Result<Treatment, RefusalReason> {
     apply(&mut disconnected, None, CommandAction::Hide { lease, directories })?;
 
     let mut expired = state.clone();
-    apply(&mut expired, None, CommandAction::HoldBack { lease, term: 0 })?;
+    apply(&mut expired, None, CommandAction::Preserve { lease, term: 0 })?;
 
     Ok(Treatment {
         is_served_without_quorum: !state.may_hold_lock(lease),
@@ -179,7 +179,7 @@ fn a_lock_that_a_suspect_takes_on_its_return_is_not_taken_over() -> Result<(), R
     let lease = open_session(state);
     let rival = open_session(state);
     create(state, lease, "/dubbo/a.B/providers/dubbo%3A%2F%2Fh%3A1%2Fa.B", "")?;
-    apply(state, None, CommandAction::HoldBack { lease, term: 0 })?;
+    apply(state, None, CommandAction::Preserve { lease, term: 0 })?;
     create(state, lease, "/locks/leader", "")?;
     assert_eq!(
         create(state, rival, "/locks/leader", ""),

@@ -269,9 +269,9 @@ impl Site {
             Step::Return(client) => {
                 let host = format!("local{client}");
                 let lease = self.lease(&host);
-                self.order(CommandAction::ReportSilence {
+                self.order(CommandAction::ReportHeartbeatStatus {
                     lease,
-                    is_silent: false,
+                    has_missed_heartbeats: false,
                     term: 0,
                 });
                 model.disconnected.remove(&host);

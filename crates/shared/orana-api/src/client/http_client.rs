@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const MAX_WAIT: Duration = Duration::from_secs(60);
 
     /// Answers one request on each connection with the next text, and closes the connection.
     async fn scripted_server(responses: &'static [&'static str]) -> Request<Bytes> {
@@ -223,7 +223,7 @@ mod tests {
     fn client(max_response_bytes: usize, connections: ConnectionMode) -> HttpClient {
         HttpClient::new(HttpSettings {
             connections,
-            ..HttpSettings::new(PATIENCE, max_response_bytes)
+            ..HttpSettings::new(MAX_WAIT, max_response_bytes)
         })
     }
 
@@ -257,7 +257,7 @@ mod tests {
         let request = Request::get(format!("http://{}/", listener.local_addr().unwrap()));
         let limit = Duration::from_millis(50);
         let client = HttpClient::new(HttpSettings {
-            connect_timeout: PATIENCE,
+            connect_timeout: MAX_WAIT,
             ..HttpSettings::new(limit, 5)
         });
         let response = client.send(request.body(Bytes::new()).unwrap()).await;

@@ -26,7 +26,7 @@ struct CallerConnectionInner {
     handle: Weak<ConnectionHandle>,
     certificate_name: std::sync::OnceLock<Arc<str>>,
     closed: watch::Sender<bool>,
-    is_silent: AtomicBool,
+    is_unresponsive: AtomicBool,
     was_heard: AtomicBool,
     /// The callbacks in use.
     callbacks: Mutex<AHashMap<CallbackKey, Weak<CallbackInner>>>,
@@ -50,7 +50,7 @@ impl CallerConnection {
             handle,
             certificate_name: std::sync::OnceLock::new(),
             closed: watch::Sender::new(false),
-            is_silent: AtomicBool::new(false),
+            is_unresponsive: AtomicBool::new(false),
             was_heard: AtomicBool::new(false),
             callbacks: Mutex::default(),
         }))
@@ -85,8 +85,8 @@ impl CallerConnection {
     }
 
     /// Whether the server has closed the connection because the caller did not answer heartbeats.
-    pub fn is_silent(&self) -> bool {
-        self.0.is_silent.load(Ordering::Acquire)
+    pub fn is_unresponsive(&self) -> bool {
+        self.0.is_unresponsive.load(Ordering::Acquire)
     }
 
     /// Waits until the connection ends for any reason. A service uses it to remove state that is bound to the
@@ -148,7 +148,7 @@ impl CallerConnection {
     }
 
     pub(super) fn mark_silent(&self) {
-        self.0.is_silent.store(true, Ordering::Release);
+        self.0.is_unresponsive.store(true, Ordering::Release);
     }
 
     pub(super) fn mark_closed(&self) {

@@ -32,7 +32,7 @@ const ACCEPT_BACKLOG: u32 = 1024;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A connection without a first byte for this time has a consumer with `dubbo://`.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(1);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Options for all connections of a server.
 #[derive(Clone, Debug)]
@@ -443,7 +443,7 @@ async fn serve_detected(shared: Arc<ServerState>, mut socket: AcceptedStream, pe
     );
     shared.add_connection(id, &control);
     let protocol = tokio::select! {
-        detected = timeout(SILENCE_TIMEOUT, triple::detect_protocol(&mut socket)) => detected.ok(),
+        detected = timeout(IDLE_TIMEOUT, triple::detect_protocol(&mut socket)) => detected.ok(),
         () = control.closing.notified() => None,
     };
     let state = Arc::clone(&shared);

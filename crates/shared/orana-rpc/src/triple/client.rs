@@ -109,7 +109,7 @@ impl TripleConnector {
             max_payload: url.number_or("payload", self.options.max_payload),
             // A provider that reads nothing for this time does not answer pings either, or ignores the
             // request.
-            patience: self.options.heartbeat_interval * 3,
+            max_wait: self.options.heartbeat_interval * 3,
         }))
     }
 }

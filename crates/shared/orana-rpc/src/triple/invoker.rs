@@ -39,7 +39,7 @@ pub(super) struct TripleInvoker {
     pub(super) compression: MessageEncoding,
     pub(super) max_payload: usize,
     /// Maximum time in which the provider reads nothing of a request.
-    pub(super) patience: Duration,
+    pub(super) max_wait: Duration,
 }
 
 /// The constant parts of the requests for one method.
@@ -149,7 +149,7 @@ impl TripleInvoker {
                 let head = self.request_head(prepared, invocation, budget);
                 let (response, mut stream) = ready.send_request(head, false)?;
                 is_opened = true;
-                send_only_message(&mut stream, message.clone(), true, self.patience, None).await?;
+                send_only_message(&mut stream, message.clone(), true, self.max_wait, None).await?;
                 response.await
             };
             let error = match sent.await {
@@ -197,7 +197,7 @@ impl TripleInvoker {
             Err(RpcError::new(RpcErrorCode::Validation, message))
         })?;
         let format = self.request_format(prepared, invocation);
-        let sending = RequestMessagesTask::start(stream, messages, format, self.patience);
+        let sending = RequestMessagesTask::start(stream, messages, format, self.max_wait);
         if invocation.method().kind.has_response_stream() {
             return Ok(self.response_stream(ResponseSource::Head(response), Some(sending), invocation, budget));
         }
@@ -298,12 +298,12 @@ impl RequestMessagesTask {
         mut stream: SendStream<Bytes>,
         messages: MessageStream,
         format: MessageFormat,
-        patience: Duration,
+        max_wait: Duration,
     ) -> RequestMessagesTask {
         let failure = Arc::new(OnceLock::new());
         let reported = Arc::clone(&failure);
         let task = tokio::spawn(async move {
-            match send_messages(&mut stream, messages, |message| format.encode(message), patience, None).await {
+            match send_messages(&mut stream, messages, |message| format.encode(message), max_wait, None).await {
                 // The response shows if the stream has ended already.
                 Ok(()) => drop(stream.send_data(Bytes::new(), true)),
                 Err(SendFailure::Source(error)) => {

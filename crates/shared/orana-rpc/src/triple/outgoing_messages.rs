@@ -16,16 +16,16 @@ const SMALL_MESSAGE: usize = 64 << 10;
 /// Sends the only message of a request or response. A long one is sent in parts as the peer reads them.
 ///
 /// # Errors
-/// The stream has ended, the peer has read nothing for `patience`, or the message exceeds `budget`.
+/// The stream has ended, the peer has read nothing for `max_wait`, or the message exceeds `budget`.
 pub(super) async fn send_only_message(
     stream: &mut SendStream<Bytes>,
     message: Bytes,
     end: bool,
-    patience: Duration,
+    max_wait: Duration,
     budget: Option<&SendBudget>,
 ) -> Result<(), h2::Error> {
     match message.len() > SMALL_MESSAGE {
-        true => send_in_window(stream, message, end, patience, budget).await,
+        true => send_in_window(stream, message, end, max_wait, budget).await,
         false => stream.send_data(message, end),
     }
 }
@@ -44,7 +44,7 @@ pub(super) async fn send_messages(
     stream: &mut SendStream<Bytes>,
     mut messages: MessageStream,
     encode: impl Fn(Bytes) -> Result<Bytes, RpcError>,
-    patience: Duration,
+    max_wait: Duration,
     budget: Option<&SendBudget>,
 ) -> Result<(), SendFailure> {
     loop {
@@ -58,7 +58,7 @@ pub(super) async fn send_messages(
             return Ok(());
         };
         let message = message.and_then(&encode).map_err(SendFailure::Source)?;
-        let sent = send_in_window(stream, message, false, patience, budget).await;
+        let sent = send_in_window(stream, message, false, max_wait, budget).await;
         sent.map_err(SendFailure::Stream)?;
     }
 }
@@ -68,7 +68,7 @@ async fn send_in_window(
     stream: &mut SendStream<Bytes>,
     mut bytes: Bytes,
     end: bool,
-    patience: Duration,
+    max_wait: Duration,
     budget: Option<&SendBudget>,
 ) -> Result<(), h2::Error> {
     // Each part keeps the whole message in memory. The number of streams limits the short messages.
@@ -82,7 +82,7 @@ async fn send_in_window(
     while !bytes.is_empty() {
         stream.reserve_capacity(bytes.len());
         while stream.capacity() == 0 {
-            match timeout(patience, poll_fn(|cx| stream.poll_capacity(cx))).await {
+            match timeout(max_wait, poll_fn(|cx| stream.poll_capacity(cx))).await {
                 Ok(Some(capacity)) => drop(capacity?),
                 Ok(None) => return Err(Reason::CANCEL.into()),
                 Err(_) => {

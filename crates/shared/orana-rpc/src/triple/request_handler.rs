@@ -122,12 +122,12 @@ async fn handle_plain_request(
     send_budget: Arc<SendBudget>,
 ) {
     let shared = Arc::clone(arriving.shared());
-    let patience = shared.options.idle_timeout;
+    let max_wait = shared.options.idle_timeout;
     let received = async {
         send_budget.wait_for_room().await;
         read_body(body, shared.options.max_payload, budget).await
     };
-    let received = timeout(patience, received).await;
+    let received = timeout(max_wait, received).await;
     let _active = arriving.into_active();
     let response = match received {
         Ok(Ok(body)) => plain_http::answer(&shared, peer, parts, body).await,
@@ -139,13 +139,13 @@ async fn handle_plain_request(
         let mut stream = respond.send_response(Response::from_parts(head, ()), false)?;
         let events = match body {
             JsonBody::Complete(json) => {
-                return send_only_message(&mut stream, json, true, patience, Some(&send_budget)).await;
+                return send_only_message(&mut stream, json, true, max_wait, Some(&send_budget)).await;
             }
             JsonBody::Events(events) => events,
         };
         // A stream can compute for a long time, so it leaves the task of the connection.
         tokio::task::yield_now().await;
-        match send_messages(&mut stream, events, Ok, patience, Some(&send_budget)).await {
+        match send_messages(&mut stream, events, Ok, max_wait, Some(&send_budget)).await {
             Err(SendFailure::Stream(error)) => Err(error),
             Ok(()) | Err(SendFailure::Source(_)) => stream.send_data(Bytes::new(), true),
         }
@@ -171,7 +171,7 @@ fn response_sender(
             compression,
             limit: shared.options.max_payload,
         },
-        patience: shared.options.idle_timeout,
+        max_wait: shared.options.idle_timeout,
         budget,
         supervised,
     }

@@ -38,7 +38,7 @@ pub(super) struct ResponseSender {
     pub(super) headers: Attachments,
     pub(super) format: MessageFormat,
     /// Maximum time in which the caller reads nothing.
-    pub(super) patience: Duration,
+    pub(super) max_wait: Duration,
     pub(super) budget: Arc<SendBudget>,
     pub(super) supervised: Option<SupervisedCall>,
 }
@@ -62,7 +62,7 @@ impl ResponseSender {
             Err(error) => return self.send_error(&error, attachments),
         };
         let mut stream = self.send_head(exception_code)?;
-        send_only_message(&mut stream, message, false, self.patience, Some(&self.budget)).await?;
+        send_only_message(&mut stream, message, false, self.max_wait, Some(&self.budget)).await?;
         stream.send_trailers(trailers(GrpcStatus::OK, "", attachments))
     }
 
@@ -74,7 +74,7 @@ impl ResponseSender {
     ) -> Result<(), h2::Error> {
         let mut stream = self.send_head(None)?;
         let encode = |message| self.encode(message);
-        let sent = send_messages(&mut stream, messages, encode, self.patience, Some(&self.budget)).await;
+        let sent = send_messages(&mut stream, messages, encode, self.max_wait, Some(&self.budget)).await;
         let trailers = match sent {
             Ok(()) => trailers(GrpcStatus::OK, "", &attachments()),
             Err(SendFailure::Source(error)) => trailers(error.status(), status_text(&error), &attachments()),

@@ -197,8 +197,8 @@ async fn invalid_responses_fail_with_server_and_reason() {
         // The client recovers by itself.
         server.respond_with(json(EMPTY_REGISTRY));
         let mut status = backend.connection_status();
-        let patience = TEST_TIMEOUT * 2;
-        timeout(patience, status.wait_for(ConnectionStatus::is_connected))
+        let max_wait = TEST_TIMEOUT * 2;
+        timeout(max_wait, status.wait_for(ConnectionStatus::is_connected))
             .await
             .unwrap()
             .unwrap();

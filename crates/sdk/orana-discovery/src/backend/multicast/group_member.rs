@@ -26,7 +26,7 @@ use crate::query::ServiceQuery;
 
 /// Every live registrant responds to subscriptions. A registrant that was silent for this many rounds is
 /// removed.
-const MAX_SILENT_ROUNDS: u32 = 3;
+const MAX_UNRESPONSIVE_ROUNDS: u32 = 3;
 
 /// A subscription is not repeated while all its entries were received recently, but at least once in
 /// this many rounds. There may be registrants whose datagrams were all lost.
@@ -253,9 +253,9 @@ impl GroupMember {
         for query in queries.filter(|query| query.is_ready()) {
             if self.settings.remove_dead {
                 query.remove_where(&mut self.budget, |url, received| {
-                    let is_silent = received.missed_rounds >= MAX_SILENT_ROUNDS;
+                    let is_unresponsive = received.missed_rounds >= MAX_UNRESPONSIVE_ROUNDS;
                     received.missed_rounds = received.missed_rounds.saturating_add(1);
-                    is_silent && url.flag_or("dynamic", true) && !registrations.contains(url)
+                    is_unresponsive && url.flag_or("dynamic", true) && !registrations.contains(url)
                 });
             }
             let lately = |at| now.duration_since(at) < repeat * 3 / 4;

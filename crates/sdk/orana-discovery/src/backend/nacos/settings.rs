@@ -127,7 +127,7 @@ impl fmt::Debug for NacosSettings {
             .field("namespace", &self.namespace)
             .field("group", &self.group)
             .field("user", &self.user())
-            .field("patience", &self.request_timeout)
+            .field("request_timeout", &self.request_timeout)
             .field("lookup", &self.lookup_interval)
             .field("consumers", &self.register_consumers)
             .finish_non_exhaustive()

@@ -274,7 +274,7 @@ impl OranaProtocol {
                 .is_err_and(|failure| failure.status.is_some() && !failure.is_not_found())
             {
                 let pause = renewal_interval / 3;
-                tokio::join!(sleep(pause), self.skip_silent_servers(pause));
+                tokio::join!(sleep(pause), self.skip_unresponsive_servers(pause));
             }
             self.set_members(&renewed?);
             sleep(renewal_interval).await;
@@ -283,7 +283,7 @@ impl OranaProtocol {
 
     /// Makes the next connection start at a server that answers within `limit`. A client on the side of a minority
     /// would otherwise wait for each other member, without a connection, after each rejected renewal.
-    async fn skip_silent_servers(&mut self, limit: Duration) {
+    async fn skip_unresponsive_servers(&mut self, limit: Duration) {
         let settings = &*self.settings;
         let answers = |server| async move {
             let request = async { Ok(ApiConnection::new(server, settings)?.api.members().await?) };

@@ -17,7 +17,7 @@ use crate::backend::server_address::ServerAddress;
 use crate::backend::tls_advice::{with_advice_after_close, with_tls_advice};
 
 /// The maximum silence of a server before the connection counts as lost, if the session timeout allows it.
-const MAX_SILENCE: Duration = Duration::from_secs(8);
+const MAX_IDLE_TIME: Duration = Duration::from_secs(8);
 
 /// Timeout for the connection to one server, if the session timeout allows it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -131,13 +131,13 @@ impl SessionConnector {
     fn options(&self) -> Result<ConnectionOptions, String> {
         let settings = &self.settings;
         let tls = settings.tls.as_ref().map(TlsClient::load).transpose();
-        let silence_timeout = MAX_SILENCE.min(settings.session_timeout * 2 / 5);
+        let idle_timeout = MAX_IDLE_TIME.min(settings.session_timeout * 2 / 5);
         Ok(ConnectionOptions {
             tls: tls.map_err(|error| format!("cannot use TLS: {error}"))?,
             logins: settings.credentials.iter().map(|login| login.to_string()).collect(),
             session_timeout: settings.session_timeout,
-            connect_timeout: CONNECT_TIMEOUT.min(silence_timeout),
-            silence_timeout,
+            connect_timeout: CONNECT_TIMEOUT.min(idle_timeout),
+            idle_timeout,
             fails_over: true,
             max_reply_bytes: MAX_REPLY_BYTES,
         })

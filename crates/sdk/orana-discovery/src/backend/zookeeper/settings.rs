@@ -105,7 +105,7 @@ impl fmt::Debug for ZooKeeperSettings {
             .field("root", &self.root)
             .field("user", &self.user())
             .field("session", &self.session_timeout)
-            .field("patience", &self.request_timeout)
+            .field("request_timeout", &self.request_timeout)
             .finish()
     }
 }

@@ -90,9 +90,9 @@ pub(super) async fn subscribe(center: &ConfigCenter, name: &str) -> CheckResult<
 pub(super) async fn wait_for_text(
     subscription: &mut ConfigSubscription,
     wanted: Option<&str>,
-    patience: Duration,
+    max_wait: Duration,
 ) -> CheckResult<ConfigValue> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + max_wait;
     let news = subscription.changed().now_or_never().flatten();
     let mut value = news.unwrap_or_else(|| subscription.current());
     while value.text.as_deref() != wanted || !value.is_known() {
@@ -104,7 +104,7 @@ pub(super) async fn wait_for_text(
                 let key = subscription.key();
                 let shown = |text: Option<&str>| text.map(|text| text.chars().take(80).collect::<String>());
                 return Err(format!(
-                    "{key}: {:?} instead of {:?} after {patience:?}",
+                    "{key}: {:?} instead of {:?} after {max_wait:?}",
                     shown(value.text.as_deref()),
                     shown(wanted)
                 )
@@ -116,9 +116,9 @@ pub(super) async fn wait_for_text(
 }
 
 /// Waits until a watch has ended.
-pub(super) async fn wait_for_end(receiver: &mut ConfigReceiver, patience: Duration) -> CheckResult {
+pub(super) async fn wait_for_end(receiver: &mut ConfigReceiver, max_wait: Duration) -> CheckResult {
     let ended = async { while receiver.recv().await.is_some() {} };
-    timeout(patience, ended)
+    timeout(max_wait, ended)
         .await
-        .map_err(|_| format!("the watch has not ended within {patience:?}").into())
+        .map_err(|_| format!("the watch has not ended within {max_wait:?}").into())
 }

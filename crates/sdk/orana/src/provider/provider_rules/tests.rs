@@ -119,7 +119,7 @@ fn a_rule_for_consumers_or_for_another_provider_changes_nothing() {
 }
 
 #[test]
-fn an_unreadable_document_leaves_the_previous_rule_in_force() {
+fn an_unreadable_document_leaves_the_previous_rule_active() {
     let mut rules = ProviderRules::default();
     rules.update(&service("weight: 3"));
     let mut long = service("weight: 3");

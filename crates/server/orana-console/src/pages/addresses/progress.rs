@@ -183,11 +183,11 @@ impl DrainsTemplate<'_> {
             let names = Html::join(status.consumers.missing.iter().map(name), ", ");
             warnings.push(request.say("drains-waiting-for").markup("consumers", names));
         }
-        if !status.silent_members.is_empty() {
+        if !status.unresponsive_members.is_empty() {
             warnings.push(
                 request
-                    .say("drains-silent-members")
-                    .with("members", status.silent_members.join(", ")),
+                    .say("drains-unresponsive-members")
+                    .with("members", status.unresponsive_members.join(", ")),
             );
         }
         if !status.serves_elsewhere.is_empty() {
@@ -204,7 +204,7 @@ impl DrainsTemplate<'_> {
             let about = |sentence: Sentence| sentence.with("site", &follower.site);
             match follower.state {
                 FollowerDrainState::NoAnswer => {
-                    let sentence = about(request.say("drains-follower-silent"));
+                    let sentence = about(request.say("drains-follower-unresponsive"));
                     warnings.push(sentence.markup("time", ui::time(follower.waits_until)));
                 }
                 FollowerDrainState::Expired => warnings.push(about(request.say("drains-follower-expired"))),

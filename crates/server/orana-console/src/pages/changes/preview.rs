@@ -27,7 +27,7 @@ pub(in crate::pages) struct Preview {
     /// The change is only made if the user ticks this sentence.
     pub(in crate::pages) warning: Option<Sentence>,
     /// Set if the user has yet to see or to enter something. The main button then leads to this review again.
-    pub(in crate::pages) is_held_back: bool,
+    pub(in crate::pages) is_preserved: bool,
     /// Set if the change would write nothing.
     pub(in crate::pages) is_empty: bool,
     /// The rejection of the dry run.
@@ -177,7 +177,7 @@ impl Preview {
     fn is_accepted(&self, request: &PageRequest) -> bool {
         let has_ticks = (self.warning.is_none() || request.flag("despite_warning"))
             && (!self.cuts_off_consumers || request.flag("accept"));
-        request.is_confirmed() && has_ticks && !self.is_held_back
+        request.is_confirmed() && has_ticks && !self.is_preserved
     }
 
     /// Makes the change if the user has confirmed it, and leads to `next`. Shows the review otherwise; its `body`

@@ -175,8 +175,8 @@ impl ListTemplate<'_> {
             .html()
     }
 
-    fn silent_members(&self) -> String {
-        self.list.silent_members.join(", ")
+    fn unresponsive_members(&self) -> String {
+        self.list.unresponsive_members.join(", ")
     }
 }
 
@@ -222,8 +222,8 @@ impl ClientTemplate<'_> {
         };
         let level = match state {
             UseState::Current if row.instances == Some(0) => Level::Warn,
-            UseState::TakesCalls | UseState::Current => Level::Ok,
-            UseState::Behind | UseState::TakesNoCalls => Level::Warn,
+            UseState::Serving | UseState::Current => Level::Ok,
+            UseState::Behind | UseState::NotServing => Level::Warn,
             // Dubbo listens to many rules that nobody has written.
             UseState::Missing => Level::Idle,
         };

@@ -78,12 +78,12 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         }
     }
     // It asks all members again, so it would double the wait for one that is silent.
-    let has_silent_member = centre
+    let has_unresponsive_member = centre
         .members
         .iter()
         .any(|member| member.state == MemberState::Unreachable);
     let mut findings = None;
-    if !has_silent_member && let Ok(mut check) = request.call_quietly(&GetSelfCheck {}).await {
+    if !has_unresponsive_member && let Ok(mut check) = request.call_quietly(&GetSelfCheck {}).await {
         check.findings.retain(|finding| finding.level != FindingLevel::Ok);
         findings = Some(check.findings);
     }
@@ -113,8 +113,8 @@ pub(super) fn summary_card(request: &PageRequest, centre: &Centre) -> Html {
 
 fn notice(request: &PageRequest, problem: &OpenProblem) -> Option<MemberNotice> {
     let (level, name) = match problem.kind {
-        OpenProblemKind::NoMajority if problem.count.is_some() => (Level::Down, "provisional"),
-        OpenProblemKind::NoMajority => (Level::Down, "no-majority"),
+        OpenProblemKind::NoQuorum if problem.count.is_some() => (Level::Down, "provisional"),
+        OpenProblemKind::NoQuorum => (Level::Down, "no-quorum"),
         OpenProblemKind::Unreachable => (Level::Warn, "unreachable"),
         OpenProblemKind::ReadOnly => (Level::Down, "read-only"),
         OpenProblemKind::SlowDisk => (Level::Warn, "slow-disk"),

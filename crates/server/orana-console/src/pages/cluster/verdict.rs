@@ -12,7 +12,7 @@ pub(super) struct VoterCount {
     pub(super) up: usize,
     pub(super) total: usize,
     /// Whether the member that has answered reaches a quorum.
-    has_majority: bool,
+    has_quorum: bool,
     /// Whether it has none, and accepts provisional registrations.
     is_provisional: bool,
 }
@@ -34,11 +34,11 @@ impl VoterCount {
             .iter()
             .filter(|member| member.role != MemberRole::Learner);
         let is_provisional =
-            |problem: &OpenProblem| problem.kind == OpenProblemKind::NoMajority && problem.count.is_some();
+            |problem: &OpenProblem| problem.kind == OpenProblemKind::NoQuorum && problem.count.is_some();
         VoterCount {
             up: voters.clone().filter(|member| member.state == MemberState::Ok).count(),
             total: voters.count(),
-            has_majority: centre.majority,
+            has_quorum: centre.quorum,
             is_provisional: centre.problems.iter().any(is_provisional),
         }
     }
@@ -48,7 +48,7 @@ impl VoterCount {
     }
 
     fn verdict(self) -> Verdict {
-        let spare = self.up.checked_sub(self.needed()).filter(|_| self.has_majority);
+        let spare = self.up.checked_sub(self.needed()).filter(|_| self.has_quorum);
         match (self.total, spare) {
             (1, Some(_)) => Verdict::Alone,
             (1, None) => Verdict::AloneReadOnly,
@@ -89,11 +89,11 @@ mod tests {
             (4, 4, true, Verdict::Survives(1)),
             (5, 5, true, Verdict::Survives(2)),
         ];
-        for (up, total, has_majority, expected) in cases {
+        for (up, total, has_quorum, expected) in cases {
             let voters = VoterCount {
                 up,
                 total,
-                has_majority,
+                has_quorum,
                 is_provisional: false,
             };
             assert_eq!(voters.verdict(), expected, "{voters:?}");

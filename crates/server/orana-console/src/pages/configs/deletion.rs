@@ -43,7 +43,7 @@ pub(super) async fn review_one(config: &OpenConfig<'_>) -> PageResult {
     let count = config.stored.as_ref().map_or(0, |stored| stored.listeners.len());
     if count > 0 {
         let is_wrong = request.is_confirmed() && request.value("key").trim() != key;
-        preview.is_held_back |= is_wrong;
+        preview.is_preserved |= is_wrong;
         preview.preface = Html::of(&DeletionPart::Listeners { request, count });
         fields.push(Html::of(&DeletionPart::Name { request, key, is_wrong }));
     }

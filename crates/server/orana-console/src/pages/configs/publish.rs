@@ -59,7 +59,7 @@ impl OpenConfig<'_> {
     /// A confirmation holds for the version that the review has shown, which its field `etag` names.
     pub(super) fn hold_back_if_changed(&self, preview: &mut Preview) {
         if self.request.is_confirmed() && self.request.value("etag") != self.etag() {
-            preview.is_held_back = true;
+            preview.is_preserved = true;
             preview.add_check(Level::Warn, self.published_meanwhile());
         }
     }
@@ -98,7 +98,7 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
     }
     if let Some(version) = config
         .version
-        .filter(|_| config.stored.is_some() && !preview.is_held_back)
+        .filter(|_| config.stored.is_some() && !preview.is_preserved)
     {
         preview.add_check(Level::Ok, request.say("configs-check-newest").with("version", version));
     }
@@ -141,7 +141,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     if is_merged {
         let heading = config.published_meanwhile();
         preview.preface = Html::of(&PublishPart::Merged { request, heading });
-        preview.is_held_back = true;
+        preview.is_preserved = true;
     }
     if is_gray_text {
         preview.receivers.retain(|listener| !listener.gray);

@@ -59,7 +59,7 @@ pub(super) fn posted_check(request: &PageRequest) -> Option<HealthCheck> {
 }
 
 fn is_last(details: &InstanceDetails) -> bool {
-    details.process.takes_calls && details.others_taking_calls == 0
+    details.process.serving && details.others_serving == 0
 }
 
 /// The last instance leaves the lists only if the user has ticked the warning.
@@ -76,11 +76,11 @@ fn check_consent(request: &PageRequest, details: &InstanceDetails) -> ApiResult<
 
 /// What remains if the instance leaves the lists.
 fn effect_of_leaving(request: &PageRequest, details: &InstanceDetails) -> Html {
-    let before = details.others_taking_calls + usize::from(details.process.takes_calls);
+    let before = details.others_serving + usize::from(details.process.serving);
     let effect = request
         .say("instances-remaining")
         .number("before", before)
-        .number("after", details.others_taking_calls);
+        .number("after", details.others_serving);
     Html::of(&EffectTemplate {
         request,
         effect: effect.with("service", service_name(&details.service)),

@@ -48,7 +48,7 @@ fn own_status(request: &PageRequest, details: &InstanceDetails) -> Figure {
             (status.html(), request.say("instances-status-of-nacos"))
         }
         _ if !details.enabled => (
-            request.say("instances-state-switched-off").html(),
+            request.say("instances-state-disabled").html(),
             request.say("instances-status-off"),
         ),
         _ if !details.healthy => (
@@ -202,7 +202,7 @@ pub(super) fn cause_heading(request: &PageRequest, details: &InstanceDetails, ca
     let process = &details.process;
     request
         .label("instances-cause", cause)
-        .with("name", process.switched_off_by.as_deref().unwrap_or_default())
-        .markup("time", ui::time(process.switched_off_at.unwrap_or_default()))
+        .with("name", process.disabled_by.as_deref().unwrap_or_default())
+        .markup("time", ui::time(process.disabled_at.unwrap_or_default()))
         .markup("check", check_name(request, details.check.as_ref()))
 }

@@ -169,10 +169,10 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
 /// When a cause began, if the event log shows that. Its newest entry comes first.
 fn start_of(cause: StateCause, entries: &[JournalEntry]) -> Option<i64> {
     let event = match cause {
-        StateCause::HeldBack => JournalEvent::HeldBack,
+        StateCause::SelfPreservation => JournalEvent::SelfPreservation,
         StateCause::Disconnected => JournalEvent::Disconnected,
         StateCause::Hidden => JournalEvent::Hidden,
-        StateCause::MissedBeats => JournalEvent::Silent,
+        StateCause::MissedHeartbeats => JournalEvent::MissedHeartbeats,
         StateCause::FailedCheck => JournalEvent::Changed,
         _ => return None,
     };

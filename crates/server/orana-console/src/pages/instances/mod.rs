@@ -92,7 +92,7 @@ fn level(state: InstanceState) -> Level {
         InstanceState::Starting => Level::Info,
         InstanceState::Unhealthy => Level::Down,
         InstanceState::Suspect => Level::Warn,
-        InstanceState::SwitchedOff | InstanceState::Drained => Level::Idle,
+        InstanceState::Disabled | InstanceState::Drained => Level::Idle,
     }
 }
 

@@ -132,12 +132,12 @@ pub(super) async fn counts(request: &PageRequest) -> PageResult {
             &namespace.id,
         ));
     }
-    if let Some(Centre { members, majority, .. }) = members(request).await {
+    if let Some(Centre { members, quorum, .. }) = members(request).await {
         let working = members.iter().filter(|member| member.state == MemberState::Ok).count();
         if working < members.len() {
             counts.push(NavigationCount {
                 place: "cluster".to_owned(),
-                level: if majority { Level::Warn } else { Level::Down },
+                level: if quorum { Level::Warn } else { Level::Down },
                 text: format!("{working}/{}", members.len()),
             });
         }

@@ -35,7 +35,7 @@ pub(super) struct ProblemAction {
 
 pub(in crate::pages) fn level_of(kind: Kind) -> Level {
     match kind {
-        Kind::NoMajority | Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::ErrorJump => Level::Down,
+        Kind::NoQuorum | Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::ErrorJump => Level::Down,
         Kind::Drained | Kind::GrayRelease => Level::Info,
         _ => Level::Warn,
     }
@@ -45,7 +45,7 @@ fn icon_of(kind: Kind) -> &'static str {
     match kind {
         Kind::Blocked | Kind::NoProvider | Kind::OnlyDrained => "block",
         Kind::ErrorJump => "rise",
-        Kind::Unreachable | Kind::ReadOnly | Kind::NoMajority | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
+        Kind::Unreachable | Kind::ReadOnly | Kind::NoQuorum | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
         Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "rules",
         Kind::GrayRelease => "gray",
         Kind::RemoteOnly => "site",
@@ -67,12 +67,12 @@ impl<'a> ProblemRow<'a> {
         let kind = problem.kind;
         let subject = match kind {
             Kind::NoAdministrator => request.say("section-access").html(),
-            Kind::NoMajority | Kind::StorageNearLimit => request.say("section-cluster").html(),
+            Kind::NoQuorum | Kind::StorageNearLimit => request.say("section-cluster").html(),
             _ if concerns_service(kind) => Html::text(services::short_name(&problem.subject)),
             _ => Html::text(&problem.subject),
         };
         let term = match kind {
-            Kind::NoMajority if problem.count.is_some() => "provisional".to_owned(),
+            Kind::NoQuorum if problem.count.is_some() => "provisional".to_owned(),
             _ => kind.to_string(),
         };
         let say = |part: &str| with_facts(request.label(part, &term), problem, &subject).html();
@@ -145,7 +145,7 @@ fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {
         (Kind::GrayRelease, Some(config)) => Link::config(config).segment("gray"),
         (_, Some(config)) => Link::config(config),
         (Kind::ErrorJump, _) => request.link("/monitor").with("service", subject).with("by", "method"),
-        (Kind::Expired | Kind::HeldBack | Kind::Drained, _) => request.link("/addresses").segment(subject),
+        (Kind::Expired | Kind::SelfPreservation | Kind::Drained, _) => request.link("/addresses").segment(subject),
         (Kind::NoAdministrator, _) => Link::new("/setup").with("next", request.here()),
         (kind, _) if concerns_service(kind) => Link::service(subject),
         _ => request.link("/cluster"),

@@ -159,7 +159,7 @@ impl RuleContext<'_> {
             details.push(request.say("rules-leaves-consumers").count(count).html());
         }
         if !clause.enabled {
-            details.push(request.say("rules-switched-off").html());
+            details.push(request.say("rules-is-disabled").html());
         }
         if clause.key.is_empty() {
             details.push(request.say("rules-registered-by-client").html());
@@ -198,7 +198,7 @@ impl RuleContext<'_> {
             let section = if is_of_service { "/services" } else { "/applications" };
             row.subject = Some(request.link(section).segment(&rule.subject));
         }
-        if !matches!(rule.state, RuleState::InForce | RuleState::Disabled) {
+        if !matches!(rule.state, RuleState::Active | RuleState::Disabled) {
             row.state = ui::state(ui::Level::Warn, request.label("rules-state", rule.state));
         }
         let has_switch = !matches!(rule.state, RuleState::Invalid | RuleState::Misplaced);

@@ -104,7 +104,7 @@ fn rate(request: &PageRequest, calls: &CallStatistics) -> Option<Html> {
 /// The rate and the average time of some calls, or else the instances of their service.
 fn load(request: &PageRequest, service: &Service) -> Html {
     let Some(rate) = rate(request, &service.calls) else {
-        let sentence = request.say("services-taking-calls").count(service.taking_calls);
+        let sentence = request.say("services-serving").count(service.serving);
         return sentence.number("all", service.providers).html();
     };
     let time = ui::millis(service.calls.average_ms.unwrap_or_default());
@@ -136,7 +136,7 @@ fn callee_node(request: &PageRequest, callee: &Service, service: &Service) -> Gr
         let mut applications = names.iter().filter_map(|name| name.split('@').next());
         applications.any(|name| service.provided_by.iter().any(|own| own == name))
     };
-    let is_cut_off = callee.taking_calls == 0
+    let is_cut_off = callee.serving == 0
         || callee
             .blocked_by
             .as_ref()

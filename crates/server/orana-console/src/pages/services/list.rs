@@ -138,7 +138,7 @@ impl ListTemplate<'_> {
             count => self.request.say("services-verdict").count(count),
         };
         let sentence = sentence.number("services", totals.services);
-        let sentence = sentence.number("serving", totals.taking_calls);
+        let sentence = sentence.number("serving", totals.serving);
         sentence.number("instances", totals.providers).html()
     }
 

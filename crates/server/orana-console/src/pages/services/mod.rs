@@ -71,14 +71,12 @@ fn verdict(request: &PageRequest, service: &Service) -> (Level, Html) {
 
 /// The instances that are not serving although nobody has taken them out.
 fn failing_instances(service: &Service) -> usize {
-    service
-        .providers
-        .saturating_sub(service.taking_calls + service.withdrawn)
+    service.providers.saturating_sub(service.serving + service.withdrawn)
 }
 
 fn health_cells(service: &Service) -> Html {
     ui::health(&[
-        (Level::Ok, service.taking_calls),
+        (Level::Ok, service.serving),
         (Level::Idle, service.withdrawn),
         (Level::Down, failing_instances(service)),
     ])

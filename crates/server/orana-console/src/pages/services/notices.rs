@@ -174,7 +174,7 @@ fn of_state(request: &PageRequest, details: &ServiceDetails) -> Option<Notice> {
                 .say("services-cause-unhealthy")
                 .count(failing_instances(service));
             let notice = Notice::new(Level::Warn, title);
-            let notice = notice.saying(request.say("services-others-serve").count(service.taking_calls));
+            let notice = notice.saying(request.say("services-others-serve").count(service.serving));
             notice.linking(page.segment("journal"), request.say("services-open-journal"))
         }
         ServiceState::Unused => {

@@ -62,7 +62,7 @@ async fn read(request: &PageRequest, id: &str) -> ApiResult<ServiceSites> {
 }
 
 fn local_state(request: &PageRequest, selection: &SiteSelection) -> Html {
-    let serving = request.say("sites-taking-calls").count(selection.local_serving);
+    let serving = request.say("sites-serving").count(selection.local_serving);
     match (selection.local_instances, selection.local_serving) {
         (0, _) => ui::state(Level::Idle, request.say("sites-has-none")),
         (_, 0) => ui::state(Level::Warn, serving),

@@ -42,7 +42,7 @@ struct SummaryTemplate<'a> {
 #[template(path = "services/rules.html")]
 struct RulesTemplate<'a> {
     request: &'a PageRequest,
-    in_force: usize,
+    active: usize,
     rows: Html,
     new_rule: Link,
 }
@@ -76,7 +76,7 @@ fn instance_level(state: InstanceState) -> Level {
         InstanceState::Starting | InstanceState::Drained => Level::Info,
         InstanceState::Suspect => Level::Warn,
         InstanceState::Unhealthy => Level::Down,
-        InstanceState::SwitchedOff => Level::Idle,
+        InstanceState::Disabled => Level::Idle,
     }
 }
 
@@ -177,11 +177,11 @@ pub(super) async fn rules_card(request: &PageRequest, service: &Service, traffic
         services: std::slice::from_ref(service),
         traffic: Some(traffic),
     };
-    let active = list.rules.iter().filter(|rule| rule.state == RuleState::InForce);
+    let active = list.rules.iter().filter(|rule| rule.state == RuleState::Active);
     let clauses = active.flat_map(|rule| &rule.clauses).chain(&traffic.url_rules);
     Ok(Html::of(&RulesTemplate {
         request,
-        in_force: clauses.filter(|clause| clause.enabled).count(),
+        active: clauses.filter(|clause| clause.enabled).count(),
         rows: rule_rows(request, &list.rules, context),
         new_rule: intent_link(request, service),
     }))

@@ -209,7 +209,7 @@ impl NodeTemplate<'_> {
         Html::join(rights, ", ")
     }
 
-    fn silent_members(&self) -> String {
-        self.node.silent_members.join(", ")
+    fn unresponsive_members(&self) -> String {
+        self.node.unresponsive_members.join(", ")
     }
 }

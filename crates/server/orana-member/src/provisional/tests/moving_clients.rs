@@ -3,61 +3,61 @@
 use super::*;
 
 #[test]
-fn a_change_is_merged_although_its_client_renews_at_the_majority_since() {
-    let mut majority = Majority::with_instances(&[1]);
-    let mut overlay = majority.cut_off();
+fn a_change_is_merged_although_its_client_renews_at_the_quorum_since() {
+    let mut quorum = Quorum::with_instances(&[1]);
+    let mut overlay = quorum.isolate();
     overlay.write(&register(1, "new"), CUT, &[]);
     overlay.write(&register(2, "new"), CUT, &[]);
     review(&mut overlay, CUT + PERIOD_MS, true);
     overlay.forget_ended(CUT + PERIOD_MS);
     assert!(listed(&overlay.state).is_empty());
-    majority.merge(&overlay, CUT + PERIOD_MS);
-    assert_eq!(listed(&majority.state), ["new:1"]);
+    quorum.merge(&overlay, CUT + PERIOD_MS);
+    assert_eq!(listed(&quorum.state), ["new:1"]);
 }
 
 #[test]
 fn an_expired_instance_does_not_return_with_an_outdated_record() {
-    let mut majority = Majority::with_instances(&[1, 2]);
+    let mut quorum = Quorum::with_instances(&[1, 2]);
     // The fork has this one, although it has not changed the record.
-    majority.request(register(2, "old"), CUT - 1);
-    let mut overlay = majority.cut_off();
-    majority.request(register(1, "new"), CUT + 1);
+    quorum.request(register(2, "old"), CUT - 1);
+    let mut overlay = quorum.isolate();
+    quorum.request(register(1, "new"), CUT + 1);
     for port in [1, 2] {
         renew(&mut overlay, port, CUT + 2500);
-        majority.expire(port, CUT + 4000);
+        quorum.expire(port, CUT + 4000);
     }
-    majority.merge(&overlay, CUT + 4000);
-    assert_eq!(listed(&majority.state), ["old:2"]);
+    quorum.merge(&overlay, CUT + 4000);
+    assert_eq!(listed(&quorum.state), ["old:2"]);
 }
 
 #[test]
 fn a_registration_without_a_change_wins_over_an_earlier_ending_at_another_minority() {
     for is_ending_first in [false, true] {
-        let mut majority = Majority::with_instances(&[1]);
-        let mut overlays = [majority.cut_off(), majority.cut_off()];
+        let mut quorum = Quorum::with_instances(&[1]);
+        let mut overlays = [quorum.isolate(), quorum.isolate()];
         overlays[0].write(&register(1, "old"), CUT + 1, &[]);
         overlays[1].write(&deregister(1), CUT, &[]);
         if is_ending_first {
             overlays.reverse();
         }
         for overlay in &overlays {
-            majority.merge(overlay, CUT + 100);
+            quorum.merge(overlay, CUT + 100);
         }
-        assert_eq!(listed(&majority.state), ["old:1"]);
+        assert_eq!(listed(&quorum.state), ["old:1"]);
     }
 }
 
 #[test]
 fn a_command_that_has_waited_counts_from_the_time_of_its_client() {
     let waiting = register(1, "new").with_client_time(CUT);
-    let mut majority = Majority::default();
-    let mut overlay = majority.cut_off();
-    majority.request(deregister(1), CUT + 1000);
+    let mut quorum = Quorum::default();
+    let mut overlay = quorum.isolate();
+    quorum.request(deregister(1), CUT + 1000);
     overlay.write(&waiting, CUT + 2000, &[]);
-    majority.merge(&overlay, CUT + 2000);
-    assert!(listed(&majority.state).is_empty());
+    quorum.merge(&overlay, CUT + 2000);
+    assert!(listed(&quorum.state).is_empty());
 
-    let mut overlay = Majority::default().cut_off();
+    let mut overlay = Quorum::default().isolate();
     overlay.write(&deregister(1).with_client_time(CUT + 1000), CUT + 2000, &[]);
     assert!(overlay.write(&waiting, CUT + 2000, &[]).result.is_ok());
     assert!(listed(&overlay.state).is_empty());
@@ -65,60 +65,60 @@ fn a_command_that_has_waited_counts_from_the_time_of_its_client() {
 
 #[test]
 fn a_merge_repairs_what_a_late_command_has_overwritten() {
-    let mut majority = Majority::default();
-    let mut overlay = majority.cut_off();
+    let mut quorum = Quorum::default();
+    let mut overlay = quorum.isolate();
     overlay.write(&register(1, "new"), CUT + 1, &[]);
     // Another member of the minority merges first.
-    majority.merge(&overlay, CUT + 100);
-    majority.apply(&register(1, "old").with_client_time(CUT), CUT + 101);
-    majority.merge(&overlay, CUT + 102);
-    assert_eq!(listed(&majority.state), ["new:1"]);
+    quorum.merge(&overlay, CUT + 100);
+    quorum.apply(&register(1, "old").with_client_time(CUT), CUT + 101);
+    quorum.merge(&overlay, CUT + 102);
+    assert_eq!(listed(&quorum.state), ["new:1"]);
 }
 
 #[test]
 fn a_member_does_not_take_over_what_its_log_has_superseded() {
-    let mut majority = Majority::with_instances(&[1, 2]);
-    let mut early = majority.cut_off();
+    let mut quorum = Quorum::with_instances(&[1, 2]);
+    let mut early = quorum.isolate();
     early.write(&register(1, "early"), CUT, &[]);
     early.write(&deregister(2), CUT, &[]);
     early.write(&register(3, "early"), CUT, &[]);
     for command in [register(1, "late"), register(2, "late"), deregister(3)] {
-        majority.request(command, CUT + 1);
+        quorum.request(command, CUT + 1);
     }
-    let mut late = Overlay::new(majority.state.clone(), Zxid::of_new_fork(1000), CUT + 2);
-    late.receive_update(early.update_after(Cursor::default()), &majority.actions, &[]);
+    let mut late = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT + 2);
+    late.receive_update(early.update_after(Cursor::default()), &quorum.actions, &[]);
     assert_eq!(listed(&late.state), ["late:1", "late:2"]);
 }
 
 #[test]
 fn a_member_that_has_expired_an_instance_too_early_gets_it_again() {
-    let majority = Majority::default();
-    let mut first = majority.cut_off();
-    let mut second = Overlay::new(majority.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let quorum = Quorum::default();
+    let mut first = quorum.isolate();
+    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
     first.write(&register(1, "new"), CUT, &[]);
     first.write(&register(2, "new"), CUT, &[]);
     let update = first.update_after(Cursor::default());
     let cursor = update.next;
-    second.receive_update(update, &majority.actions, &[]);
+    second.receive_update(update, &quorum.actions, &[]);
     renew(&mut first, 1, CUT + PERIOD_MS - 1);
     review(&mut first, CUT + PERIOD_MS, false);
     review(&mut second, CUT + PERIOD_MS, false);
-    assert!(!second.receive_update(first.update_after(cursor), &majority.actions, &[]));
-    assert!(second.receive_update(first.update_after(Cursor::default()), &majority.actions, &[]));
+    assert!(!second.receive_update(first.update_after(cursor), &quorum.actions, &[]));
+    assert!(second.receive_update(first.update_after(Cursor::default()), &quorum.actions, &[]));
     assert_eq!(listed(&second.state), ["new:1"]);
 }
 
 #[test]
 fn a_new_fork_does_not_list_again_what_has_renewed_nowhere() {
-    let mut majority = Majority::with_instances(&[1, 2, 3, 4]);
-    let mut overlay = majority.cut_off();
+    let mut quorum = Quorum::with_instances(&[1, 2, 3, 4]);
+    let mut overlay = quorum.isolate();
     renew(&mut overlay, 1, CUT);
     renew(&mut overlay, 2, CUT);
     renew(&mut overlay, 3, CUT + 2000);
     review(&mut overlay, CUT + PERIOD_MS, false);
     assert_eq!(listed(&overlay.state), ["old:3"]);
-    majority.request(register(2, "new"), CUT + PERIOD_MS);
-    overlay.rebase(majority.state.clone(), &majority.actions, CUT + PERIOD_MS);
+    quorum.request(register(2, "new"), CUT + PERIOD_MS);
+    overlay.rebase(quorum.state.clone(), &quorum.actions, CUT + PERIOD_MS);
     assert_eq!(listed(&overlay.state), ["new:2", "old:3"]);
-    assert_eq!(overlay.silent_leases(&overlay.base).len(), 2);
+    assert_eq!(overlay.unresponsive_leases(&overlay.base).len(), 2);
 }

@@ -7,7 +7,7 @@ fn lease() -> LeaseId {
 }
 
 fn grant() -> Command {
-    Command::of_server(CommandAction::GrantDrawn {
+    Command::of_server(CommandAction::GrantWithId {
         lease: lease(),
         period_ms: PERIOD_MS as u32,
         secret: [1; 16],
@@ -34,12 +34,12 @@ fn add(port: u16) -> Command {
     command
 }
 
-fn majority_with(commands: impl IntoIterator<Item = Command>) -> Majority {
-    let mut majority = Majority::default();
+fn quorum_with(commands: impl IntoIterator<Item = Command>) -> Quorum {
+    let mut quorum = Quorum::default();
     for command in commands {
-        majority.request(command, 0);
+        quorum.request(command, 0);
     }
-    majority
+    quorum
 }
 
 #[test]
@@ -54,21 +54,21 @@ fn an_expired_lease_returns_whole_or_not_at_all() {
         (Some(revoke()), Some(add(2)), &[]),
         (None, Some(revoke()), &[]),
     ];
-    for (number, (at_majority, at_minority, expected)) in cases.into_iter().enumerate() {
-        let mut majority = majority_with([grant(), add(1)]);
-        let mut overlay = majority.cut_off();
-        if let Some(command) = at_majority {
-            majority.request(command, CUT);
+    for (number, (at_quorum, at_minority, expected)) in cases.into_iter().enumerate() {
+        let mut quorum = quorum_with([grant(), add(1)]);
+        let mut overlay = quorum.isolate();
+        if let Some(command) = at_quorum {
+            quorum.request(command, CUT);
         }
         if let Some(command) = at_minority {
             overlay.write(&command, CUT, &[]);
         }
         overlay.renew(lease(), CUT + 2500, &[]);
-        majority.apply(&expire(), CUT + 4000);
-        majority.merge(&overlay, CUT + 4000);
-        assert_eq!(listed(&majority.state), expected, "case {number}");
+        quorum.apply(&expire(), CUT + 4000);
+        quorum.merge(&overlay, CUT + 4000);
+        assert_eq!(listed(&quorum.state), expected, "case {number}");
         assert_eq!(
-            majority.state.lease(lease()).is_some(),
+            quorum.state.lease(lease()).is_some(),
             !expected.is_empty(),
             "case {number}"
         );
@@ -76,32 +76,32 @@ fn an_expired_lease_returns_whole_or_not_at_all() {
 }
 
 #[test]
-fn a_registration_is_merged_although_its_lease_is_renewed_at_the_majority_since() {
-    let mut majority = majority_with([grant(), add(1)]);
-    let mut overlay = majority.cut_off();
+fn a_registration_is_merged_although_its_lease_is_renewed_at_the_quorum_since() {
+    let mut quorum = quorum_with([grant(), add(1)]);
+    let mut overlay = quorum.isolate();
     overlay.write(&add(2), CUT, &[]);
     review(&mut overlay, CUT + PERIOD_MS, true);
-    majority.merge(&overlay, CUT + PERIOD_MS);
-    assert_eq!(listed(&majority.state), ["shared:1", "shared:2"]);
+    quorum.merge(&overlay, CUT + PERIOD_MS);
+    assert_eq!(listed(&quorum.state), ["shared:1", "shared:2"]);
 }
 
 #[test]
 fn a_zookeeper_session_is_neither_retained_nor_granted_again() {
-    let mut majority = majority_with([grant()]);
-    let mut overlay = majority.cut_off();
+    let mut quorum = quorum_with([grant()]);
+    let mut overlay = quorum.isolate();
     assert!(overlay.renew(lease(), CUT + 2500, &[]));
     assert!(overlay.retained.is_empty());
-    majority.apply(&expire(), CUT + 4000);
-    assert!(overlay.plan(&majority.state, &majority.actions, CUT + 4000).is_empty());
+    quorum.apply(&expire(), CUT + 4000);
+    assert!(overlay.plan(&quorum.state, &quorum.actions, CUT + 4000).is_empty());
 }
 
 #[test]
 fn each_member_of_a_minority_retains_a_provisional_lease_until_it_ends() {
-    let majority = Majority::default();
-    let mut first = majority.cut_off();
-    let mut second = Overlay::new(majority.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let quorum = Quorum::default();
+    let mut first = quorum.isolate();
+    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
     first.write(&grant(), CUT, &[]);
-    second.receive_update(first.update_after(Cursor::default()), &majority.actions, &[]);
+    second.receive_update(first.update_after(Cursor::default()), &quorum.actions, &[]);
     for overlay in [&mut first, &mut second] {
         assert_eq!(overlay.newly_retained, [lease()]);
         assert!(overlay.take_ended_retained().is_empty());

@@ -29,7 +29,7 @@ impl World {
         }
         self.run_until(OUTAGES_END)?;
         self.end_faults();
-        self.wait_until(MAX_RETURN_TIME, |world| world.access.listings.lock().check_majority())?;
+        self.wait_until(MAX_RETURN_TIME, |world| world.access.listings.lock().check_quorum())?;
         self.wait_until(MAX_MERGE_TIME, |world| world.access.listings.lock().check_merged())?;
         self.access.listings.lock().is_resting = true;
         self.wait_until(MAX_RETURN_TIME, |world| world.access.listings.lock().check_calm())?;
@@ -87,7 +87,7 @@ impl World {
     }
 
     fn separate(&mut self, one: usize, other: usize, duration: Duration) {
-        self.cut(one, other, duration);
-        self.cut(other, one, duration);
+        self.partition(one, other, duration);
+        self.partition(other, one, duration);
     }
 }

@@ -1,8 +1,8 @@
 //! Clusters of three members, each with its own store, engine and runtime, connected over TCP. Dropping a
 //! runtime has the same effect on the others as the end of a process.
 
-mod cable;
 mod outage;
+mod test_link;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -19,7 +19,7 @@ use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Runtime;
 
-use self::cable::{Cable, CableListener};
+use self::test_link::{TestLink, TestLinkListener};
 use crate::WAIT_LIMIT;
 
 struct Member {
@@ -27,7 +27,7 @@ struct Member {
     address: String,
     /// Bound but not listening. While the member is down, its port refuses connections and no other test can get it.
     _reservation: TcpSocket,
-    cable: Cable,
+    test_link: TestLink,
     disk_reserve: u64,
     runtime: Option<Runtime>,
     handle: Option<MemberHandle>,
@@ -78,7 +78,7 @@ impl Member {
             directory: tempfile::tempdir().expect("a directory"),
             address: reservation.local_addr().expect("an address").to_string(),
             _reservation: reservation,
-            cable: Cable::default(),
+            test_link: TestLink::default(),
             disk_reserve: 0,
             runtime: None,
             handle: None,
@@ -89,13 +89,13 @@ impl Member {
     fn start(&mut self, peers: &[String]) -> impl FnOnce(&mut Member) + use<> {
         let runtime = runtime();
         let (config, address, peers) = (config(self.directory.path()), self.address.clone(), peers.to_vec());
-        let (cable, disk_reserve) = (self.cable.clone(), self.disk_reserve);
+        let (test_link, disk_reserve) = (self.test_link.clone(), self.disk_reserve);
         let config = MemberConfig { disk_reserve, ..config };
         let starting = runtime.spawn(async move {
-            let listener = CableListener(bind(&address).await, cable.clone());
+            let listener = TestLinkListener(bind(&address).await, test_link.clone());
             let cluster = ClusterConfig {
                 listen: Box::new(|| Ok(Box::new(listener))),
-                transport: Arc::new(cable),
+                transport: Arc::new(test_link),
                 peers,
                 join: None,
                 peer_address: None,
@@ -434,7 +434,7 @@ fn a_returned_member_follows_a_leader_that_it_has_never_seen() {
 }
 
 #[test]
-fn without_a_majority_reads_continue_and_writes_return_with_it() {
+fn without_quorum_reads_continue_and_writes_return_with_it() {
     let mut members = start_all(3);
     let lease = members[0].lease(Duration::from_secs(3));
     assert!(
@@ -457,7 +457,7 @@ fn without_a_majority_reads_continue_and_writes_return_with_it() {
     let returned = &mut members[(leader + 1) % 3];
     let wait = returned.start(&peers);
     wait(returned);
-    eventually("the majority is back", || members[leader].handle().has_majority());
+    eventually("the majority is back", || members[leader].handle().has_quorum());
     assert!(members[leader].create("/after").result.is_ok());
 }
 
@@ -502,7 +502,7 @@ fn leases_that_are_renewed_elsewhere_survive_an_unreachable_leader() {
     let lease = follower.lease(Duration::from_secs(4));
     let created = follower.propose(Some(lease), create("/lease", NodeLifetime::Ephemeral));
     assert!(created.result.is_ok());
-    leader.cable.cut();
+    leader.test_link.partition();
     let started = Instant::now();
     while started.elapsed() < Duration::from_secs(9) {
         // A client repeats a renewal that is rejected during the election.
@@ -514,7 +514,7 @@ fn leases_that_are_renewed_elsewhere_survive_an_unreachable_leader() {
         std::thread::sleep(Duration::from_millis(50));
     }
     assert!(follower.create("/written").result.is_ok());
-    leader.cable.repair();
+    leader.test_link.repair();
     eventually("the previous leader has the new write", || leader.has("/written"));
     assert!(leader.has("/lease"));
 }
@@ -539,7 +539,7 @@ fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
     let as_holder: Arc<dyn LeaseHolder> = holder.clone();
     let deadline = cut.handle().lease_deadline(lease).expect("a deadline");
     deadline.attach(Arc::downgrade(&as_holder));
-    cut.cable.cut();
+    cut.test_link.partition();
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| {
             let create = Command::of_server(create("/waits", NodeLifetime::Persistent));
@@ -554,11 +554,11 @@ fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
             writer.handle().status().first_log > 40
         });
         assert!(!cut.has("/n20"));
-        cut.cable.repair();
+        cut.test_link.repair();
         // The write fails if the cut has lasted longer than an election.
         let written = waiting.join().expect("a writer");
         eventually("the member has caught up", || {
-            cut.handle().has_majority() && (0..number).all(|number| cut.has(&format!("/n{number}")))
+            cut.handle().has_quorum() && (0..number).all(|number| cut.has(&format!("/n{number}")))
         });
         assert!(written.is_err() || cut.has("/waits"));
     });

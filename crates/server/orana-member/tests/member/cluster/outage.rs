@@ -3,7 +3,7 @@
 
 use orana_member::membership::MemberAddresses;
 use orana_member::peer::{ConnectionPurpose, MemberId, PROTOCOL_VERSION, PeerConnection, PeerHello, TcpTransport};
-use orana_member::{ClientStay, MemberError};
+use orana_member::{MemberError, TrackedConnection};
 use orana_state::RefusalReason;
 
 use super::*;
@@ -44,7 +44,7 @@ fn addresses(members: &[Member]) -> Vec<String> {
 }
 
 #[test]
-fn a_member_that_starts_without_a_majority_serves_reads_from_its_disk() {
+fn a_member_that_starts_without_quorum_serves_reads_from_its_disk() {
     let mut members = start_all(3);
     let peers = addresses(&members);
     assert!(members[0].create("/kept").result.is_ok());
@@ -59,7 +59,7 @@ fn a_member_that_starts_without_a_majority_serves_reads_from_its_disk() {
     assert!(members[0].has("/kept"));
     assert!(matches!(
         members[0].handle().check_writable(),
-        Err(MemberError::NoMajority)
+        Err(MemberError::NoQuorum)
     ));
     let wait = members[1].start(&peers);
     wait(&mut members[1]);
@@ -67,7 +67,7 @@ fn a_member_that_starts_without_a_majority_serves_reads_from_its_disk() {
 }
 
 #[test]
-fn a_new_client_has_its_lease_before_there_is_a_majority() {
+fn a_new_client_has_its_lease_before_there_is_a_quorum() {
     let mut members = start_all(3);
     let peers = addresses(&members);
     members[1].kill();
@@ -76,7 +76,7 @@ fn a_new_client_has_its_lease_before_there_is_a_majority() {
     let grant = Command {
         issuer: None,
         identities: Arc::from([]),
-        action: CommandAction::GrantDrawn {
+        action: CommandAction::GrantWithId {
             lease,
             period_ms: 4000,
             secret: [5; 16],
@@ -100,48 +100,48 @@ fn a_new_client_has_its_lease_before_there_is_a_majority() {
 }
 
 /// Counts how often the member closes a connection with this lease period.
-fn stay(member: &Member, name: &str, period: Duration) -> (ClientStay, Arc<Client>) {
+fn track(member: &Member, name: &str, period: Duration) -> (TrackedConnection, Arc<Client>) {
     let client = Arc::<Client>::default();
     let closed = client.clone();
-    let stay = member
+    let tracked = member
         .handle()
-        .begin_stay(name, Some(period), move || closed.isolated());
-    (stay, client)
+        .track_connection(name, Some(period), move || closed.isolated());
+    (tracked, client)
 }
 
 #[test]
 fn clients_leave_an_isolated_member_in_time_for_their_lease() {
     let members = start_all(3);
     let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
-    let (_short_stay, short) = stay(cut, "short", Duration::from_secs(6));
-    let (_long_stay, long) = stay(cut, "long", Duration::from_secs(600));
+    let (_short_connection, short) = track(cut, "short", Duration::from_secs(6));
+    let (_long_connection, long) = track(cut, "long", Duration::from_secs(600));
     let since = Instant::now();
-    cut.cable.cut();
+    cut.test_link.partition();
     eventually("the client with the short lease tries another member", || {
         short.disconnects() == 1
     });
     assert!(since.elapsed() >= Duration::from_secs(2), "an election takes less");
-    let (_next_stay, returned) = stay(cut, "short", Duration::from_secs(6));
+    let (_next_connection, returned) = track(cut, "short", Duration::from_secs(6));
     eventually("the other client tries another member", || long.disconnects() == 1);
     assert_eq!(returned.disconnects(), 0);
 }
 
 #[test]
-fn a_member_that_has_lost_its_majority_refuses_writes_and_every_second_poll() {
+fn a_member_that_has_lost_its_quorum_refuses_writes_and_every_second_poll() {
     let members = start_all(3);
     let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let lease = cut.lease(Duration::from_secs(600));
-    cut.cable.cut();
-    eventually("the majority is lost", || cut.handle().has_lost_majority());
+    cut.test_link.partition();
+    eventually("the majority is lost", || cut.handle().has_lost_quorum());
     let revoke = Command::of_server(CommandAction::Revoke(lease));
     let refused = runtime_of(cut).block_on(cut.handle().propose(revoke));
-    assert!(matches!(refused, Err(MemberError::NoMajority)), "{refused:?}");
+    assert!(matches!(refused, Err(MemberError::NoQuorum)), "{refused:?}");
     let poll = || cut.handle().admit_poll("client");
     eventually("the client is sent away", || poll().is_err());
     assert!(poll().is_ok() && poll().is_err());
 
-    cut.cable.repair();
-    eventually("the member has contact again", || cut.handle().has_majority());
+    cut.test_link.repair();
+    eventually("the member has contact again", || cut.handle().has_quorum());
     cut.lease(Duration::from_secs(600));
     assert!(
         cut.handle().lease_deadline(lease).is_some(),
@@ -163,17 +163,15 @@ fn a_write_that_failed_at_an_isolated_member_does_not_undo_a_later_one() {
     for (role, distance) in [("follower", 1), ("leader", 0)] {
         let index = (leader_index(&members) + distance) % 3;
         let (isolated, connected) = (&members[index], &members[(index + 1) % 3]);
-        isolated.cable.cut();
+        isolated.test_link.partition();
         let failed = runtime_of(isolated).block_on(isolated.handle().propose(Command::of_server(set("2"))));
         assert!(failed.is_err());
         for content in ["2", "3"] {
             assert!(connected.propose(None, set(content)).result.is_ok());
         }
 
-        isolated.cable.repair();
-        eventually("the member has quorum again", || {
-            isolated.handle().has_stable_majority()
-        });
+        isolated.test_link.repair();
+        eventually("the member has quorum again", || isolated.handle().has_stable_quorum());
         // The batches of a member are applied in order, so nothing older is in flight after this write.
         assert!(isolated.create(&format!("/{role}")).result.is_ok());
         let content = isolated
@@ -254,13 +252,13 @@ fn a_member_announces_a_new_address_that_it_cannot_reach_at_first() {
     let elsewhere = Member::new();
     members[2].address.clone_from(&elsewhere.address);
     let peers = addresses(&members);
-    members[2].cable.cut();
+    members[2].test_link.partition();
     let wait = members[2].start(&peers);
     // Without quorum, the start takes three seconds. Then the first attempt to connect times out.
     wait(&mut members[2]);
     std::thread::sleep(Duration::from_secs(3));
-    members[2].cable.repair();
-    eventually("the member has contact", || members[2].handle().has_majority());
+    members[2].test_link.repair();
+    eventually("the member has contact", || members[2].handle().has_quorum());
     assert!(members[2].create("/moved").result.is_ok());
 }
 
@@ -329,7 +327,7 @@ fn an_address_of_another_cluster_does_not_exclude_a_member() {
     members[1].kill();
     members[2].kill();
     std::thread::sleep(Duration::from_secs(3));
-    eventually("the majority is lost", || !members[0].handle().has_majority());
+    eventually("the majority is lost", || !members[0].handle().has_quorum());
     assert_eq!(members[0].handle().removal(), None);
 }
 

@@ -25,7 +25,7 @@ pub(crate) struct FollowerContacts(Mutex<HashMap<String, FollowerContact>>);
 #[derive(Default)]
 struct FollowerContact {
     /// Milliseconds since 1970.
-    heard_at: i64,
+    last_contact_at: i64,
     /// By the revision of the drain.
     reports: HashMap<i64, DrainReport>,
 }
@@ -66,7 +66,7 @@ impl FollowerContacts {
     ) -> BTreeSet<i64> {
         let mut contacts = self.0.lock();
         let contact = contacts.entry(follower.id()).or_default();
-        contact.heard_at = now;
+        contact.last_contact_at = now;
         contact.reports.retain(|revision, _| running.contains(revision));
         for report in reports.into_iter().filter(|one| running.contains(&one.revision)) {
             let report = within_limits(&follower.site, report);
@@ -80,7 +80,7 @@ impl FollowerContacts {
     pub(crate) fn heard(&self, drain: Option<i64>, now: i64) -> Vec<HeardFollower> {
         let describe = |(id, contact): (&String, &FollowerContact)| HeardFollower {
             id: id.clone(),
-            silent_ms: now - contact.heard_at,
+            silent_ms: now - contact.last_contact_at,
             report: drain.and_then(|revision| contact.reports.get(&revision).cloned()),
         };
         self.0.lock().iter().map(describe).collect()

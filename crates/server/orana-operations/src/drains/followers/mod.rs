@@ -191,12 +191,12 @@ impl Operations {
         let describe = |follower: FollowerRecord| {
             let id = follower.id();
             let own = heard.iter().filter(|one| one.id == id);
-            let heard_at = own.map(|one| now - one.silent_ms).fold(follower.written_at, i64::max);
+            let last_contact_at = own.map(|one| now - one.silent_ms).fold(follower.written_at, i64::max);
             SiteFollower {
                 name: follower.site,
                 account: Some(follower.account).filter(|account| sees_accounts && !account.is_empty()),
-                answers: now - heard_at < SILENCE_MS,
-                heard_at,
+                answers: now - last_contact_at < SILENCE_MS,
+                last_contact_at,
                 keep: TimeSpan(follower.keep),
             }
         };
@@ -219,7 +219,7 @@ impl Operations {
     pub(crate) fn forget_abandoned_followers(&self, now: i64) {
         let followers = self.member.read(FollowerRecord::all);
         self.followers.retain(&followers);
-        if self.member.status().leading_for < Some(LEADER_GRACE) || !self.member.has_majority() {
+        if self.member.status().leading_for < Some(LEADER_GRACE) || !self.member.has_quorum() {
             return;
         }
         for follower in followers.iter().filter(|follower| follower.is_abandoned(now)) {

@@ -92,7 +92,7 @@ fn better_state(one: Option<InstanceState>, other: Option<InstanceState>) -> Opt
         InstanceState::Starting => 1,
         InstanceState::Suspect => 2,
         InstanceState::Unhealthy => 3,
-        InstanceState::SwitchedOff => 4,
+        InstanceState::Disabled => 4,
         InstanceState::Drained => 5,
     })
 }

@@ -122,11 +122,11 @@ fn a_process_has_the_best_state_of_its_providers() {
     ]);
     assert_eq!(
         with_label(&all_targets(&registry), "__meta_orana_state"),
-        ["a:22222 up", "b:22222 switched_off", "c:22222 up"]
+        ["a:22222 up", "b:22222 disabled", "c:22222 up"]
     );
     assert_eq!(
         with_label(&nacos::list_targets(&registry, None), "__meta_orana_state"),
-        ["a:20880 up", "b:20880 switched_off"]
+        ["a:20880 up", "b:20880 disabled"]
     );
 }
 

@@ -17,7 +17,7 @@ use super::{MetricEntry, MetricsPage};
 use crate::app::adapters::ConnectedAdapters;
 
 /// The values of the label `health`: the states of an instance in the API.
-const HEALTH_LABELS: [&str; 6] = ["up", "starting", "suspect", "unhealthy", "switched_off", "drained"];
+const HEALTH_LABELS: [&str; 6] = ["up", "starting", "suspect", "unhealthy", "disabled", "drained"];
 
 /// The position in [`HEALTH_LABELS`].
 fn health_position(health: &Health) -> usize {
@@ -26,7 +26,7 @@ fn health_position(health: &Health) -> usize {
         Health::Starting(_) => 1,
         Health::Suspect | Health::Disconnected | Health::Hidden => 2,
         Health::Unhealthy(_) => 3,
-        Health::SwitchedOff(_) => 4,
+        Health::Disabled(_) => 4,
         Health::Drained => 5,
     }
 }

@@ -25,7 +25,7 @@ use crate::http::ApiError;
 const MAX_WAITING_PARTS: usize = 4;
 /// Time after which a client that reads nothing is disconnected. Until then, the copy needs memory for each
 /// part of the state that changes.
-const MAX_SILENCE: Duration = Duration::from_secs(30);
+const MAX_IDLE_TIME: Duration = Duration::from_secs(30);
 
 /// The state of the route.
 #[derive(Clone)]
@@ -65,7 +65,7 @@ fn stream(backup: Backup, permit: OwnedSemaphorePermit) -> Response {
     let (sender, mut parts) = mpsc::channel::<Vec<u8>>(MAX_WAITING_PARTS);
     tokio::task::spawn_blocking(move || {
         for part in backup.encode() {
-            let sent = async { tokio::time::timeout(MAX_SILENCE, sender.send(part)).await };
+            let sent = async { tokio::time::timeout(MAX_IDLE_TIME, sender.send(part)).await };
             match Handle::current().block_on(sent) {
                 Ok(Ok(())) => {}
                 // The client has closed the connection.

@@ -69,7 +69,7 @@ struct EventStream {
     /// Set if a topic needs it.
     fork_changes: Option<watch::Receiver<()>>,
     /// Completes when the client must try another member.
-    sent_away: BoxFuture<'static, ()>,
+    shed: BoxFuture<'static, ()>,
     _entry: StreamEntry,
 }
 
@@ -185,7 +185,7 @@ impl EventStream {
         let lease_id = lease.as_ref().map(|binding| binding.lease);
         Ok(EventStream {
             _entry: server.api.streams.add(server.client, server.label(), lease_id),
-            sent_away: Box::pin(server.member().sent_away(client)),
+            shed: Box::pin(server.member().shed(client)),
             fork_changes: follows_names.then(|| server.catalog().fork_changes()),
             server,
             topics,
@@ -241,7 +241,7 @@ impl EventStream {
                 () = tokio::time::sleep(KEEPALIVE_INTERVAL) => {}
                 Some(Ok(())) = OptionFuture::from(self.fork_changes.as_mut().map(watch::Receiver::changed)) => {}
                 Some(()) = OptionFuture::from(self.lease.as_mut().map(LeaseBinding::ended)) => break,
-                () = &mut self.sent_away => break,
+                () = &mut self.shed => break,
                 () = self.server.stopped() => break,
             }
         }

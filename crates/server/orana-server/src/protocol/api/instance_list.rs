@@ -103,7 +103,7 @@ pub(super) async fn list(
     tokio::select! {
         listing = changed => Ok(answer(catalog, &listing)),
         () = tokio::time::sleep(wait) => Ok(unchanged),
-        () = server.member().sent_away((server.client.ip(), directory.clone())) => Err(MemberError::NoMajority.into()),
+        () = server.member().shed((server.client.ip(), directory.clone())) => Err(MemberError::NoQuorum.into()),
         () = server.stopped() => Err(ApiError::unavailable("stopping")),
     }
 }

@@ -141,8 +141,8 @@ impl InstanceServer {
     /// Applies what another member may have acknowledged a moment ago.
     pub(super) async fn catch_up(&self) -> Result<(), ApiError> {
         // A provider that starts during an outage must not wait for each of its documents.
-        if self.member().has_lost_majority() {
-            self.member().check_majority()?;
+        if self.member().has_lost_quorum() {
+            self.member().check_quorum()?;
         }
         if self.member().has_other_members() {
             self.member().catch_up().await?;

@@ -94,7 +94,7 @@ impl DubboAdapter {
                     _ = connection.closed() => {}
                     () = super::access::account_changed(&caller) => connection.close(),
                 }
-                connection.is_silent()
+                connection.is_unresponsive()
             };
             running.run(closed, || connection.take_was_heard()).await;
             connection.close();

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use orana_core::{RpcError, ServiceUrl};
 use orana_member::panic_policy::Mutex;
-use orana_member::{ClientShare, ClientStay, LeaseDeadline, LeaseHolder, PendingWakeups};
+use orana_member::{ClientShare, LeaseDeadline, LeaseHolder, PendingWakeups, TrackedConnection};
 use orana_state::{LeaseId, NodeLifetime};
 use tokio::sync::{Notify, RwLock, Semaphore};
 
@@ -61,7 +61,7 @@ pub(super) struct ClientSession {
     lease_lost: AtomicBool,
     /// The application must continue at another member.
     must_move: AtomicBool,
-    stay: ClientStay,
+    tracked: TrackedConnection,
     share: ClientShare,
     wakeup: Notify,
 }
@@ -97,7 +97,7 @@ impl ClientSession {
             id: number,
             peer,
             connected_at: orana_member::unix_ms(),
-            stay: begin_stay(&adapter, peer, me.clone()),
+            tracked: track_connection(&adapter, peer, me.clone()),
             share: adapter.member.subscription_budget().share(peer.ip()),
             registrar: RegistrationWriter::new(adapter.member.clone(), peer.ip()),
             adapter,
@@ -135,8 +135,8 @@ impl ClientSession {
             self.adapter.path_owners.insert(&node.path, self.id);
         }
         let written = self.write_registration(&node).await;
-        if written.is_err() && self.adapter.member.has_lost_majority() {
-            self.stay.note_refused_write();
+        if written.is_err() && self.adapter.member.has_lost_quorum() {
+            self.tracked.note_refused_write();
         }
         if written.is_err() && fresh {
             // The outcome may be unknown. In that case the node is removed with the lease.
@@ -220,7 +220,7 @@ impl ClientSession {
     /// Runs the session until `closed` completes, with true if the client has fallen silent. `was_heard` says
     /// whether the client has sent anything since the previous call.
     pub(super) async fn run(self: Arc<Self>, closed: impl Future<Output = bool>, was_heard: impl Fn() -> bool) {
-        let (mut is_silent, mut heard_at) = (false, Instant::now());
+        let (mut is_unresponsive, mut last_contact_at) = (false, Instant::now());
         let mut notifiers = tokio::task::JoinSet::new();
         let mut tick = tokio::time::interval(self.adapter.config.dubbo_session_timeout / 20);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -229,7 +229,7 @@ impl ClientSession {
         loop {
             tokio::select! {
                 silent = &mut closed => {
-                    is_silent = silent;
+                    is_unresponsive = silent;
                     break;
                 }
                 () = &mut stopped => break,
@@ -240,7 +240,7 @@ impl ClientSession {
                         break;
                     }
                     if was_heard() {
-                        heard_at = Instant::now();
+                        last_contact_at = Instant::now();
                         self.renew();
                         self.register_again().await;
                     }
@@ -250,7 +250,7 @@ impl ClientSession {
                         break;
                     }
                     // If the lease has ended because the client is silent, the client must speak first.
-                    if heard_at.elapsed() < self.adapter.config.dubbo_session_timeout {
+                    if last_contact_at.elapsed() < self.adapter.config.dubbo_session_timeout {
                         self.register_again().await;
                     }
                 }
@@ -263,7 +263,7 @@ impl ClientSession {
             }
         }
         notifiers.abort_all();
-        self.close(is_silent).await;
+        self.close(is_unresponsive).await;
     }
 
     /// Renews the lease.
@@ -379,7 +379,7 @@ impl ClientSession {
         self.adapter.publisher.unsubscribe(&subscription.query, subscription.id);
     }
 
-    async fn close(&self, is_silent: bool) {
+    async fn close(&self, is_unresponsive: bool) {
         let subscriptions = {
             let mut state = self.state.lock();
             state.closed = true;
@@ -415,7 +415,7 @@ impl ClientSession {
             }
         }
         // The lease of a silent client expires, unless many clients have fallen silent together.
-        if let Some(lease) = lease.filter(|_| !stop && !is_silent)
+        if let Some(lease) = lease.filter(|_| !stop && !is_unresponsive)
             && let Err(error) = self.registrar.revoke(lease.id).await
         {
             // Without renewals, the lease expires.
@@ -440,9 +440,9 @@ impl ClientSession {
     }
 }
 
-fn begin_stay(adapter: &DubboAdapter, peer: SocketAddr, session: Weak<ClientSession>) -> ClientStay {
+fn track_connection(adapter: &DubboAdapter, peer: SocketAddr, session: Weak<ClientSession>) -> TrackedConnection {
     let period = Some(adapter.config.dubbo_session_timeout);
-    adapter.member.begin_stay(("dubbo", peer.ip()), period, move || {
+    adapter.member.track_connection(("dubbo", peer.ip()), period, move || {
         if let Some(session) = session.upgrade() {
             session.isolated();
         }

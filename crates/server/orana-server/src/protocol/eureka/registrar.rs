@@ -11,7 +11,7 @@ use std::time::Instant;
 use orana_access::Caller;
 use orana_catalog::{Author, Catalog, DamagedRecord, NewRegistration, ServiceId, SettingChange, application_directory};
 use orana_member::unix_ms;
-use orana_state::setting::{InstanceKey, InstanceSwitch};
+use orana_state::setting::{InstanceKey, StatusOverride};
 use orana_state::{
     ClientProtocol, InstanceAddress, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path,
 };
@@ -41,7 +41,7 @@ struct StoredInstance {
     instance: InstanceInfo,
     lease: Option<LeaseId>,
     /// What an operator has set for it, through any protocol.
-    switch: Option<InstanceSwitch>,
+    status_override: Option<StatusOverride>,
 }
 
 /// What a client or another server sends with a renewal.
@@ -80,7 +80,8 @@ impl StoredInstance {
         let setting = state.setting(&directory, &key).and_then(|stored| stored.setting);
         Ok(Some(StoredInstance {
             instance: from_record(&name.app, &name.id, record, times).ok_or_else(damaged)?,
-            switch: setting.and_then(|setting| setting.switch_for(Some(ClientProtocol::Eureka), &name.id).cloned()),
+            status_override: setting
+                .and_then(|setting| setting.override_for(Some(ClientProtocol::Eureka), &name.id).cloned()),
             lease: registration.lease,
             directory,
             key,
@@ -89,8 +90,11 @@ impl StoredInstance {
 
     /// The status that was set through Eureka. Those of other protocols never enter the registration.
     fn status_override(&self) -> Option<InstanceStatus> {
-        let switch = self.switch.as_ref().filter(|switch| !switch.holders.is_empty())?;
-        Some(to_eureka_status(switch.status))
+        let status_override = self
+            .status_override
+            .as_ref()
+            .filter(|status_override| !status_override.holders.is_empty())?;
+        Some(to_eureka_status(status_override.status))
     }
 }
 
@@ -240,7 +244,7 @@ impl EurekaRegistrar<'_> {
         last_dirty: Option<u64>,
     ) -> Result<(), EurekaError> {
         let stored = self.require(name).await?;
-        if stored.switch.is_none() {
+        if stored.status_override.is_none() {
             return Ok(());
         }
         self.write_status(&stored.directory, &stored.key, None, None).await?;
@@ -265,7 +269,9 @@ impl EurekaRegistrar<'_> {
         Ok(self.find(name)?.map(|mut stored| {
             lay_status_over(
                 &mut stored.instance,
-                stored.switch.map(|switch| to_eureka_status(switch.status)),
+                stored
+                    .status_override
+                    .map(|status_override| to_eureka_status(status_override.status)),
             );
             stored.instance
         }))

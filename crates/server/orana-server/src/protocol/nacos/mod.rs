@@ -22,7 +22,7 @@ use orana_catalog::Catalog;
 use orana_operations::Operations;
 use tokio::sync::watch;
 
-pub(crate) use naming::{beat_interval, imported_registration};
+pub(crate) use naming::{heartbeat_interval, imported_registration};
 
 use self::grpc::NacosGrpcAdapter;
 use self::http::UdpPushes;

@@ -274,7 +274,7 @@ impl ZooKeeperAdapter {
         for (lease, caller) in sessions {
             if self.member.find_lease(lease).is_none() {
                 self.session_accounts.lock().remove(&lease);
-            } else if caller.has_lost_account() && self.member.has_majority() {
+            } else if caller.has_lost_account() && self.member.has_quorum() {
                 tracing::info!(session = %lease, account = caller.name(), "session closed because its account or \
                                                                            password changed");
                 self.member

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use orana_member::panic_policy::{Mutex, isolate};
 use orana_member::{
-    ClientShare, ClientStay, Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, WakeTarget, WatchEvent,
-    WatchHandle, WatchObserver,
+    ClientShare, Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, TrackedConnection, WakeTarget,
+    WatchEvent, WatchHandle, WatchObserver,
 };
 use orana_state::acl::permits;
 use orana_state::ensemble::CONFIG_PATH;
@@ -45,7 +45,7 @@ pub(super) struct ClientConnection {
     /// For its watches.
     pub(super) share: ClientShare,
     /// Set together with `session`.
-    stay: OnceLock<ClientStay>,
+    tracked: OnceLock<TrackedConnection>,
     /// A resumed session, until a quorum has committed its claim.
     pub(super) unclaimed: Mutex<Option<ResumedSession>>,
     /// Set when the client has to wait for the latest writes before it can have a session.
@@ -99,7 +99,7 @@ impl ClientConnection {
             wakeup: TaskNotify::default(),
             session: OnceLock::new(),
             share: adapter.member.subscription_budget().share(peer.ip()),
-            stay: OnceLock::new(),
+            tracked: OnceLock::new(),
             unclaimed: Mutex::new(None),
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
@@ -306,14 +306,14 @@ impl ClientConnection {
             }
         };
         let period = Duration::from_millis(session.timeout_ms.into());
-        let stay = self.adapter.member.begin_stay(session.lease, Some(period), close);
+        let tracked = self.adapter.member.track_connection(session.lease, Some(period), close);
         // Both are set once, because a connection has one session.
-        let _ = self.stay.set(stay);
+        let _ = self.tracked.set(tracked);
         let _ = self.session.set(session);
     }
 
     /// Answers a resumed session whose claim no quorum can commit now. Its client can read then.
-    pub(super) fn resume_without_majority(&self) {
+    pub(super) fn resume_without_quorum(&self) {
         self.adapter.member.read(|state| {
             let resumed = self.unclaimed.lock().take();
             if let Some(resumed) = resumed {
@@ -390,7 +390,7 @@ impl ClientConnection {
 
     /// If no quorum answers in time, gives a new client its session before the command is applied. The
     /// client can read then. The command keeps waiting.
-    pub(super) fn open_without_majority(&self) {
+    pub(super) fn open_without_quorum(&self) {
         self.adapter.member.read(|state| {
             let mut queue = self.queue.lock();
             let Some(DeferredRequest::Write {
@@ -458,8 +458,8 @@ impl Completion for ClientConnection {
     }
 
     fn failed(&self, tag: u64, error: &MemberError, _: &mut PendingWakeups) {
-        if let (MemberError::NoMajority, Some(stay)) = (error, self.stay.get()) {
-            stay.note_refused_write();
+        if let (MemberError::NoQuorum, Some(tracked)) = (error, self.tracked.get()) {
+            tracked.note_refused_write();
         }
         // ZooKeeper's protocol has no place for the reason.
         if matches!(error, MemberError::TooLarge(_) | MemberError::QuotaExceeded { .. }) {

@@ -45,7 +45,7 @@ const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
 /// The same if the others are frozen or cut off. This member needs more than a second to notice that.
 const MAX_SESSION_WAIT: Duration = Duration::from_millis(700);
 /// Interval between two checks whether there is a quorum after that.
-const MAJORITY_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for which a client that may hold a lock waits for a quorum. Then it tries another member.
 const CLAIM_TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -335,8 +335,8 @@ impl ConnectionTask {
     fn check_timeouts(&mut self, status: &QueueStatus) -> Option<CloseReason> {
         let now = Instant::now();
         if self.waits_for_session(status) && now >= self.session_due {
-            self.session_due = now + MAJORITY_CHECK_INTERVAL;
-            if let Some(reason) = self.stop_waiting_for_majority(now) {
+            self.session_due = now + QUORUM_CHECK_INTERVAL;
+            if let Some(reason) = self.stop_waiting_for_quorum(now) {
                 return Some(reason);
             }
         }
@@ -359,22 +359,22 @@ impl ConnectionTask {
     }
 
     /// Gives the client its session if no quorum answers, unless the session may hold a lock.
-    fn stop_waiting_for_majority(&self, now: Instant) -> Option<CloseReason> {
+    fn stop_waiting_for_quorum(&self, now: Instant) -> Option<CloseReason> {
         let member = &self.adapter.member;
         let unclaimed = self.connection.unclaimed.lock();
         let claim = unclaimed.as_ref().map(|resumed| (resumed.session.lease, resumed.since));
         drop(unclaimed);
         let Some((lease, since)) = claim else {
-            if !member.has_majority() || now >= self.accepted + MAX_SESSION_WAIT {
-                self.connection.open_without_majority();
+            if !member.has_quorum() || now >= self.accepted + MAX_SESSION_WAIT {
+                self.connection.open_without_quorum();
             }
             return None;
         };
         if member.lease_needs_claim(lease) {
             return (now >= since + CLAIM_TIMEOUT).then_some(CloseReason::Unconfirmed);
         }
-        if !member.has_majority() {
-            self.connection.resume_without_majority();
+        if !member.has_quorum() {
+            self.connection.resume_without_quorum();
             return None;
         }
         (now >= since + self.adapter.config.write_timeout).then_some(CloseReason::Aborted)

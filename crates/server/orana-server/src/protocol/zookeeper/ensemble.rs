@@ -26,7 +26,7 @@ impl EnsembleReport {
         match self.status.role {
             // It serves no clients.
             _ if self.status.removal.is_some() => "removed",
-            _ if !self.status.has_majority => "read-only",
+            _ if !self.status.has_quorum => "read-only",
             "leader" => "leader",
             "learner" => "observer",
             _ => "follower",
@@ -109,7 +109,7 @@ mod tests {
 
     use super::*;
 
-    fn report(role: &'static str, has_majority: bool) -> EnsembleReport {
+    fn report(role: &'static str, has_quorum: bool) -> EnsembleReport {
         let member = |id: u64, role, is_reachable, lag| {
             let report = MemberReport {
                 member: MemberId(id),
@@ -133,7 +133,7 @@ mod tests {
                 last_applied: 9,
                 last_snapshot: 0,
                 lag: 0,
-                has_majority,
+                has_quorum,
                 removal: None,
                 leading_for: (role == "leader").then_some(Duration::from_millis(1500)),
                 pending_syncs: 2,
@@ -159,8 +159,8 @@ mod tests {
 
     #[test]
     fn each_role_has_the_words_that_monitoring_tools_expect() {
-        let words = |role, has_majority| {
-            let report = report(role, has_majority);
+        let words = |role, has_quorum| {
+            let report = report(role, has_quorum);
             (report.mode(), report.peer_state())
         };
         assert_eq!(words("leader", true), ("leader", "leading - broadcast"));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_leader_with_a_majority_reports_on_its_followers() {
+    fn only_a_leader_with_a_quorum_reports_on_its_followers() {
         let rows = report("leader", true).leader_rows();
         let expected = [
             ("learners", 3),

@@ -34,7 +34,7 @@ pub(super) fn failure_code(error: &MemberError) -> Option<ErrorCode> {
         // executed.
         MemberError::DiskReserve { .. }
         | MemberError::DiskFailure(_)
-        | MemberError::NoMajority
+        | MemberError::NoQuorum
         | MemberError::StateFull { .. }
         | MemberError::QuotaExceeded { .. } => Some(ErrorCode::OperationTimeout),
         MemberError::TooLarge(_) => Some(ErrorCode::BadArguments),

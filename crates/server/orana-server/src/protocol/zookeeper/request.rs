@@ -98,7 +98,7 @@ impl ClientConnection {
         let needs_latest_state = match decision {
             ConnectDecision::ClientAhead | ConnectDecision::SessionExpired => true,
             // The claim is rejected unless it follows the one that another member has just committed.
-            ConnectDecision::Resumed(_) => self.adapter.member.has_majority(),
+            ConnectDecision::Resumed(_) => self.adapter.member.has_quorum(),
             _ => false,
         };
         if needs_latest_state && self.is_behind(LeaseId(request.session_id)) {
@@ -136,7 +136,7 @@ impl ClientConnection {
             }),
             ConnectDecision::New { grant, timeout_ms } => {
                 let drawn = match grant {
-                    CommandAction::GrantDrawn { lease, .. } => Some(lease),
+                    CommandAction::GrantWithId { lease, .. } => Some(lease),
                     _ => None,
                 };
                 let reply_kind = ReplyKind::Session {
@@ -157,7 +157,7 @@ impl ClientConnection {
         let lease = resumed.session.lease;
         // This closes the previous connection of the session before the client receives the response.
         session::attach(&resumed.session, self.weak_self.clone(), resumed.since);
-        if (member.has_other_members() && member.has_majority()) || member.lease_needs_claim(lease) {
+        if (member.has_other_members() && member.has_quorum()) || member.lease_needs_claim(lease) {
             *self.unclaimed.lock() = Some(resumed);
         } else {
             member.read(|state| self.answer_resumed(state, resumed, &mut self.queue.lock()));
@@ -194,7 +194,7 @@ impl ClientConnection {
     /// is final for a client. Returns false if it is still unknown whether the session exists.
     async fn wait_for_unwritten(&self, session: LeaseId) -> bool {
         let member = &self.adapter.member;
-        let is_uncertain = || session.0 != 0 && member.find_lease(session).is_none() && !member.has_stable_majority();
+        let is_uncertain = || session.0 != 0 && member.find_lease(session).is_none() && !member.has_stable_quorum();
         if !is_uncertain() {
             return true;
         }
@@ -363,7 +363,7 @@ impl ClientConnection {
     fn has_unwritten_session(&self) -> bool {
         let session = self.session.get();
         session.is_some_and(|session| session.deadline.unwritten_secret().is_some())
-            && !self.adapter.member.has_majority()
+            && !self.adapter.member.has_quorum()
     }
 
     /// Closes the session without waiting for a quorum. It owns nothing, and expires after it was written.

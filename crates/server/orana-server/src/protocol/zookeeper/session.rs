@@ -67,10 +67,10 @@ pub(super) fn decide_connect(
         }
         let period_ms = timeout_ms;
         // A cluster of one has no quorum while its disk does not work.
-        let drawn = (member.has_other_members() || !member.has_majority()).then(getrandom::u64);
+        let drawn = (member.has_other_members() || !member.has_quorum()).then(getrandom::u64);
         let grant = match drawn {
             // The client can have the session before the command is applied.
-            Some(Ok(random)) => CommandAction::GrantDrawn {
+            Some(Ok(random)) => CommandAction::GrantWithId {
                 lease: LeaseId::drawn(random),
                 period_ms,
                 secret,

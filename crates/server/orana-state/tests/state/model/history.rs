@@ -107,7 +107,7 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         }
         (CommandAction::Multi(_), result) => count("Multi", result.map(drop)),
         (CommandAction::Write(write), result) => count(name(write), result.map(drop)),
-        (CommandAction::Grant { .. } | CommandAction::GrantDrawn { .. }, result) => count("Grant", result.map(drop)),
+        (CommandAction::Grant { .. } | CommandAction::GrantWithId { .. }, result) => count("Grant", result.map(drop)),
         (CommandAction::Revoke(_), result) => count("Revoke", result.map(drop)),
         (CommandAction::Reap(_), result) => count("Reap", result.map(drop)),
         (CommandAction::Expire { .. }, result) => count("Expire", result.map(drop)),
@@ -126,8 +126,8 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::WriteSiteCopies(_), result) => count("WriteSiteCopies", result.map(drop)),
         (CommandAction::ImportStats(_), result) => count("ImportStats", result.map(drop)),
         (CommandAction::Hide { .. }, result) => count("Hide", result.map(drop)),
-        (CommandAction::HoldBack { .. }, result) => count("HoldBack", result.map(drop)),
-        (CommandAction::ReportSilence { .. }, result) => count("ReportSilence", result.map(drop)),
+        (CommandAction::Preserve { .. }, result) => count("Preserve", result.map(drop)),
+        (CommandAction::ReportHeartbeatStatus { .. }, result) => count("ReportHeartbeatStatus", result.map(drop)),
     }
 }
 

@@ -110,7 +110,7 @@ impl Model {
                 self.leases.insert(id, (*period_ms, *secret));
                 Ok(CommandEffect::Granted(id))
             }
-            CommandAction::GrantDrawn {
+            CommandAction::GrantWithId {
                 lease,
                 period_ms,
                 secret,
@@ -124,8 +124,8 @@ impl Model {
             CommandAction::Register(_)
             | CommandAction::Deregister { .. }
             | CommandAction::WriteRecord(_)
-            | CommandAction::ReportSilence { .. }
-            | CommandAction::HoldBack { .. }
+            | CommandAction::ReportHeartbeatStatus { .. }
+            | CommandAction::Preserve { .. }
             | CommandAction::ReportDisconnection
             | CommandAction::Hide { .. }
             | CommandAction::ForgetDeletedText(_)

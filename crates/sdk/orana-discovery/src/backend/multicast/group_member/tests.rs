@@ -210,7 +210,7 @@ fn lost_datagrams_are_made_up_for_by_repetition() {
 }
 
 #[test]
-fn silent_registrants_are_removed_and_persistent_urls_stay() {
+fn unresponsive_registrants_are_removed_and_persistent_urls_stay() {
     let mut test = TestMember::new("");
     let id = test.subscribe("admin://10.0.0.2/com.a.A?category=*");
     test.receive("register consumer://10.0.0.3/com.a.A?category=consumers\n");

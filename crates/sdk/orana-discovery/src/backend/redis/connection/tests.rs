@@ -38,7 +38,7 @@ async fn an_endless_reply_ends_at_the_limit() {
 }
 
 #[tokio::test]
-async fn a_silent_server_and_half_a_reply_end_at_the_timeout() {
+async fn an_unresponsive_server_and_half_a_reply_end_at_the_timeout() {
     for start in [&b""[..], b"*2\r\n$4\r\n10"] {
         let reason = failure(start, Vec::new(), Duration::from_millis(200)).await;
         assert!(reason.contains("no response within 200ms"), "{reason}");

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use ahash::RandomState;
 use orana_catalog::{ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
 use orana_member::panic_policy::Mutex;
-use orana_member::{ClientShare, ClientStay, LeaseHolder, MemberHandle, PendingWakeups};
+use orana_member::{ClientShare, LeaseHolder, MemberHandle, PendingWakeups, TrackedConnection};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 
 use super::connection_lease::{ConnectionLease, LeaseError};
@@ -18,7 +18,7 @@ use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
 
 /// Time without a message after which the client is asked for a sign of life.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time in which it must answer.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time in which a client that was asked to move closes its connection.
@@ -46,7 +46,7 @@ pub(super) struct ClientConnection {
     pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
     /// The sender of the latest request with a token.
     pub(super) caller: Mutex<Option<orana_access::Caller>>,
-    pub(super) stay: ClientStay,
+    pub(super) tracked: TrackedConnection,
     /// For its subscriptions, listeners and patterns.
     pub(super) share: ClientShare,
     pub(super) connected_at: Instant,
@@ -59,7 +59,7 @@ pub(super) struct ClientConnection {
 }
 
 struct Liveness {
-    heard_at: Instant,
+    last_contact_at: Instant,
     detection_sent: bool,
 }
 
@@ -86,7 +86,7 @@ impl ClientConnection {
         let label = |name| setup.labels.get(name).cloned();
         let client = ("nacos-grpc", peer.ip(), label("module"), label("AppName"));
         Arc::new_cyclic(|connection| ClientConnection {
-            stay: begin_stay(&member, client, connection.clone()),
+            tracked: track_connection(&member, client, connection.clone()),
             share: member.subscription_budget().share(peer.ip()),
             connected_at: Instant::now(),
             asked_to_move: Mutex::default(),
@@ -105,7 +105,7 @@ impl ClientConnection {
             fuzzy_watches: Mutex::default(),
             lease: ConnectionLease::new(member),
             liveness: Mutex::new(Liveness {
-                heard_at: Instant::now(),
+                last_contact_at: Instant::now(),
                 detection_sent: false,
             }),
             keeps_instances: AtomicBool::new(false),
@@ -131,7 +131,7 @@ impl ClientConnection {
     pub(super) fn hear(&self) {
         self.lease.renew(Instant::now());
         *self.liveness.lock() = Liveness {
-            heard_at: Instant::now(),
+            last_contact_at: Instant::now(),
             detection_sent: false,
         };
     }
@@ -151,14 +151,14 @@ impl ClientConnection {
         self.pushes.repeat_overdue(now);
         let silence = {
             let mut liveness = self.liveness.lock();
-            let silence = now.saturating_duration_since(liveness.heard_at);
-            if silence >= SILENCE_TIMEOUT && !std::mem::replace(&mut liveness.detection_sent, true) {
+            let silence = now.saturating_duration_since(liveness.last_contact_at);
+            if silence >= IDLE_TIMEOUT && !std::mem::replace(&mut liveness.detection_sent, true) {
                 self.pushes.push(Push::Detection);
             }
             silence
         };
         // The lease expires a moment later, unless many clients have fallen silent together.
-        if silence >= SILENCE_TIMEOUT + DETECTION_TIMEOUT {
+        if silence >= IDLE_TIMEOUT + DETECTION_TIMEOUT {
             self.send_elsewhere();
         }
     }
@@ -208,8 +208,12 @@ fn gray_labels(setup: &ConnectionSetup) -> Arc<[String]> {
     own.collect()
 }
 
-fn begin_stay(member: &MemberHandle, client: impl std::hash::Hash, connection: Weak<ClientConnection>) -> ClientStay {
-    member.begin_stay(client, None, move || {
+fn track_connection(
+    member: &MemberHandle,
+    client: impl std::hash::Hash,
+    connection: Weak<ClientConnection>,
+) -> TrackedConnection {
+    member.track_connection(client, None, move || {
         if let Some(connection) = connection.upgrade() {
             connection.send_elsewhere();
         }

@@ -76,7 +76,7 @@ pub(super) async fn move_surplus(adapter: &NacosGrpcAdapter) {
 
 /// `None` unless all members serve clients.
 async fn ask_members(adapter: &NacosGrpcAdapter) -> Option<Vec<ConnectionLoad>> {
-    if !adapter.member.has_other_members() || !adapter.member.has_stable_majority() {
+    if !adapter.member.has_other_members() || !adapter.member.has_stable_quorum() {
         return None;
     }
     let answers = adapter.member.query_members(TOPIC, &[]).await;
@@ -88,7 +88,7 @@ async fn ask_members(adapter: &NacosGrpcAdapter) -> Option<Vec<ConnectionLoad>> 
 
 impl MemberQueryHandler for ConnectionTable {
     fn answer(&self, _question: &[u8]) -> Result<Vec<u8>, String> {
-        self.member.check_majority().map_err(|error| error.to_string())?;
+        self.member.check_quorum().map_err(|error| error.to_string())?;
         let load = ConnectionLoad {
             connections: self.len(),
             is_new: self.member.connected_for() < NEW_MEMBER_TIME,

@@ -96,10 +96,10 @@ pub(super) async fn answer(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, pa
                 ..
             }
         );
-        let needs_majority = !(is_leased && adapter.member.minorities_may_register());
+        let needs_quorum = !(is_leased && adapter.member.minorities_may_register());
         let answer = dispatch(&context, request).await;
-        if needs_majority && adapter.member.has_lost_majority() {
-            connection.stay.note_refused_write();
+        if needs_quorum && adapter.member.has_lost_quorum() {
+            connection.tracked.note_refused_write();
         }
         return answer;
     }

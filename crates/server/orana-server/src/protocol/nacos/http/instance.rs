@@ -15,7 +15,7 @@ use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
 use super::parameters::RequestParameters;
 use crate::protocol::gzip;
 use crate::protocol::nacos::naming::{
-    BeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id,
+    HeartbeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id,
 };
 
 /// The answers to a beat.
@@ -88,7 +88,7 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
     let (code, interval_ms) = match request.naming().renew(&request.caller, &service, &instance)? {
         Some(interval_ms) => (BEAT_ACCEPTED, interval_ms),
         None if complete.is_some() => {
-            let interval_ms = BeatSchedule::of_metadata(&instance.metadata)?.interval_ms;
+            let interval_ms = HeartbeatSchedule::of_metadata(&instance.metadata)?.interval_ms;
             request.naming().register(&request.caller, &service, instance).await?;
             (BEAT_ACCEPTED, interval_ms)
         }

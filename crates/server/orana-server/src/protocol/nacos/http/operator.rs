@@ -11,7 +11,7 @@ use serde_json::json;
 use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::change_instance;
 use crate::protocol::nacos::grpc::push_counts;
-use crate::protocol::nacos::naming::{BeatSchedule, NamingError};
+use crate::protocol::nacos::naming::{HeartbeatSchedule, NamingError};
 
 /// The version of Nacos whose behavior clients can expect.
 pub(super) const NACOS_VERSION: &str = "2.5.1";
@@ -38,7 +38,7 @@ pub(super) async fn metrics(request: NamingRequest) -> Answered {
 /// `GET /v1/ns/operator/switches`: those switches of Nacos that describe this server, too.
 pub(super) async fn switches(_request: NamingRequest) -> Answered {
     Ok(Answer::Json(json!({
-        "clientBeatInterval": BeatSchedule::of_metadata(&Default::default())?.interval_ms,
+        "clientBeatInterval": HeartbeatSchedule::of_metadata(&Default::default())?.interval_ms,
         "defaultInstanceEphemeral": true,
         "healthCheckEnabled": true,
         "autoChangeHealthCheckEnabled": true,

@@ -14,11 +14,11 @@ use super::{NamingError, NamingService};
 
 /// The times of an instance in milliseconds, which its metadata can set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BeatSchedule {
+pub(crate) struct HeartbeatSchedule {
     /// Between two beats.
     pub(crate) interval_ms: u32,
     /// Without a beat, the instance is unhealthy after this time.
-    pub(super) silence_ms: u32,
+    pub(super) unhealthy_after_ms: u32,
     /// Without a beat, it is removed after this time.
     pub(super) removal_ms: u32,
 }
@@ -31,22 +31,22 @@ const MIN_REMOVAL_MS: u32 = 1000;
 /// Finds the beginning of the keys with which an instance sets its times.
 static SCHEDULE_KEYS: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("preserved."));
 
-impl BeatSchedule {
-    pub(crate) fn of_metadata(metadata: &BTreeMap<String, String>) -> Result<BeatSchedule, NamingError> {
+impl HeartbeatSchedule {
+    pub(crate) fn of_metadata(metadata: &BTreeMap<String, String>) -> Result<HeartbeatSchedule, NamingError> {
         let time = |key: &str, default: u32| match metadata.get(key).map(|text| text.trim().parse::<u32>()) {
             Some(Ok(ms)) if ms > 0 => ms.min(MAX_MS),
             _ => default,
         };
-        let schedule = BeatSchedule {
+        let schedule = HeartbeatSchedule {
             interval_ms: time("preserved.heart.beat.interval", 5000),
-            silence_ms: time("preserved.heart.beat.timeout", 15_000),
+            unhealthy_after_ms: time("preserved.heart.beat.timeout", 15_000),
             removal_ms: time("preserved.ip.delete.timeout", 30_000),
         };
-        if schedule.silence_ms < schedule.interval_ms || schedule.removal_ms < schedule.interval_ms {
+        if schedule.unhealthy_after_ms < schedule.interval_ms || schedule.removal_ms < schedule.interval_ms {
             let reason = "Instance 'heart beat interval' must less than 'heart beat timeout' and 'ip delete timeout'.";
             return Err(NamingError::InvalidParameter(reason.to_owned()));
         }
-        Ok(BeatSchedule {
+        Ok(HeartbeatSchedule {
             removal_ms: schedule.removal_ms.max(MIN_REMOVAL_MS),
             ..schedule
         })
@@ -54,8 +54,8 @@ impl BeatSchedule {
 }
 
 /// The time between two beats of an instance.
-pub(crate) fn beat_interval(record: &InstanceRecord) -> Option<Duration> {
-    let schedule = BeatSchedule::of_metadata(&record.metadata).ok()?;
+pub(crate) fn heartbeat_interval(record: &InstanceRecord) -> Option<Duration> {
+    let schedule = HeartbeatSchedule::of_metadata(&record.metadata).ok()?;
     Some(Duration::from_millis(schedule.interval_ms.into()))
 }
 
@@ -108,7 +108,7 @@ impl NamingService {
 }
 
 /// Few instances have their own schedule, and the other records need no decoding.
-fn schedule_of(registration: &RegistrationRef<'_>) -> Option<BeatSchedule> {
+fn schedule_of(registration: &RegistrationRef<'_>) -> Option<HeartbeatSchedule> {
     let may_have_keys = InstanceRecord::may_contain(registration.record, &SCHEDULE_KEYS)
         || SCHEDULE_KEYS.find(registration.name.as_bytes()).is_some();
     let metadata = if may_have_keys {
@@ -116,7 +116,7 @@ fn schedule_of(registration: &RegistrationRef<'_>) -> Option<BeatSchedule> {
     } else {
         BTreeMap::new()
     };
-    BeatSchedule::of_metadata(&metadata).ok()
+    HeartbeatSchedule::of_metadata(&metadata).ok()
 }
 
 #[cfg(test)]
@@ -129,12 +129,12 @@ mod tests {
             let metadata = entries
                 .iter()
                 .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-            BeatSchedule::of_metadata(&metadata.collect()).ok()
+            HeartbeatSchedule::of_metadata(&metadata.collect()).ok()
         };
-        let of = |interval_ms, silence_ms, removal_ms| {
-            Some(BeatSchedule {
+        let of = |interval_ms, unhealthy_after_ms, removal_ms| {
+            Some(HeartbeatSchedule {
                 interval_ms,
-                silence_ms,
+                unhealthy_after_ms,
                 removal_ms,
             })
         };

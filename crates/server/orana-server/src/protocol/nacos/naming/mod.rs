@@ -19,8 +19,8 @@ use orana_wire::nacos::Instance;
 
 use crate::protocol::gzip;
 
-pub(super) use beat::BeatSchedule;
-pub(crate) use beat::beat_interval;
+pub(super) use beat::HeartbeatSchedule;
+pub(crate) use beat::heartbeat_interval;
 pub(super) use error::NamingError;
 pub(super) use names::{check_group, check_namespace, service_id};
 pub(super) use publication::PublishedInstance;
@@ -93,7 +93,7 @@ impl NamingService {
         let member = self.catalog.member();
         // The majority can have a persistent instance that this member does not know.
         if !instance.ephemeral && member.is_provisional() {
-            member.check_majority().map_err(CatalogError::from)?;
+            member.check_quorum().map_err(CatalogError::from)?;
         }
         if let Some(key) = self.find(caller, service, instance) {
             self.catalog.deregister(Author::Client(caller), key, true).await?;

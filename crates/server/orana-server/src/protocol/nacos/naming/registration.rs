@@ -7,7 +7,7 @@ use orana_state::{
 };
 use orana_wire::nacos::Instance;
 
-use super::beat::BeatSchedule;
+use super::beat::HeartbeatSchedule;
 use super::{NamingError, service_id};
 
 const MAX_WEIGHT: f64 = 10_000.0;
@@ -42,12 +42,12 @@ pub(super) fn registration(
         weight if weight > 0.0 => weight.clamp(0.01, MAX_WEIGHT),
         _ => 0.0,
     };
-    let schedule = BeatSchedule::of_metadata(&instance.metadata)?;
+    let schedule = HeartbeatSchedule::of_metadata(&instance.metadata)?;
     let owner = match lifetime {
         InstanceLifetime::Persistent => RegistrationOwner::Persistent,
         InstanceLifetime::Connection(lease) => RegistrationOwner::Lease(lease),
-        InstanceLifetime::Beats => RegistrationOwner::BeatLease {
-            silence_ms: schedule.silence_ms,
+        InstanceLifetime::Beats => RegistrationOwner::HeartbeatLease {
+            unhealthy_after_ms: schedule.unhealthy_after_ms,
             period_ms: schedule.removal_ms,
             secret: rand::random::<u128>().to_le_bytes(),
         },

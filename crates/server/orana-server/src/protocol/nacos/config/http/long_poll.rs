@@ -60,16 +60,16 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
     };
     let mut stopping = request.adapter.stopping.clone();
     let first_key = polled.first().map(|polled| &polled.key);
-    let sent_away = request
+    let shed = request
         .catalog()
         .member()
-        .sent_away((request.caller.origin().address, first_key.cloned()));
+        .shed((request.caller.origin().address, first_key.cloned()));
     let keys = match request.header("Long-Pulling-Timeout-No-Hangup") {
         Some("true") => find_changed(&polled, &client),
         _ => tokio::select! {
             keys = has_changed => keys,
             () = tokio::time::sleep(timeout) => Vec::new(),
-            () = sent_away => return failure(ApiVersion::V1, &MemberError::NoMajority.into()),
+            () = shed => return failure(ApiVersion::V1, &MemberError::NoQuorum.into()),
             _ = stopping.wait_for(|stopping| *stopping) => Vec::new(),
         },
     };

@@ -17,14 +17,14 @@ type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// All connections of one member.
 #[derive(Clone, Default)]
-pub(crate) struct Cable(Arc<AtomicBool>);
+pub(crate) struct TestLink(Arc<AtomicBool>);
 
-pub(crate) struct CableListener(pub(crate) TcpListener, pub(crate) Cable);
+pub(crate) struct TestLinkListener(pub(crate) TcpListener, pub(crate) TestLink);
 
-struct CableStream(TcpStream, Cable);
+struct TestLinkStream(TcpStream, TestLink);
 
-impl Cable {
-    pub(crate) fn cut(&self) {
+impl TestLink {
+    pub(crate) fn partition(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
@@ -45,37 +45,37 @@ impl Cable {
     }
 }
 
-impl PeerTransport for Cable {
+impl PeerTransport for TestLink {
     fn dial<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn PeerStream>>> {
         Box::pin(async move {
             std::future::poll_fn(|context| self.poll_repaired(context)).await;
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
-            Ok(Box::new(CableStream(stream, self.clone())) as Box<dyn PeerStream>)
+            Ok(Box::new(TestLinkStream(stream, self.clone())) as Box<dyn PeerStream>)
         })
     }
 }
 
-impl PeerListener for CableListener {
+impl PeerListener for TestLinkListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(IncomingStream, String)>> {
         Box::pin(async move {
             let (stream, address) = self.0.accept().await?;
             stream.set_nodelay(true)?;
-            let stream: Box<dyn PeerStream> = Box::new(CableStream(stream, self.1.clone()));
+            let stream: Box<dyn PeerStream> = Box::new(TestLinkStream(stream, self.1.clone()));
             let ready: IncomingStream = Box::pin(std::future::ready(Ok(stream)));
             Ok((ready, address.to_string()))
         })
     }
 }
 
-impl AsyncRead for CableStream {
+impl AsyncRead for TestLinkStream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         std::task::ready!(self.1.poll_repaired(context));
         Pin::new(&mut self.get_mut().0).poll_read(context, buffer)
     }
 }
 
-impl AsyncWrite for CableStream {
+impl AsyncWrite for TestLinkStream {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         std::task::ready!(self.1.poll_repaired(context));
         Pin::new(&mut self.get_mut().0).poll_write(context, bytes)

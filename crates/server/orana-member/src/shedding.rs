@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 use crate::panic_policy::Mutex;
 
 /// Elections take less, and the shortest usual sessions (5 s) last longer.
-const MIN_PATIENCE: Duration = Duration::from_millis(2500);
+const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2500);
 /// Leaves time to notice the loss and to connect again within 15 s.
-const MAX_PATIENCE: Duration = Duration::from_secs(10);
-const PATIENCE_WITHOUT_LEASE: Duration = Duration::from_secs(5);
+const MAX_GRACE_PERIOD: Duration = Duration::from_secs(10);
+const GRACE_PERIOD_WITHOUT_LEASE: Duration = Duration::from_secs(5);
 /// Time in which a client has tried all other members.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(90);
 /// Further clients are sent away again when they come back.
@@ -30,34 +30,34 @@ type CloseFunction = Box<dyn Fn() + Send + Sync>;
 
 /// The clients that are connected to this member.
 #[derive(Default)]
-pub(crate) struct ClientStays {
-    table: Mutex<StayTable>,
+pub(crate) struct ConnectionTracker {
+    table: Mutex<TrackedTable>,
     hasher: ahash::RandomState,
 }
 
 /// A connection, or a request that waits. The member closes it when its client must move. Dropping the value ends
 /// that.
-pub struct ClientStay {
-    stays: Arc<ClientStays>,
+pub struct TrackedConnection {
+    connections: Arc<ConnectionTracker>,
     number: u64,
 }
 
 #[derive(Default)]
-struct StayTable {
+struct TrackedTable {
     /// Sorted, so that a simulated member closes them in the same order in each run.
-    stays: BTreeMap<u64, StayEntry>,
+    connections: BTreeMap<u64, TrackedEntry>,
     next_number: u64,
     /// The clients that were sent away, by the hash of their name.
     expected: HashMap<u64, ExpectedClients>,
-    /// The last call of [`ClientStays::divert`]; `None` while there is a quorum.
-    diverted_at: Option<Instant>,
+    /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
+    shed_at: Option<Instant>,
     has_refused_writes: bool,
 }
 
-struct StayEntry {
+struct TrackedEntry {
     client: u64,
     arrived: Instant,
-    patience: Duration,
+    grace_period: Duration,
     has_returned: bool,
     has_refused_write: bool,
     close: CloseFunction,
@@ -73,45 +73,45 @@ struct ExpectedClients {
 ///
 /// The leader of the others has received the last renewal at most a third of the period before the contact was
 /// lost. So if the client leaves after another third, it has a third to continue elsewhere.
-fn patience(lease_period: Option<Duration>) -> Duration {
+fn grace_period(lease_period: Option<Duration>) -> Duration {
     match lease_period {
-        Some(period) => (period / 3).clamp(MIN_PATIENCE, MAX_PATIENCE),
-        None => PATIENCE_WITHOUT_LEASE,
+        Some(period) => (period / 3).clamp(MIN_GRACE_PERIOD, MAX_GRACE_PERIOD),
+        None => GRACE_PERIOD_WITHOUT_LEASE,
     }
 }
 
-impl ClientStays {
+impl ConnectionTracker {
     pub(crate) fn begin(
         self: &Arc<Self>,
         client: impl Hash,
         lease_period: Option<Duration>,
         close: CloseFunction,
         now: Instant,
-    ) -> ClientStay {
+    ) -> TrackedConnection {
         let client = self.hasher.hash_one(client);
         let mut table = self.table.lock();
-        let entry = StayEntry {
+        let entry = TrackedEntry {
             client,
             arrived: now,
-            patience: patience(lease_period),
+            grace_period: grace_period(lease_period),
             has_returned: table.take_expected(client),
             has_refused_write: false,
             close,
         };
         let number = table.next_number;
         table.next_number += 1;
-        table.stays.insert(number, entry);
-        ClientStay {
-            stays: self.clone(),
+        table.connections.insert(number, entry);
+        TrackedConnection {
+            connections: self.clone(),
             number,
         }
     }
 
     /// Whether a client that polls must be rejected now. Its next request is served.
-    pub(crate) fn diverts_poll(&self, client: impl Hash, now: Instant) -> bool {
+    pub(crate) fn sheds_poll(&self, client: impl Hash, now: Instant) -> bool {
         let client = self.hasher.hash_one(client);
         let mut table = self.table.lock();
-        if table.diverted_at.is_none() || table.take_expected(client) {
+        if table.shed_at.is_none() || table.take_expected(client) {
             return false;
         }
         table.expect(client, now)
@@ -119,47 +119,49 @@ impl ClientStays {
 
     /// The other members may have had quorum without this one since `since`. Closes the connections whose
     /// time is over, and returns their number.
-    pub(crate) fn divert(&self, since: Instant, now: Instant) -> usize {
+    pub(crate) fn shed(&self, since: Instant, now: Instant) -> usize {
         let mut table = self.table.lock();
-        table.diverted_at = Some(now);
+        table.shed_at = Some(now);
         table.expected.retain(|_, clients| now < clients.since + RETURN_TIMEOUT);
-        let due = table.take_stays(|stay| !stay.has_returned && now >= stay.arrived.max(since) + stay.patience);
-        for stay in &due {
-            table.expect(stay.client, now);
+        let due = table.take_connections(|tracked| {
+            !tracked.has_returned && now >= tracked.arrived.max(since) + tracked.grace_period
+        });
+        for tracked in &due {
+            table.expect(tracked.client, now);
         }
         drop(table);
         close_all(&due)
     }
 
     /// This member has quorum. Closes the connections with a rejected write, and returns their number.
-    pub(crate) fn end_diversion(&self) -> usize {
+    pub(crate) fn end_shedding(&self) -> usize {
         let mut table = self.table.lock();
-        if table.diverted_at.is_none() && !table.has_refused_writes {
+        if table.shed_at.is_none() && !table.has_refused_writes {
             return 0;
         }
-        table.diverted_at = None;
+        table.shed_at = None;
         table.has_refused_writes = false;
         table.expected = HashMap::new();
-        for stay in table.stays.values_mut() {
-            stay.has_returned = false;
+        for tracked in table.connections.values_mut() {
+            tracked.has_returned = false;
         }
-        let refused = table.take_stays(|stay| stay.has_refused_write);
+        let refused = table.take_connections(|tracked| tracked.has_refused_write);
         drop(table);
         close_all(&refused)
     }
 }
 
-fn close_all(stays: &[StayEntry]) -> usize {
-    for stay in stays {
-        (stay.close)();
+fn close_all(connections: &[TrackedEntry]) -> usize {
+    for tracked in connections {
+        (tracked.close)();
     }
-    stays.len()
+    connections.len()
 }
 
-impl StayTable {
-    fn take_stays(&mut self, is_wanted: impl Fn(&StayEntry) -> bool) -> Vec<StayEntry> {
-        let wanted = self.stays.extract_if(.., |_, stay| is_wanted(stay));
-        wanted.map(|(_, stay)| stay).collect()
+impl TrackedTable {
+    fn take_connections(&mut self, is_wanted: impl Fn(&TrackedEntry) -> bool) -> Vec<TrackedEntry> {
+        let wanted = self.connections.extract_if(.., |_, tracked| is_wanted(tracked));
+        wanted.map(|(_, tracked)| tracked).collect()
     }
 
     /// Returns false if the table is full.
@@ -186,28 +188,28 @@ impl StayTable {
     }
 }
 
-impl ClientStay {
+impl TrackedConnection {
     /// A write of the client was rejected for lack of a quorum.
     pub fn note_refused_write(&self) {
-        let mut table = self.stays.table.lock();
-        if let Some(stay) = table.stays.get_mut(&self.number) {
-            stay.has_refused_write = true;
+        let mut table = self.connections.table.lock();
+        if let Some(tracked) = table.connections.get_mut(&self.number) {
+            tracked.has_refused_write = true;
             table.has_refused_writes = true;
         }
     }
 }
 
-impl Drop for ClientStay {
+impl Drop for TrackedConnection {
     fn drop(&mut self) {
-        let mut table = self.stays.table.lock();
-        let Some(stay) = table.stays.remove(&self.number) else {
+        let mut table = self.connections.table.lock();
+        let Some(tracked) = table.connections.remove(&self.number) else {
             return;
         };
         // The client has found no other member, so its next request is served, too.
-        if let Some(now) = table.diverted_at
-            && stay.has_returned
+        if let Some(now) = table.shed_at
+            && tracked.has_returned
         {
-            table.expect(stay.client, now);
+            table.expect(tracked.client, now);
         }
     }
 }
@@ -216,55 +218,55 @@ impl Drop for ClientStay {
 mod tests {
     use super::*;
 
-    fn begin(stays: &Arc<ClientStays>, client: &str, now: Instant) -> ClientStay {
-        stays.begin(client, None, Box::new(|| {}), now)
+    fn begin(connections: &Arc<ConnectionTracker>, client: &str, now: Instant) -> TrackedConnection {
+        connections.begin(client, None, Box::new(|| {}), now)
     }
 
     #[test]
     fn a_client_leaves_after_a_third_of_its_lease() {
         for (period_s, expected_ms) in [(Some(4), 2_500), (Some(18), 6_000), (Some(60), 10_000), (None, 5_000)] {
-            let found = patience(period_s.map(Duration::from_secs));
+            let found = grace_period(period_s.map(Duration::from_secs));
             assert_eq!(found.as_millis(), expected_ms, "{period_s:?}");
         }
     }
 
     #[test]
-    fn a_client_is_sent_away_once_in_each_outage() {
+    fn a_client_is_shed_once_in_each_outage() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let stays = Arc::<ClientStays>::default();
-        let _first = begin(&stays, "a", at(0));
-        assert_eq!(stays.divert(at(10), at(14)), 0);
-        assert_eq!(stays.divert(at(10), at(15)), 1);
+        let connections = Arc::<ConnectionTracker>::default();
+        let _first = begin(&connections, "a", at(0));
+        assert_eq!(connections.shed(at(10), at(14)), 0);
+        assert_eq!(connections.shed(at(10), at(15)), 1);
 
-        let returned = begin(&stays, "a", at(16));
-        let _newcomer = begin(&stays, "b", at(16));
-        assert_eq!(stays.divert(at(10), at(20)), 0);
-        assert_eq!(stays.divert(at(10), at(500)), 1, "only the newcomer");
+        let returned = begin(&connections, "a", at(16));
+        let _newcomer = begin(&connections, "b", at(16));
+        assert_eq!(connections.shed(at(10), at(20)), 0);
+        assert_eq!(connections.shed(at(10), at(500)), 1, "only the newcomer");
         drop(returned);
-        let _reconnected = begin(&stays, "a", at(501));
-        assert_eq!(stays.divert(at(10), at(600)), 0);
+        let _reconnected = begin(&connections, "a", at(501));
+        assert_eq!(connections.shed(at(10), at(600)), 0);
 
-        assert_eq!(stays.end_diversion(), 0);
-        assert_eq!(stays.divert(at(700), at(705)), 1);
+        assert_eq!(connections.end_shedding(), 0);
+        assert_eq!(connections.shed(at(700), at(705)), 1);
     }
 
     #[test]
-    fn a_connection_with_a_refused_write_is_closed_once_when_the_majority_returns() {
-        let stays = Arc::<ClientStays>::default();
-        let _reader = begin(&stays, "reader", Instant::now());
-        let writer = begin(&stays, "writer", Instant::now());
+    fn a_connection_with_a_refused_write_is_closed_once_when_the_quorum_returns() {
+        let connections = Arc::<ConnectionTracker>::default();
+        let _reader = begin(&connections, "reader", Instant::now());
+        let writer = begin(&connections, "writer", Instant::now());
         writer.note_refused_write();
-        assert_eq!(stays.end_diversion(), 1);
-        assert_eq!(stays.end_diversion(), 0);
+        assert_eq!(connections.end_shedding(), 1);
+        assert_eq!(connections.end_shedding(), 0);
     }
 
     #[test]
     fn every_second_poll_is_refused() {
         let now = Instant::now();
-        let stays = ClientStays::default();
-        assert!(!stays.diverts_poll("a", now));
-        stays.divert(now, now);
-        assert_eq!([0; 3].map(|_| stays.diverts_poll("a", now)), [true, false, true]);
+        let connections = ConnectionTracker::default();
+        assert!(!connections.sheds_poll("a", now));
+        connections.shed(now, now);
+        assert_eq!([0; 3].map(|_| connections.sheds_poll("a", now)), [true, false, true]);
     }
 }

@@ -6,20 +6,20 @@ use std::time::Duration;
 
 use orana_state::{LeaseId, ProviderEntry, ServiceDirectory, State, SuspicionCause};
 
-use crate::mass_expiry::OverdueLease;
+use crate::mass_expiry::LateLease;
 
 /// An episode ends when no instance of its service has been in doubt for this time, in milliseconds.
-const EPISODE_GAP_MS: i64 = 60_000;
+const LOSS_WINDOW_GAP_MS: i64 = 60_000;
 
 /// The services that have instances in doubt, or had some lately.
-pub(crate) struct ServiceEpisodes {
+pub(crate) struct ServiceLossWindows {
     min_remaining_percent: usize,
     lost_connection_grace: Duration,
-    episodes: BTreeMap<(ServiceDirectory, String), Episode>,
+    loss_windows: BTreeMap<(ServiceDirectory, String), LossWindow>,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Episode {
+struct LossWindow {
     /// The number of instances before it. The state forgets those that were removed.
     instances: usize,
     /// Milliseconds since 1970.
@@ -27,8 +27,8 @@ struct Episode {
 }
 
 /// Counts the instances of one state, each directory at most once.
-pub(crate) struct Census<'c> {
-    episodes: &'c mut ServiceEpisodes,
+pub(crate) struct InstanceCounter<'c> {
+    loss_windows: &'c mut ServiceLossWindows,
     state: &'c State,
     /// When the client of each lease in doubt has probably ended, in milliseconds since 1970.
     doubts: BTreeMap<LeaseId, i64>,
@@ -60,11 +60,11 @@ fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, i64>) -
     let mut before = BTreeSet::new();
     let mut remaining = BTreeSet::new();
     for entry in entries {
-        let is_in_doubt = doubt(entry).is_some();
-        if is_in_doubt || entry.registered_at <= start {
+        let is_unconfirmed = doubt(entry).is_some();
+        if is_unconfirmed || entry.registered_at <= start {
             before.insert(&entry.instance);
         }
-        if !is_in_doubt {
+        if !is_unconfirmed {
             remaining.insert(&entry.instance);
         }
     }
@@ -75,43 +75,45 @@ fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, i64>) -
 }
 
 /// The time from the first missed renewal to the end of a lease.
-fn silence_ms(period_ms: u32) -> i64 {
+fn unhealthy_after_ms(period_ms: u32) -> i64 {
     i64::from(period_ms) * 2 / 3
 }
 
-impl ServiceEpisodes {
-    pub(crate) fn new(min_remaining_percent: usize, lost_connection_grace: Duration) -> ServiceEpisodes {
-        ServiceEpisodes {
+impl ServiceLossWindows {
+    pub(crate) fn new(min_remaining_percent: usize, lost_connection_grace: Duration) -> ServiceLossWindows {
+        ServiceLossWindows {
             min_remaining_percent,
             lost_connection_grace,
-            episodes: BTreeMap::new(),
+            loss_windows: BTreeMap::new(),
         }
     }
 
-    /// `clock_ms` is the present time by the clock of `overdue`, and `now` in milliseconds since 1970.
-    pub(crate) fn census<'c>(
+    /// `clock_ms` is the present time by the clock of `late`, and `now` in milliseconds since 1970.
+    pub(crate) fn instance_counter<'c>(
         &'c mut self,
         state: &'c State,
-        overdue: &[OverdueLease],
+        late: &[LateLease],
         clock_ms: i64,
         now: i64,
-    ) -> Census<'c> {
-        self.episodes
-            .retain(|_, episode| now - episode.seen_at < EPISODE_GAP_MS);
+    ) -> InstanceCounter<'c> {
+        self.loss_windows
+            .retain(|_, loss_window| now - loss_window.seen_at < LOSS_WINDOW_GAP_MS);
         let mut doubts = BTreeMap::new();
-        for lease in overdue {
+        for lease in late {
             let end = now + (lease.renewed_ms - clock_ms) + i64::from(lease.period_ms);
-            doubts.insert(lease.id, end - silence_ms(lease.period_ms));
+            doubts.insert(lease.id, end - unhealthy_after_ms(lease.period_ms));
         }
         for (id, suspicion) in state.suspicions() {
             let delay_ms = match suspicion.cause {
-                SuspicionCause::Silence => state.lease(id).map_or(0, |lease| silence_ms(lease.period_ms)),
+                SuspicionCause::MissedHeartbeats => {
+                    state.lease(id).map_or(0, |lease| unhealthy_after_ms(lease.period_ms))
+                }
                 SuspicionCause::LostConnection => self.lost_connection_grace.as_millis() as i64,
             };
             doubts.insert(id, suspicion.since - delay_ms);
         }
-        Census {
-            episodes: self,
+        InstanceCounter {
+            loss_windows: self,
             state,
             doubts,
             needed: BTreeMap::new(),
@@ -120,7 +122,7 @@ impl ServiceEpisodes {
     }
 }
 
-impl Census<'_> {
+impl InstanceCounter<'_> {
     pub(crate) fn judge(&mut self, lease: LeaseId) -> RemovalVerdict {
         let mut verdict = RemovalVerdict {
             removable: Vec::new(),
@@ -151,10 +153,18 @@ impl Census<'_> {
             let Some(count) = count_instances(&entries, &self.doubts) else {
                 continue;
             };
-            let episode = self.episodes.episodes.entry((directory.clone(), service)).or_default();
-            episode.instances = episode.instances.max(count.before);
-            episode.seen_at = self.now;
-            if count.remaining * 100 < episode.instances.saturating_mul(self.episodes.min_remaining_percent) {
+            let loss_window = self
+                .loss_windows
+                .loss_windows
+                .entry((directory.clone(), service))
+                .or_default();
+            loss_window.instances = loss_window.instances.max(count.before);
+            loss_window.seen_at = self.now;
+            if count.remaining * 100
+                < loss_window
+                    .instances
+                    .saturating_mul(self.loss_windows.min_remaining_percent)
+            {
                 needed.extend(entries.iter().filter_map(|entry| entry.lease));
             }
         }
@@ -173,7 +183,7 @@ mod tests {
 
     struct Registry {
         state: State,
-        episodes: ServiceEpisodes,
+        loss_windows: ServiceLossWindows,
         now: i64,
     }
 
@@ -181,7 +191,7 @@ mod tests {
         fn new() -> Registry {
             Registry {
                 state: State::new(),
-                episodes: ServiceEpisodes::new(50, Duration::from_secs(3)),
+                loss_windows: ServiceLossWindows::new(50, Duration::from_secs(3)),
                 now: 0,
             }
         }
@@ -234,7 +244,9 @@ mod tests {
         }
 
         fn judge(&mut self, lease: LeaseId) -> RemovalVerdict {
-            self.episodes.census(&self.state, &[], 0, self.now).judge(lease)
+            self.loss_windows
+                .instance_counter(&self.state, &[], 0, self.now)
+                .judge(lease)
         }
     }
 
@@ -274,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn removed_instances_count_until_the_episode_ends() {
+    fn removed_instances_count_until_the_loss_window_ends() {
         let mut registry = Registry::new();
         let leases = registry.register(&["shop"], 0..8);
         registry.disconnect(&leases[..4]);
@@ -284,7 +296,7 @@ mod tests {
         }
         registry.disconnect(&leases[4..5]);
         assert!(registry.judge(leases[4]).is_needed);
-        registry.now += EPISODE_GAP_MS;
+        registry.now += LOSS_WINDOW_GAP_MS;
         assert!(!registry.judge(leases[4]).is_needed);
     }
 }

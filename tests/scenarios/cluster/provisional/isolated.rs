@@ -12,18 +12,18 @@ use orana_tests::{ServerSetup, run_scenario, tier};
 
 use super::client::Answer::{Done, Refused, Unknown};
 use super::client::{ClientGroup, LeasedClient, OVER_HTTP, Protocol, Request};
-use super::{LONG_LEASE, PATIENCE, ensure_listed, listed, wait_for_list, wait_for_merge, wait_for_refusals};
+use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, wait_for_list, wait_for_merge, wait_for_refusals};
 
 /// Lasts while the proxies begin to drop packets. A member keeps no connection so long that it must send away.
 const SHORT_LEASE: Duration = Duration::from_secs(8);
 
 #[tier(basic)]
-fn each_client_is_sent_away_once_and_served_when_it_returns() {
+fn each_client_is_shed_once_and_served_when_it_returns() {
     run_scenario("provisional-cut", 0, |scenario| {
         let (mut cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
         let (followers, leader) = cluster.members.roles()?;
         let cut = cluster.ports[followers[0]];
-        let majority = cluster.ports[leader];
+        let quorum = cluster.ports[leader];
         let mut old = ClientGroup::new(OVER_HTTP, "shop", 10, LONG_LEASE, cut).registered()?;
         let mut connected = ClientGroup::new(&[Protocol::NacosGrpc], "cart", 10, LONG_LEASE, cut).registered()?;
         network.drop_packets_of(followers[0])?;
@@ -35,13 +35,13 @@ fn each_client_is_sent_away_once_and_served_when_it_returns() {
             group.expect(LeasedClient::renew, &[Refused, Done, Refused, Done])?;
         }
         ensure_listed(cut, "shop", &(&old.ports() | &new.ports()))?;
-        ensure_listed(majority, "shop", &old.ports())?;
+        ensure_listed(quorum, "shop", &old.ports())?;
         old.expect(LeasedClient::leave, &[Done])?;
         old.expect(LeasedClient::renew, &[Refused, Unknown])?;
 
         // The member answers a client that has a later list from the majority, but not with an older one.
-        ClientGroup::new(&[Protocol::Http], "mail", 10, LONG_LEASE, majority).registered()?;
-        let (_, list) = http::request(majority.http, "GET", "/v1/instances/mail", "", "")?;
+        ClientGroup::new(&[Protocol::Http], "mail", 10, LONG_LEASE, quorum).registered()?;
+        let (_, list) = http::request(quorum.http, "GET", "/v1/instances/mail", "", "")?;
         let revision = &serde_json::from_str::<serde_json::Value>(&list)?["revision"];
         let poll = || {
             http::request(
@@ -54,7 +54,7 @@ fn each_client_is_sent_away_once_and_served_when_it_returns() {
         };
         ensure!([poll()?.0, poll()?.0] == [503, 304]);
 
-        eventually(PATIENCE, || connected.expect(LeasedClient::renew, &[Unknown]))?;
+        eventually(MAX_WAIT, || connected.expect(LeasedClient::renew, &[Unknown]))?;
         let mut returned = ClientGroup::new(&[Protocol::NacosGrpc], "shop", 20, LONG_LEASE, cut).registered()?;
         let expected = &new.ports() | &returned.ports();
         returned.renew_during(&[Done], || {
@@ -80,7 +80,7 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
         let (mut cluster, network) = PeerNetwork::start_with_setup(scenario, ServerSetup::without_mass_expiry_hold)?;
         let (followers, leader) = cluster.members.roles()?;
         let cut = cluster.ports[followers[0]];
-        let majority = cluster.ports[leader];
+        let quorum = cluster.ports[leader];
         // The spelling of an application is not part of the request that ends a Eureka instance.
         let group = |base, period| ClientGroup::new(OVER_HTTP, "myShop", base, period, cut);
         let mut ended_here = group(10, LONG_LEASE).registered()?;
@@ -96,11 +96,11 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
             ended_here.expect(LeasedClient::leave, &[Done])?;
 
             ended_there.expect(LeasedClient::renew, &[Refused, Done])?;
-            ended_there.move_to(majority);
+            ended_there.move_to(quorum);
             ended_there.expect(LeasedClient::leave, &[Done])?;
 
             registered_again.expect(LeasedClient::deregister, &[Done])?;
-            registered_again.move_to(majority);
+            registered_again.move_to(quorum);
             registered_again.expect(LeasedClient::register, &[Done])?;
 
             // The majority has never seen these instances, and one of their services.
@@ -109,18 +109,18 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
                 for (base, ending) in endings {
                     let mut unknown = ClientGroup::new(OVER_HTTP, service, base, LONG_LEASE, cut);
                     unknown.expect(LeasedClient::register, &[Refused, Done])?;
-                    unknown.move_to(majority);
+                    unknown.move_to(quorum);
                     unknown.send(ending)?;
                 }
             }
 
-            wait_for_list(majority, "myShop", &(&ended_here.ports() | &registered_again.ports()))?;
+            wait_for_list(quorum, "myShop", &(&ended_here.ports() | &registered_again.ports()))?;
             ensure!(listed(cut, "myCart")?.len() == 12);
             network.repair();
             wait_for_merge(&mut cluster, "myShop", &expected)?;
             wait_for_merge(&mut cluster, "myCart", &BTreeSet::new())
         })?;
-        renewed_here.move_to(majority);
+        renewed_here.move_to(quorum);
         renewed_here.expect(LeasedClient::renew, &[Done])
     });
 }
