@@ -131,8 +131,11 @@ impl MeasuredSite {
             name: "admin".to_owned(),
             password: "only-for-the-benchmark".to_owned(),
         };
-        let ticket = api.send(&set_up).await?.ticket;
-        let api = api.with_header(AUTHORIZATION, HeaderValue::from_str(&format!("Bearer {ticket}"))?);
+        let session_token = api.send(&set_up).await?.session_token;
+        let api = api.with_header(
+            AUTHORIZATION,
+            HeaderValue::from_str(&format!("Bearer {session_token}"))?,
+        );
         Ok(MeasuredSite { server, api })
     }
 

@@ -84,7 +84,7 @@ impl AdminClient {
     pub fn set_up(&self, data: &std::path::Path) -> Result<AdminClient> {
         let secret = std::fs::read_to_string(data.join("setup-secret")).context("the setup secret")?;
         let fields = serde_json::json!({"secret": secret, "name": "root", "password": PASSWORD});
-        Ok(self.with_bearer(&self.expect(201, "POST /v1/setup", fields)?["ticket"]))
+        Ok(self.with_bearer(&self.expect(201, "POST /v1/setup", fields)?["session_token"]))
     }
 
     /// Like [`set_up`](Self::set_up), and also creates [`USER`]. That user can log in over SASL, too.

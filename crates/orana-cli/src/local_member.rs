@@ -54,7 +54,7 @@ impl LocalPort {
     pub(crate) fn files(&self) -> TlsClientFiles {
         let of_member = |name| self.needs_client_certificate.then(|| self.certificates.join(name));
         TlsClientFiles {
-            authority: Some(self.certificates.join("ca.pem")),
+            ca: Some(self.certificates.join("ca.pem")),
             certificate: of_member("certificate.pem"),
             key: of_member("key.pem"),
         }

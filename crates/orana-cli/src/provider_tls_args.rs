@@ -44,7 +44,7 @@ impl ProviderTlsArgs {
             return Ok(None);
         }
         let mut tls = match &self.provider_ca {
-            Some(authorities) => ClientTls::trusting(authorities)?,
+            Some(ca_certificates) => ClientTls::trusting(ca_certificates)?,
             None => ClientTls::trusting_system()?,
         };
         if let Some(certificate) = &self.provider_certificate {

@@ -160,8 +160,8 @@ impl ServerArgs {
     }
 
     /// Takes the `--ca` of the command line, which belongs to another server.
-    pub(crate) fn take_authority(&mut self) -> Option<PathBuf> {
-        self.tls.take_authority()
+    pub(crate) fn take_ca(&mut self) -> Option<PathBuf> {
+        self.tls.take_ca()
     }
 
     /// The server with its TLS and its account. May ask for a password.
@@ -299,7 +299,7 @@ impl ServerArgs {
         }
         let given = self.tls.files();
         let files = TlsClientFiles {
-            authority: given.authority.or_else(|| context.ca.clone()),
+            ca: given.ca.or_else(|| context.ca.clone()),
             certificate: given.certificate.or_else(|| context.certificate.clone()),
             key: given.key.or_else(|| context.key.clone()),
         };

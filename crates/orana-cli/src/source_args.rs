@@ -78,11 +78,7 @@ fn registry_url(target: &ServerTarget, group: Option<&str>) -> String {
     }
     parameters.extend(group.map(|group| format!("group={group}")));
     if let Some(tls) = &target.tls {
-        for (name, file) in [
-            ("ca", &tls.authority),
-            ("certificate", &tls.certificate),
-            ("key", &tls.key),
-        ] {
+        for (name, file) in [("ca", &tls.ca), ("certificate", &tls.certificate), ("key", &tls.key)] {
             parameters.extend(file.as_ref().map(|file| format!("ssl-{name}={}", file.display())));
         }
     }
@@ -101,7 +97,7 @@ mod tests {
         let target = ServerTarget {
             server: "registry".parse().unwrap(),
             tls: Some(TlsClientFiles {
-                authority: Some("/ca.pem".into()),
+                ca: Some("/ca.pem".into()),
                 ..TlsClientFiles::default()
             }),
             credentials: Credentials::Password {

@@ -40,14 +40,14 @@ impl TlsArgs {
     }
 
     /// Takes `--ca`, so that it no longer counts for this server.
-    pub(crate) fn take_authority(&mut self) -> Option<PathBuf> {
+    pub(crate) fn take_ca(&mut self) -> Option<PathBuf> {
         self.ca.take()
     }
 
     /// The files of the command line.
     pub(crate) fn files(&self) -> TlsClientFiles {
         TlsClientFiles {
-            authority: self.ca.clone(),
+            ca: self.ca.clone(),
             certificate: self.certificate.clone(),
             key: self.key.clone(),
         }
@@ -73,7 +73,7 @@ pub(crate) fn load_client(files: &TlsClientFiles) -> Result<TlsClient, CommandEr
 pub(crate) fn client_of_url(url: &ServiceUrl) -> Result<Option<TlsClient>, CommandError> {
     let parameter = |name| url.parameter(name).filter(|value| !value.is_empty());
     let files = TlsClientFiles {
-        authority: parameter("ssl-ca").map(PathBuf::from),
+        ca: parameter("ssl-ca").map(PathBuf::from),
         certificate: parameter("ssl-certificate").map(PathBuf::from),
         key: parameter("ssl-key").map(PathBuf::from),
     };

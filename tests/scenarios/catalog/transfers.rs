@@ -194,7 +194,7 @@ fn viewers_compare_and_plan_without_secrets_and_export_nothing() {
                 "{answer}"
             );
         }
-        let team = token(json!({"name": "team", "role": "operator", "patterns": ["namespace:dev"]}))?;
+        let team = token(json!({"name": "team", "role": "operator", "scopes": ["namespace:dev"]}))?;
         let foreign = json!({"namespace": "public", "configs": ["G/changed"]});
         team.expect(403, "POST /v1/transfers/export", &foreign)?;
         team.expect(403, "POST /v1/transfers/clone", merged(foreign, json!({"to": "dev"})))?;

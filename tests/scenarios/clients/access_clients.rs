@@ -109,11 +109,11 @@ fn remote_dubbo_applications_work_with_grants_and_as_guests() {
         let ports = cluster.ports[0];
         let data = cluster.members.server(0).data();
         let root = eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&data))?;
-        for (name, patterns) in [
+        for (name, scopes) in [
             ("bank", json!(["bank*", "org.orana.interop.*"])),
             ("shop", json!(["shop*", "read:bank*", "read:org.orana.interop.*"])),
         ] {
-            let user = json!({"name": name, "password": PASSWORD, "role": "client", "patterns": patterns});
+            let user = json!({"name": name, "password": PASSWORD, "role": "client", "scopes": scopes});
             root.expect(201, "POST /v1/users", user)?;
         }
         let guest = format!("zookeeper://127.0.0.1:{}", ports.zookeeper);

@@ -118,7 +118,7 @@ fn ready() -> (Option<i32>, String) {
 #[derive(Debug)]
 struct EncryptedJavaProgram {
     program: JavaProgram,
-    authority: String,
+    ca: String,
 }
 
 impl InteropProgram for EncryptedJavaProgram {
@@ -128,7 +128,7 @@ impl InteropProgram for EncryptedJavaProgram {
             "-Dzookeeper.client.secure=true",
             "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty",
         ]);
-        command.arg(format!("-Dzookeeper.ssl.trustStore.location={}", self.authority));
+        command.arg(format!("-Dzookeeper.ssl.trustStore.location={}", self.ca));
         command.args(["-cp", &self.program.class_path()?, self.program.main]);
         Ok(command)
     }
@@ -144,7 +144,7 @@ fn every_method_of_the_java_client_works_with_tls() {
                 main: "orana.zk39.Main",
                 with_sources_of: &["stage", "zkclient"],
             },
-            authority: certificates.client("ca.pem"),
+            ca: certificates.client("ca.pem"),
         };
         let suite = InteropSuite {
             program: &program,

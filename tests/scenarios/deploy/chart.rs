@@ -230,8 +230,8 @@ fn scrape_as_the_monitor_says(api: &ApiServer, kubelet: &Kubelet<'_>) -> Result<
         &endpoint["port"],
     )?;
     let token = api.secret_value(RELEASE, &endpoint["authorization"]["credentials"])?;
-    let authority = api.secret_value(RELEASE, &endpoint["tlsConfig"]["ca"]["secret"])?;
-    fs::write(api.shell.directory.join("monitor.pem"), authority)?;
+    let ca = api.secret_value(RELEASE, &endpoint["tlsConfig"]["ca"]["secret"])?;
+    fs::write(api.shell.directory.join("monitor.pem"), ca)?;
     let name = text(&endpoint["tlsConfig"]["serverName"])?;
     let url = format!(
         "{}://{name}:{port}{}",

@@ -87,8 +87,8 @@ fn register_applications(server: &SecuredCluster) -> Result<RawClient> {
     Ok(session)
 }
 
-fn viewer(server: &SecuredCluster, name: &str, patterns: &[&str]) -> Result<AdminClient> {
-    let fields = json!({"name": name, "role": "viewer", "patterns": patterns});
+fn viewer(server: &SecuredCluster, name: &str, scopes: &[&str]) -> Result<AdminClient> {
+    let fields = json!({"name": name, "role": "viewer", "scopes": scopes});
     let token = server.root.expect(201, "POST /v1/tokens", fields)?;
     Ok(server.root.with_bearer(&token["token"]))
 }

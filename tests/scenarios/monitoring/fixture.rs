@@ -34,7 +34,7 @@ pub(super) struct SecuredCluster {
     pub(super) cluster: ProtocolCluster,
     /// The administrator, at the first member.
     pub(super) root: AdminClient,
-    pub(super) authority: PathBuf,
+    pub(super) ca: PathBuf,
 }
 
 impl SecuredCluster {
@@ -67,7 +67,7 @@ impl SecuredCluster {
         Ok(SecuredCluster {
             cluster,
             root,
-            authority: certificates.join("ca.pem"),
+            ca: certificates.join("ca.pem"),
         })
     }
 
@@ -84,7 +84,7 @@ impl SecuredCluster {
         }
         fs::write(directory.join("prometheus.yml"), &config)?;
         fs::write(directory.join("alerts.yml"), shipped_file("alerts.yml")?)?;
-        fs::copy(&self.authority, directory.join("orana-ca.pem"))?;
+        fs::copy(&self.ca, directory.join("orana-ca.pem"))?;
         shell.run_all(&ManualPage::read(PAGE)?.section("Let Prometheus read the metrics")?)?;
         Ok(config)
     }

@@ -263,8 +263,8 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
             vault["data"] == "hunter2" && vault["acl"][0]["id"] == "stranger",
             "{vault}"
         );
-        let token = |name: &str, patterns: &[&str]| {
-            let token = root.expect(201, "POST /v1/tokens", json!({"name": name, "patterns": patterns}))?;
+        let token = |name: &str, scopes: &[&str]| {
+            let token = root.expect(201, "POST /v1/tokens", json!({"name": name, "scopes": scopes}))?;
             anyhow::Ok(api.with_bearer(&token["token"]))
         };
         let viewer = token("viewer", &[])?;
@@ -281,7 +281,7 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
             ensure!(!answer.contains("hunter2"), "{target}: {answer}");
         }
         ensure!(viewer.get(&format!("tree/children?path={PROVIDERS}&q=hunter2"))?["total"] == 0);
-        ensure!(viewer.get("tree/node?path=/binary")?["encoding"] == "withheld");
+        ensure!(viewer.get("tree/node?path=/binary")?["encoding"] == "redacted");
 
         let limited = token("limited", &["service:org.example.Cart"])?;
         let names = limited.get("tree/children?path=/dubbo")?["nodes"].to_string();

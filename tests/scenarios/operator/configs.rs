@@ -189,14 +189,14 @@ fn configurations_are_filtered_deleted_together_and_restored() {
 
 #[tier(basic)]
 fn listeners_and_old_versions_need_the_role_and_the_pattern() {
-    run_scenario("configs-rights", 0, |scenario| {
+    run_scenario("configs-permissions", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let root = AdminClient::new(cluster.ports[0].http).set_up(&cluster.members.server(0).data())?;
         root.expect(201, &format!("PUT /v1/{CONFIG}?if_none_match=*"), "password: first")?;
         root.expect(200, &format!("DELETE /v1/{CONFIG}"), "")?;
         let token = |account| anyhow::Ok(root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]));
         let viewer = token(json!({"name": "viewer", "role": "viewer"}))?;
-        let team = token(json!({"name": "team", "role": "operator", "patterns": ["namespace:dev"]}))?;
+        let team = token(json!({"name": "team", "role": "operator", "scopes": ["namespace:dev"]}))?;
 
         let restore = format!("POST /v1/{CONFIG}/versions/1/restore");
         viewer.expect(403, &restore, json!({}))?;

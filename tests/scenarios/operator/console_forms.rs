@@ -78,9 +78,9 @@ fn check_accounts(browser: &mut Browser) -> Result<()> {
         .submit("/access/new-user", "confirm", &user)?
         .shows(&["The password must be 8 to 1,024 bytes"])?;
     browser.submit("/access/new-user", "confirm", &[user[0], ("password", PASSWORD)])?;
-    let rights = [("role", "operator"), ("patterns", "namespace:dev")];
+    let permissions = [("role", "operator"), ("scopes", "namespace:dev")];
     browser
-        .submit("/access/users/bob", "confirm", &rights)?
+        .submit("/access/users/bob", "confirm", &permissions)?
         .shows(&["bob", "Operator", "namespace:dev"])?;
     browser
         .submit("/access/users/ada/remove", "confirm", &[])?

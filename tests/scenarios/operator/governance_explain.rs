@@ -106,7 +106,7 @@ fn the_command_the_consumer_and_real_calls_agree_on_the_providers() {
             document.store(&tree)?;
             let compared = compare(&runtime, &reference, &registry, case);
             compared.with_context(|| format!("case {number}: {}", case.document))?;
-            document.place.remove(&tree)?;
+            document.location.remove(&tree)?;
             wait_for_explanation(&reference, "without rules", |json| {
                 let stages = json["stages"].as_array().map_or(0, Vec::len);
                 stages == 2

@@ -159,7 +159,7 @@ fn ensure_contains(text: &str, expected: &str) -> Result<()> {
 }
 
 /// The ACL of a node, as Ann sees it.
-fn access_list(server: &TestServer, path: &str) -> Result<Vec<String>> {
+fn acl(server: &TestServer, path: &str) -> Result<Vec<String>> {
     let mut client = RawClient::connect(server.port(), SESSION_TIMEOUT_MS)?;
     client.call(&ClientRequest::Auth(AuthRequest {
         kind: 0,
@@ -209,7 +209,7 @@ fn a_tree_is_copied_and_a_second_run_copies_the_differences() {
                 "{path} has other data"
             );
         }
-        let lists = [&registries.zookeeper, &registries.orana].map(|server| access_list(server, SECRET));
+        let lists = [&registries.zookeeper, &registries.orana].map(|server| acl(server, SECRET));
         let [original, copy] = lists;
         ensure!(original? == copy?, "the ACLs differ");
         ensure!(tree.children("/locks")?.is_empty(), "locks stay where they are");

@@ -195,7 +195,7 @@ fn an_operator_of_one_namespace_changes_only_its_instances() {
         let admin = shops.api.set_up(&shops.data)?;
         let login =
             |account: Value| anyhow::Ok(admin.with_bearer(&admin.expect(201, "POST /v1/tokens", account)?["token"]));
-        let limited = login(json!({"name": "dev", "role": "operator", "patterns": ["namespace:dev"]}))?;
+        let limited = login(json!({"name": "dev", "role": "operator", "scopes": ["namespace:dev"]}))?;
         let viewer = login(json!({"name": "viewer", "role": "viewer"}))?;
         for refused in [&limited, &viewer] {
             refused.expect(403, "POST /v1/drains", json!({"address": "127.0.0.1:1"}))?;

@@ -501,7 +501,7 @@ fn an_account_of_one_namespace_learns_no_names_of_another() {
         )?;
         let change = registry.api.get("changes")?["changes"][0]["revision"].clone();
         let admin = registry.api.set_up(&registry.cluster.members.server(0).data())?;
-        let account = json!({"name": "dev", "role": "operator", "patterns": ["namespace:dev"]});
+        let account = json!({"name": "dev", "role": "operator", "scopes": ["namespace:dev"]});
         let limited = registry
             .api
             .with_bearer(&admin.expect(201, "POST /v1/tokens", account)?["token"]);

@@ -37,7 +37,7 @@ fn operators_see_what_is_provisional_until_the_quorum_returns() {
         // A member without quorum must stay behind its load balancer, and must let operators in.
         anonymous.expect(200, "GET /health/ready", "")?;
         let (_, login) = anonymous.request("POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
-        let api = anonymous.with_bearer(&login["ticket"]);
+        let api = anonymous.with_bearer(&login["session_token"]);
         let mut stream = RevisionStream::open(&api)?;
         let revision = stream.next_id()?;
         api.expect(204, "DELETE /v1/instances/shop/2", "")?;

@@ -184,13 +184,13 @@ impl LiveCheck {
 
     /// Makes many changes without a delay. Only the last one must take effect.
     async fn burst(&mut self) -> Result<()> {
-        let place = RuleNode::Document(format!("{CONSUMER}.condition-router"));
+        let location = RuleNode::Document(format!("{CONSUMER}.condition-router"));
         let [first, .., last] = self.ports;
         let mut some = all_providers(self.ports);
         for number in 0..BURST_SIZE {
             let region = REGIONS.get(number % REGIONS.len()).context("a region")?;
             let act = NodeEdit::Write(format!("conditions: [ '=> region={region}' ]\n").into_bytes());
-            self.operator.edit(&place, &act).await?;
+            self.operator.edit(&location, &act).await?;
             self.check_finished_calls(&some)?;
         }
         let only = |port: u16| AllowedProviders {
@@ -207,7 +207,7 @@ impl LiveCheck {
                 1 => NodeEdit::Write(b"conditions: [ '=> region=east' ]\n".to_vec()),
                 _ => NodeEdit::Delete,
             };
-            self.operator.edit(&place, &act).await?;
+            self.operator.edit(&location, &act).await?;
             self.wait_for_effect().await?;
         }
         Ok(())

@@ -333,10 +333,10 @@ fn start_haproxy(
     let certificate = certificates.path("localhost/certificate.pem");
     // HAProxy looks for the key beside the certificate.
     fs::copy(certificates.path("localhost/key.pem"), format!("{certificate}.key"))?;
-    let authority = certificates.path("localhost/ca.pem");
+    let ca = certificates.path("localhost/ca.pem");
     let mut config = "defaults\n mode tcp\n timeout connect 20s\n timeout client 1m\n timeout server 1m\n".to_owned();
     for (front, back, protocol) in routes {
-        let tls = format!("ssl crt {certificate} ca-file {authority} verify required alpn {protocol}");
+        let tls = format!("ssl crt {certificate} ca-file {ca} verify required alpn {protocol}");
         config += &format!("listen port-{front}\n bind 127.0.0.1:{front} {tls}\n server nacos 127.0.0.1:{back}\n");
     }
     let file = scenario.dir().join("haproxy.conf");

@@ -97,7 +97,7 @@ fn we_call_java_with_tls_and_each_wrong_setting_has_its_error() {
     run_scenario("tls-to-java", 1, |scenario| {
         let page = TlsPage::prepare(scenario)?;
         let foreign = create_certificates(&scenario.dir().join("foreign"), &CertificateRequest::default())?;
-        let foreign = ClientTls::trusting(foreign.authority.join("ca.pem"))?;
+        let foreign = ClientTls::trusting(foreign.ca.join("ca.pem"))?;
         let runtime = Runtime::new()?;
         let server = scenario.start_default_server()?;
         let registry = format!("zookeeper://{}", server.address());

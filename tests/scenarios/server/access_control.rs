@@ -44,8 +44,8 @@ fn start(scenario: &TestScenario, members: usize) -> Result<(ProtocolCluster, Pr
     Ok((cluster, ports, root))
 }
 
-fn token(root: &AdminClient, role: &str, patterns: &[&str]) -> Result<AdminClient> {
-    let fields = json!({"name": format!("{role}{}", patterns.len()), "role": role, "patterns": patterns});
+fn token(root: &AdminClient, role: &str, scopes: &[&str]) -> Result<AdminClient> {
+    let fields = json!({"name": format!("{role}{}", scopes.len()), "role": role, "scopes": scopes});
     Ok(root.with_bearer(&root.expect(201, "POST /v1/tokens", fields)?["token"]))
 }
 
@@ -274,10 +274,10 @@ fn a_viewer_can_neither_read_nor_guess_a_secret_in_the_list_of_changes() {
 }
 
 #[tier(basic)]
-fn patterns_limit_reads_and_writes_on_all_members() {
-    run_scenario("access-patterns", 0, |scenario| {
+fn scopes_limit_reads_and_writes_on_all_members() {
+    run_scenario("access-scopes", 0, |scenario| {
         let (_cluster, ports, root) = start(scenario, 3)?;
-        let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "patterns": ["shop*"]});
+        let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "scopes": ["shop*"]});
         root.expect(201, "POST /v1/users", user)?;
         let node = |name: &str| {
             [registration_path(
@@ -382,13 +382,13 @@ fn sessions_resist_forgery_and_guessing() {
         root.expect(409, "DELETE /v1/users/root", "")?;
         ensure!(anonymous.command("user list").is_err());
         let session = anonymous.expect(200, "POST /v1/session", login(PASSWORD))?;
-        let ticket = session["ticket"].as_str().context("a ticket")?;
+        let session_token = session["session_token"].as_str().context("a ticket")?;
         ensure!(
             anonymous
-                .command(&format!("user list --token {ticket}"))?
+                .command(&format!("user list --token {session_token}"))?
                 .contains("root")
         );
-        let browser = anonymous.with(&format!("Cookie: orana-session={ticket}"));
+        let browser = anonymous.with(&format!("Cookie: orana-session={session_token}"));
         for header in [
             "Origin: http://evil.example",
             "Sec-Fetch-Site: cross-site",

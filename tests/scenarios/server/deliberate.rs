@@ -370,7 +370,7 @@ fn a_connection_cannot_collect_many_or_large_identities() {
 }
 
 #[tier(basic)]
-fn a_huge_access_list_is_refused_and_the_session_continues() {
+fn a_huge_acl_is_refused_and_the_session_continues() {
     with_client("access-list-limits", |_, client| {
         for user in 0..32 {
             add_digest(client, &format!("u{user}:x"))?;

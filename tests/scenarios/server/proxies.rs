@@ -99,7 +99,7 @@ pub(super) fn ensure_audited(api: &AdminClient, port: TestedPort, name: &str, cl
 }
 
 #[tier(basic)]
-fn a_forwarded_request_never_has_the_rights_of_a_local_one() {
+fn a_forwarded_request_never_has_the_permissions_of_a_local_one() {
     run_scenario("proxies-local", 0, |scenario| {
         let marks = [
             "X-Forwarded-For: 127.0.0.1",

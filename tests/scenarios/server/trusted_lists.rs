@@ -191,11 +191,11 @@ fn a_hold_needs_more_than_half_of_a_service_and_ends_with_new_instances_or_a_rel
 
 #[tier(basic)]
 fn an_operator_releases_only_the_suspects_that_it_may_change() {
-    run_scenario("release-rights", 0, |scenario| {
+    run_scenario("release-permissions", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[("lost-connection-grace", "200ms")])?;
         let at = cluster.ports[0];
         let admin = AdminClient::new(at.http).set_up(&cluster.members.server(0).data())?;
-        let token = json!({"name": "reader", "role": "operator", "patterns": ["cart", "read:shop"]});
+        let token = json!({"name": "reader", "role": "operator", "scopes": ["cart", "read:shop"]});
         let reader = admin.with_bearer(&admin.expect(201, "POST /v1/tokens", token)?["token"]);
         // After a pause of the server, a closed connection counts as silence.
         let mut port = 0;

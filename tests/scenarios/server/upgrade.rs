@@ -58,7 +58,7 @@ fn a_directory_of_c540cde0_opens_with_everything_in_it() {
 fn log_in(port: u16, user: &str) -> Result<AdminClient> {
     let anonymous = AdminClient::new(port);
     let session = anonymous.expect(200, "POST /v1/session", json!({"name": user, "password": PASSWORD}))?;
-    Ok(anonymous.with_bearer(&session["ticket"]))
+    Ok(anonymous.with_bearer(&session["session_token"]))
 }
 
 /// Fails unless the rows have these fields, in the order of their field `key`.
@@ -246,7 +246,7 @@ impl GoldenData {
         )?;
         ensure_fields(
             &self.api.get(&format!("users?q={user}"))?,
-            json!({"users": [{"patterns": ["service:shop*"]}]}),
+            json!({"users": [{"scopes": ["service:shop*"]}]}),
         )?;
         let secret = self.tree.data(&format!("/{name}-token"))?.context("no token")?;
         let program = self.api.with_bearer(&String::from_utf8(secret)?.into());

@@ -328,7 +328,7 @@ fn a_whole_site_is_drained_for_maintenance() {
             .admin()
             .request("POST /v1/drains", json!({"address": "*", "force": true}))?;
         ensure!((400..500).contains(&status));
-        let limited = add_token(&east, json!({"name": "shop", "role": "operator", "patterns": ["shop"]}))?;
+        let limited = add_token(&east, json!({"name": "shop", "role": "operator", "scopes": ["shop"]}))?;
         limited.expect(403, "POST /v1/sites/east/drain", json!({}))?;
 
         register(&east, "cart", "10.1.0.6:8080")?;

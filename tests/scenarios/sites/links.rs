@@ -76,8 +76,8 @@ pub(super) fn register_in(
     site.clients()?.nacos("POST ns/instance", &fields).map(drop)
 }
 
-fn add_token(site: &TestSite, name: &str, role: &str, patterns: &[&str]) -> Result<String> {
-    let request = json!({"name": name, "role": role, "patterns": patterns});
+fn add_token(site: &TestSite, name: &str, role: &str, scopes: &[&str]) -> Result<String> {
+    let request = json!({"name": name, "role": role, "scopes": scopes});
     let added = site.admin().expect(201, "POST /v1/tokens", request)?;
     Ok(added["token"].as_str().context("a token")?.to_owned())
 }
@@ -211,7 +211,7 @@ fn copies_outlive_a_cut_for_the_stated_time_and_no_longer() {
 }
 
 #[tier(basic)]
-fn a_link_is_limited_by_its_options_its_token_and_access_lists() {
+fn a_link_is_limited_by_its_options_its_token_and_acls() {
     run_scenario("links-limits", 0, |scenario| {
         let east = TestSite::start(scenario, "east")?;
         let west = TestSite::start(scenario, "west")?;

@@ -92,7 +92,7 @@ pub fn java_arguments(number: usize, registry: &str) -> Vec<String> {
 
 /// The parameters of a provider besides those that every provider has.
 pub fn parameters(number: usize) -> Vec<(&'static str, String)> {
-    let place = match number {
+    let location = match number {
         1..=4 => Some(("hangzhou", "r1")),
         5..=8 => Some(("beijing", "r2")),
         9..=11 => Some(("shanghai", "r3")),
@@ -119,7 +119,7 @@ pub fn parameters(number: usize) -> Vec<(&'static str, String)> {
         ("warmup", "1".to_owned()),
         ("zone", format!("{zone}-{number}")),
     ];
-    if let Some((region, rack)) = place {
+    if let Some((region, rack)) = location {
         parameters.extend([("region", region.to_owned()), ("rack", rack.to_owned())]);
     }
     parameters.extend((number == 11).then(|| ("weight", "50".to_owned())));

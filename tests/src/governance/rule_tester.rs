@@ -221,9 +221,9 @@ impl RuleTester {
 
     fn remove_rule(&mut self, rule: &RuleFile) -> Result<()> {
         let documents = rule.steps.iter().flat_map(|step| &step.documents);
-        let places: BTreeSet<&RuleStorage> = documents.map(|document| &document.place).collect();
-        for place in places {
-            place.remove(&self.tree)?;
+        let places: BTreeSet<&RuleStorage> = documents.map(|document| &document.location).collect();
+        for location in places {
+            location.remove(&self.tree)?;
         }
         self.wait_for_baseline().with_context(|| format!("after {}", rule.name))
     }

@@ -12,7 +12,7 @@ use crate::tree::TreeClient;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredRule {
     /// The location.
-    pub place: RuleStorage,
+    pub location: RuleStorage,
     /// The content. `None` deletes the rule.
     pub content: Option<String>,
 }
@@ -29,7 +29,7 @@ pub enum RuleStorage {
 impl StoredRule {
     /// The rule that a rule file stores under `key`. The content `deleted` removes it.
     pub fn new(key: &str, content: &str) -> Result<StoredRule> {
-        let place = match key {
+        let location = match key {
             "routers" => RuleStorage::Category("routers"),
             "configurators" => RuleStorage::Category("configurators"),
             key => {
@@ -43,14 +43,14 @@ impl StoredRule {
             }
         };
         let content = (content.trim() != "deleted").then(|| content.to_owned());
-        Ok(StoredRule { place, content })
+        Ok(StoredRule { location, content })
     }
 
     /// Stores or deletes the rule.
     pub fn store(&self, tree: &TreeClient) -> Result<()> {
-        match (&self.place, &self.content) {
+        match (&self.location, &self.content) {
             (RuleStorage::Config(key), Some(content)) => tree.put(&config(key), content),
-            (RuleStorage::Config(_), None) => self.place.remove(tree),
+            (RuleStorage::Config(_), None) => self.location.remove(tree),
             (RuleStorage::Category(category), content) => {
                 let wanted: Vec<String> = content
                     .iter()
@@ -80,7 +80,7 @@ impl RuleStorage {
                 None => Ok(()),
             },
             RuleStorage::Category(_) => StoredRule {
-                place: self.clone(),
+                location: self.clone(),
                 content: None,
             }
             .store(tree),
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn keys_have_both_colons() {
-        let key = |key: &str| match StoredRule::new(key, "x").unwrap().place {
+        let key = |key: &str| match StoredRule::new(key, "x").unwrap().location {
             RuleStorage::Config(key) => key,
             RuleStorage::Category(_) => panic!("a category"),
         };

@@ -49,7 +49,7 @@ pub struct RuleEdit {
     /// A description.
     pub what: &'static str,
     /// The location.
-    pub place: RuleNode,
+    pub location: RuleNode,
     /// The change.
     pub action: NodeEdit,
     /// The providers that may be called afterwards.
@@ -90,10 +90,10 @@ pub fn edit_cycle(ports: [u16; 4]) -> Vec<RuleEdit> {
         RuleNode::Url("configurators", format!("override://127.0.0.1:{port}/{SERVICE}?{rest}"))
     };
     let mut changes = Vec::new();
-    let mut then = |what, place, act, then| {
+    let mut then = |what, location, act, then| {
         changes.push(RuleEdit {
             what,
-            place,
+            location,
             action: act,
             allowed: then,
         });

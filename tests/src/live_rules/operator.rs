@@ -30,14 +30,14 @@ impl RuleOperator {
 
     /// Applies a change. Returns when the server has acknowledged it.
     pub async fn apply(&self, change: &RuleEdit) -> Result<()> {
-        self.edit(&change.place, &change.action)
+        self.edit(&change.location, &change.action)
             .await
-            .with_context(|| format!("{}: {}", change.what, change.place.path()))
+            .with_context(|| format!("{}: {}", change.what, change.location.path()))
     }
 
     /// Edits the node of a rule.
-    pub async fn edit(&self, place: &RuleNode, act: &NodeEdit) -> Result<()> {
-        let path = place.path();
+    pub async fn edit(&self, location: &RuleNode, act: &NodeEdit) -> Result<()> {
+        let path = location.path();
         match act {
             NodeEdit::Delete => self.0.delete(&path, None).await?,
             NodeEdit::Write(content) => match self.0.set_data(&path, content, None).await {

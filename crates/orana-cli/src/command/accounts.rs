@@ -228,7 +228,7 @@ impl UsersCommand {
                     by_certificate: Some(by_certificate),
                     name: account.name,
                     role: account.role,
-                    patterns: account.scope.map(TextList),
+                    scopes: account.scope.map(TextList),
                     digest_md5: Some(digest_md5),
                     reason: None,
                 })?;
@@ -243,7 +243,7 @@ impl UsersCommand {
                     password: password.then(|| new_password(&account.name)).transpose()?,
                     name: account.name,
                     role: account.role,
-                    patterns: account.scope.map(TextList),
+                    scopes: account.scope.map(TextList),
                     by_certificate,
                     ..ChangeUser::default()
                 })?;
@@ -267,7 +267,7 @@ impl TokensCommand {
                 let created = client.send(&AddToken {
                     name: account.name,
                     role: account.role,
-                    patterns: account.scope.map(TextList),
+                    scopes: account.scope.map(TextList),
                     duration,
                     reason: None,
                 })?;
@@ -336,7 +336,7 @@ fn list_users(client: &OperatorArgs, only: Option<String>) -> Result<(), Command
         row([
             &user.name,
             &user.role.to_string(),
-            &user.patterns,
+            &user.scopes,
             &user.digest_md5,
             &user.by_certificate,
         ])
@@ -370,7 +370,7 @@ fn list_tokens(client: &OperatorArgs, only: Option<String>) -> Result<(), Comman
         row([
             &token.name,
             &token.role.to_string(),
-            &token.patterns,
+            &token.scopes,
             &token.expires_at.map(Time),
             &token.used_at.map(Time),
         ])

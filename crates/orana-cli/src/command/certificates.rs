@@ -76,7 +76,7 @@ impl CreateArgs {
         }
         print::text(&format!(
             "`{}` stays here: its key signs additional certificates.",
-            created.authority.display()
+            created.ca.display()
         ))
     }
 }

@@ -159,21 +159,21 @@ pub(super) fn discard_session(context: &SavedContext) {
 
 /// Revokes the session that `orana login` created. An API token stays valid, because others may use it.
 pub(super) fn end_session(context: &SavedContext) -> Result<(), CommandError> {
-    let (Some(_), Some(ticket)) = (&context.user, &context.token) else {
+    let (Some(_), Some(session_token)) = (&context.user, &context.token) else {
         return Ok(());
     };
     let server = context.server.parse::<ServerAddress>();
     let server = server.map_err(|error| CommandError::new(FailureKind::Usage, error))?;
     let files = TlsClientFiles {
-        authority: context.ca.clone(),
+        ca: context.ca.clone(),
         certificate: context.certificate.clone(),
         key: context.key.clone(),
     };
     let target = ServerTarget {
         tls: (server.is_encrypted == Some(true)).then_some(files),
         server,
-        credentials: Credentials::Token(ticket.clone()),
+        credentials: Credentials::Token(session_token.clone()),
         allows_plain: context.allow_plain,
     };
-    send(&target, &LogOut { ticket: None }).map(drop)
+    send(&target, &LogOut { session_token: None }).map(drop)
 }

@@ -28,7 +28,7 @@ struct Identity {
 pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {
     let server = client.as_ref();
     let target = server.target()?;
-    let session = client.send(&GetSession { ticket: None })?;
+    let session = client.send(&GetSession { session_token: None })?;
     let is_accepted = session.name.is_some() || matches!(target.credentials, Credentials::Anonymous);
     let Some(role) = session.role.filter(|_| is_accepted) else {
         let message = format!("not logged in to {}; run `orana login`", target.origin());
@@ -37,7 +37,7 @@ pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {
     let identity = Identity {
         name: session.name,
         role,
-        scopes: session.patterns,
+        scopes: session.scopes,
         server: target.origin(),
         context: server.saved_context()?.map(|context| context.name),
         namespace: server.default_namespace()?,

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use orana_tls::{CertificateRequest, TlsError, create_certificates};
 
-use self::plan::{AUTHORITY_FILE, ClusterPlan, PLAN_FILE, url_host};
+use self::plan::{CA_FILE, ClusterPlan, PLAN_FILE, url_host};
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
 
@@ -141,9 +141,9 @@ fn write_machines(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), 
         let text = settings::render(plan, name);
         arrange_machine(directory, &text).map_err(|error| cannot("write to", directory, error))?;
     }
-    let authority = out.join(AUTHORITY_FILE);
-    if !authority.exists() {
-        fs::copy(created.authority.join("ca.pem"), &authority).map_err(|error| cannot("write", &authority, error))?;
+    let ca = out.join(CA_FILE);
+    if !ca.exists() {
+        fs::copy(created.ca.join("ca.pem"), &ca).map_err(|error| cannot("write", &ca, error))?;
     }
     let file = out.join(PLAN_FILE);
     let text = toml::to_string(plan).map_err(|error| cannot("write", &file, error))?;
@@ -193,7 +193,7 @@ fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&C
         lines.push(format!(
             "\nWhen all run, create the administrator on {first}:\n\n  \
              orana user setup admin\n  orana login --user admin\n  orana cluster check\n\n\
-             The console is https://{}:7710. Browsers and other clients with TLS need `{out}/{AUTHORITY_FILE}`.",
+             The console is https://{}:7710. Browsers and other clients with TLS need `{out}/{CA_FILE}`.",
             url_host(first)
         ));
     }

@@ -56,16 +56,16 @@ impl LoginCommand {
             target.credentials = ask_password(&target, name.clone())?;
         }
         if matches!(target.credentials, Credentials::Anonymous)
-            && send(&target, &GetSession { ticket: None })?.role.is_none()
+            && send(&target, &GetSession { session_token: None })?.role.is_none()
         {
             target.credentials = ask_password(&target, ask_user()?)?;
         }
         if let Credentials::Password { user: name, password } = target.credentials.clone() {
             target.credentials = Credentials::Anonymous;
             user = Some(name.clone());
-            target.credentials = Credentials::Token(send(&target, &LogIn { name, password })?.ticket);
+            target.credentials = Credentials::Token(send(&target, &LogIn { name, password })?.session_token);
         }
-        let session = send(&target, &GetSession { ticket: None })?;
+        let session = send(&target, &GetSession { session_token: None })?;
         let has_token = matches!(target.credentials, Credentials::Token(_));
         let account = match (session.name, session.role) {
             (Some(name), Some(role)) => format!("as {name} ({role})"),
@@ -147,7 +147,7 @@ fn to_context(target: &ServerTarget, user: Option<String>) -> SavedContext {
     let files = target.tls.clone().unwrap_or_default();
     SavedContext {
         server: target.origin(),
-        ca: files.authority.map(absolute),
+        ca: files.ca.map(absolute),
         certificate: files.certificate.map(absolute),
         key: files.key.map(absolute),
         token: match &target.credentials {

@@ -134,7 +134,7 @@ enum LinkChange {
 
 fn save_link(mut arguments: LinkArgs, change: LinkChange) -> Result<(), CommandError> {
     let server = arguments.client.server_mut();
-    let authority = server.take_authority();
+    let ca = server.take_ca();
     let token = match (server.take_given_token(), &arguments.token_file) {
         (Some(_), Some(_)) => {
             let message = "--token and --token-file both name the token of the other site; omit one of them";
@@ -157,7 +157,7 @@ fn save_link(mut arguments: LinkArgs, change: LinkChange) -> Result<(), CommandE
         name: arguments.name,
         urls: arguments.url,
         token: token.map(|token| token.trim().to_owned()),
-        ca: authority.as_deref().map(read_text).transpose()?,
+        ca: ca.as_deref().map(read_text).transpose()?,
         allow_plain: arguments.allow_plain_link,
         namespaces: arguments.namespace,
         services: arguments.service,

@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::{Args, Subcommand};
 use orana_api::clients::Client;
-use orana_api::tree::{AccessEntry, Node, NodeWatchers};
+use orana_api::tree::{Node, NodeAclEntry, NodeWatchers};
 use orana_core::escape_control;
 use serde::Serialize;
 
@@ -82,7 +82,7 @@ struct NodeDocument<'a> {
 /// What only the server knows of a node.
 #[derive(Serialize)]
 struct NodeUsers<'a> {
-    acl: &'a [AccessEntry],
+    acl: &'a [NodeAclEntry],
     owner: Option<&'a Client>,
     watchers: &'a NodeWatchers,
     parent_watchers: &'a NodeWatchers,
@@ -159,7 +159,7 @@ impl NodeUsers<'_> {
 
     /// `orana clients` accepts the ids.
     fn rows(&self) -> [[String; 2]; 4] {
-        let entry = |entry: &AccessEntry| format!("{}:{}:{}", entry.scheme, entry.id, entry.permissions);
+        let entry = |entry: &NodeAclEntry| format!("{}:{}:{}", entry.scheme, entry.id, entry.permissions);
         let acl: Vec<String> = self.acl.iter().map(entry).collect();
         let ids = |watchers: &NodeWatchers| {
             let mut ids: Vec<String> = watchers.clients.iter().map(|client| client.id.clone()).collect();

@@ -127,7 +127,7 @@ impl Reference {
                     )
                 });
                 let chosen = preferred_registry(states);
-                let share = |place| if place == chosen { 1.0 } else { 0.0 };
+                let share = |position| if position == chosen { 1.0 } else { 0.0 };
                 (0..registry_invokers.len()).map(share).collect()
             }
         }

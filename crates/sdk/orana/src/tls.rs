@@ -61,9 +61,9 @@ impl ClientTls {
     ///
     /// # Errors
     /// The file cannot be read or has no valid certificate.
-    pub fn trusting(authorities: impl AsRef<Path>) -> Result<ClientTls, SetupError> {
+    pub fn trusting(ca_certificates: impl AsRef<Path>) -> Result<ClientTls, SetupError> {
         ClientTls::load(TlsClientFiles {
-            authority: Some(authorities.as_ref().to_owned()),
+            ca: Some(ca_certificates.as_ref().to_owned()),
             ..TlsClientFiles::default()
         })
     }
@@ -141,8 +141,8 @@ impl ServerTls {
     ///
     /// # Errors
     /// The file cannot be read or has no valid certificate.
-    pub fn require_client_certificate(mut self, authorities: impl AsRef<Path>) -> Result<ServerTls, SetupError> {
-        let identity = TlsIdentity::load_files(&self.certificate, &self.key, Some(authorities.as_ref()));
+    pub fn require_client_certificate(mut self, ca_certificates: impl AsRef<Path>) -> Result<ServerTls, SetupError> {
+        let identity = TlsIdentity::load_files(&self.certificate, &self.key, Some(ca_certificates.as_ref()));
         self.policy.identity = Arc::new(identity.map_err(file_error)?);
         self.policy.authentication = ClientAuthentication::Required;
         Ok(self)
@@ -170,7 +170,7 @@ impl ServerTls {
 impl fmt::Debug for ClientTls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ClientTls")
-            .field("authorities", &self.files.authority)
+            .field("authorities", &self.files.ca)
             .field("certificate", &self.files.certificate)
             .field("server_name", &self.tls.server_name)
             .finish_non_exhaustive()

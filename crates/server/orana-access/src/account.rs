@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
 use crate::digest_md5;
-use crate::patterns::AccessPatterns;
-use crate::ticket::TicketKey;
+use crate::scopes::AccessScopes;
+use crate::session_token::SessionKey;
 
 pub(crate) const TOKEN_PREFIX: &str = "orana_";
 /// Memory in KiB and number of passes of Argon2id, as OWASP recommends.
@@ -76,7 +76,8 @@ pub struct Account {
     /// The rights.
     pub role: Role,
     /// The places where the rights apply.
-    pub patterns: AccessPatterns,
+    #[serde(rename = "patterns")]
+    pub scopes: AccessScopes,
     /// Milliseconds since 1970.
     pub expires_at: Option<i64>,
     /// The last use of a token, to within an hour, in milliseconds since 1970.
@@ -90,9 +91,10 @@ pub struct Account {
     pub(crate) hash: String,
     /// The secret of SASL DIGEST-MD5, which is as good as the password.
     pub(crate) digest_md5: Option<[u8; 16]>,
-    /// The public half of the [`TicketKey`]. An account of an earlier version gets it at its next login.
+    /// The public half of the [`SessionKey`]. An account of an earlier version gets it at its next login.
     #[serde(default)]
-    pub(crate) ticket_key: Option<String>,
+    #[serde(rename = "ticket_key")]
+    pub(crate) session_key: Option<String>,
     /// The command that has last changed the record; 0 for a new account.
     #[serde(skip)]
     changed: Zxid,
@@ -100,10 +102,10 @@ pub struct Account {
 
 /// What has become of an account since a client has logged in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AccountStanding {
+pub(crate) enum AccountStatus {
     Current,
     /// The same login gives another role or other patterns.
-    OtherRights,
+    OtherPermissions,
     /// The account is gone or expired, or the login is no longer valid.
     Ended,
 }
@@ -139,7 +141,7 @@ impl Account {
             kind,
             name: name.to_owned(),
             role: Role::Viewer,
-            patterns: AccessPatterns::default(),
+            scopes: AccessScopes::default(),
             expires_at: None,
             used_at: None,
             by_certificate: false,
@@ -147,7 +149,7 @@ impl Account {
             cost: HASH_COST,
             hash: String::new(),
             digest_md5: None,
-            ticket_key: None,
+            session_key: None,
             changed: Zxid(0),
         }
     }
@@ -192,13 +194,13 @@ impl Account {
     }
 
     /// Sets the password, which ends all sessions of the user. Computes two slow hashes.
-    pub(crate) fn set_password(&mut self, password: &str, with_digest_md5: bool) -> io::Result<TicketKey> {
+    pub(crate) fn set_password(&mut self, password: &str, with_digest_md5: bool) -> io::Result<SessionKey> {
         self.salt = random_text()?;
         self.cost = HASH_COST;
         self.hash = URL_SAFE_NO_PAD.encode(self.slow_hash(password, "")?);
         self.digest_md5 = with_digest_md5.then(|| digest_md5::secret(&self.name, password));
-        let key = self.derive_ticket_key(password)?;
-        self.ticket_key = Some(key.public_half());
+        let key = self.derive_session_key(password)?;
+        self.session_key = Some(key.public_half());
         Ok(key)
     }
 
@@ -218,7 +220,7 @@ impl Account {
     pub fn draw_token(&mut self) -> io::Result<String> {
         let token = format!("{TOKEN_PREFIX}{}_{}", self.name, random_text()?);
         self.hash = sha256(&token);
-        self.ticket_key = Some(TicketKey::of_token(&token)?.public_half());
+        self.session_key = Some(SessionKey::of_token(&token)?.public_half());
         Ok(token)
     }
 
@@ -229,8 +231,8 @@ impl Account {
     }
 
     /// Computes one slow hash. It has its own salt, so the stored hash does not lead to the key.
-    pub(crate) fn derive_ticket_key(&self, password: &str) -> io::Result<TicketKey> {
-        TicketKey::of_seed(&self.slow_hash(password, " ticket key")?)
+    pub(crate) fn derive_session_key(&self, password: &str) -> io::Result<SessionKey> {
+        SessionKey::of_seed(&self.slow_hash(password, " ticket key")?)
     }
 
     fn slow_hash(&self, password: &str, purpose: &str) -> io::Result<[u8; 32]> {
@@ -245,28 +247,28 @@ impl Account {
     }
 
     /// Compares this copy with the stored account at the time `now`.
-    pub(crate) fn standing(&self, state: &State, now: i64) -> AccountStanding {
+    pub(crate) fn account_status(&self, state: &State, now: i64) -> AccountStatus {
         let record = state.record(&[self.kind.area(), &self.name]);
         let Some(record) = record.filter(|_| self.expires_at.is_none_or(|end| now < end)) else {
-            return AccountStanding::Ended;
+            return AccountStatus::Ended;
         };
         if record.changed == self.changed {
-            return AccountStanding::Current;
+            return AccountStatus::Current;
         }
         match Account::decode(record) {
             Some(stored) if stored.hash == self.hash && (stored.by_certificate || !self.by_certificate) => {
-                if stored.role == self.role && stored.patterns == self.patterns {
-                    AccountStanding::Current
+                if stored.role == self.role && stored.scopes == self.scopes {
+                    AccountStatus::Current
                 } else {
-                    AccountStanding::OtherRights
+                    AccountStatus::OtherPermissions
                 }
             }
-            _ => AccountStanding::Ended,
+            _ => AccountStatus::Ended,
         }
     }
 
     /// Whether the stored account still has this secret and these rights at the time `now`.
     pub(crate) fn is_current(&self, state: &State, now: i64) -> bool {
-        self.standing(state, now) == AccountStanding::Current
+        self.account_status(state, now) == AccountStatus::Current
     }
 }

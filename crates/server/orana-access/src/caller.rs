@@ -8,10 +8,10 @@ use orana_state::audit::{USER_SCHEME, describe_client};
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Account, AccountKind, AccountStanding, Role};
+use crate::account::{Account, AccountKind, AccountStatus, Role};
 use crate::control::{AccessControl, audit_command};
-use crate::patterns::AccessPatterns;
-use crate::places::{self, DirectoryEntry};
+use crate::resources::{self, DirectoryEntry};
+use crate::scopes::AccessScopes;
 
 /// A client protocol of the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -156,10 +156,10 @@ impl Caller {
     }
 
     /// `None` if the rights apply everywhere.
-    pub fn patterns(&self) -> Option<&AccessPatterns> {
+    pub fn scopes(&self) -> Option<&AccessScopes> {
         self.account()
-            .map(|account| &account.patterns)
-            .filter(|patterns| !patterns.is_empty())
+            .map(|account| &account.scopes)
+            .filter(|scopes| !scopes.is_empty())
     }
 
     /// Whether the client runs on the server host.
@@ -185,17 +185,22 @@ impl Caller {
             let origin = self.origin();
             return origin.protocol != ProtocolKind::Http || self.role() == self.0.control.anonymous_role(origin);
         }
-        self.standing() == Some(AccountStanding::Current)
+        self.account_status() == Some(AccountStatus::Current)
     }
 
     /// Whether the account was removed, has expired, or has a new password. Its sessions must end.
     pub fn has_lost_account(&self) -> bool {
-        self.standing() == Some(AccountStanding::Ended)
+        self.account_status() == Some(AccountStatus::Ended)
     }
 
-    fn standing(&self) -> Option<AccountStanding> {
+    fn account_status(&self) -> Option<AccountStatus> {
         let account = self.account()?;
-        Some(self.0.control.member.read(|state| account.standing(state, unix_ms())))
+        Some(
+            self.0
+                .control
+                .member
+                .read(|state| account.account_status(state, unix_ms())),
+        )
     }
 
     /// Checks the role. A rejection is audited with `action` and `subject`.
@@ -218,34 +223,34 @@ impl Caller {
 
     /// Whether the client may read at this place, if its role allows that.
     pub fn sees(&self, namespace: &str, path: &str) -> bool {
-        match self.patterns() {
-            Some(patterns) => {
-                patterns.permit_reading(namespace, path)
-                    || (places::is_read_at_start(path) && patterns.include_namespace(namespace))
+        match self.scopes() {
+            Some(scopes) => {
+                scopes.permit_reading(namespace, path)
+                    || (resources::is_read_at_start(path) && scopes.include_namespace(namespace))
             }
-            None => !self.is_guest() || places::is_open_to_guests(namespace, path),
+            None => !self.is_guest() || resources::is_open_to_guests(namespace, path),
         }
     }
 
     /// Whether the client also sees everything below this place.
     pub fn sees_all_below(&self, namespace: &str, path: &str) -> bool {
-        match self.patterns() {
-            Some(patterns) => patterns.permit_reading(namespace, path),
-            None => self.sees(namespace, path) && !(self.is_guest() && places::is_above_configurations(path)),
+        match self.scopes() {
+            Some(scopes) => scopes.permit_reading(namespace, path),
+            None => self.sees(namespace, path) && !(self.is_guest() && resources::is_above_configurations(path)),
         }
     }
 
     /// Whether the client may write at this place, if its role allows that.
     pub fn may_write(&self, namespace: &str, path: &str) -> bool {
-        match self.patterns() {
-            Some(patterns) => patterns.permit_writing(namespace, path),
+        match self.scopes() {
+            Some(scopes) => scopes.permit_writing(namespace, path),
             None => self.sees(namespace, path),
         }
     }
 
     /// Whether the client may create this empty directory of a service, because it may follow its list.
     pub fn may_prepare_directory(&self, namespace: &str, path: &str) -> bool {
-        places::is_consumer_directory(path) && self.sees(namespace, path)
+        resources::is_consumer_directory(path) && self.sees(namespace, path)
     }
 
     /// Checks the place of a write. A rejection is audited.
@@ -256,7 +261,7 @@ impl Caller {
         if self.may_write(namespace, path) {
             Ok(())
         } else {
-            Err(self.refuse_place(namespace, path))
+            Err(self.refuse_resource(namespace, path))
         }
     }
 
@@ -268,7 +273,7 @@ impl Caller {
         if self.sees(namespace, path) {
             Ok(())
         } else {
-            Err(self.refuse_place(namespace, path))
+            Err(self.refuse_resource(namespace, path))
         }
     }
 
@@ -284,20 +289,20 @@ impl Caller {
         if self.may_write(namespace, directory) || (self.sees(namespace, directory) && entry.is_of_consumer()) {
             Ok(())
         } else {
-            Err(self.refuse_place(namespace, directory))
+            Err(self.refuse_resource(namespace, directory))
         }
     }
 
-    fn refuse_place(&self, namespace: &str, path: &str) -> AccessDenied {
+    fn refuse_resource(&self, namespace: &str, path: &str) -> AccessDenied {
         // A path can have a megabyte.
-        let (shown, _) = path.split_at(path.floor_char_boundary(places::MAX_DIRECTORY_BYTES));
-        let place = format!("`{shown}` in the namespace `{namespace}`");
+        let (shown, _) = path.split_at(path.floor_char_boundary(resources::MAX_DIRECTORY_BYTES));
+        let resource = format!("`{shown}` in the namespace `{namespace}`");
         let reason = if self.is_guest() {
-            format!("{place} needs a user, because Nacos needs a login; log in, or add `nacos` to `anonymous`")
+            format!("{resource} needs a user, because Nacos needs a login; log in, or add `nacos` to `anonymous`")
         } else if self.sees(namespace, path) {
-            format!("`{}` may only read {place}", self.name())
+            format!("`{}` may only read {resource}", self.name())
         } else {
-            format!("{place} is outside the scopes of `{}`", self.name())
+            format!("{resource} is outside the scopes of `{}`", self.name())
         };
         self.refuse("access", path, AccessDenied::Forbidden(reason))
     }
@@ -317,8 +322,7 @@ impl Caller {
 
     /// Whether the patterns allow any place in a namespace.
     pub fn may_use_namespace(&self, namespace: &str) -> bool {
-        self.patterns()
-            .is_none_or(|patterns| patterns.include_namespace(namespace))
+        self.scopes().is_none_or(|scopes| scopes.include_namespace(namespace))
     }
 
     /// Writes a rejection to the audit log, and returns it.
@@ -338,7 +342,7 @@ impl Caller {
     }
 
     /// Whether the ACLs of ZooKeeper clients are void for this client: an administrator who uses the API.
-    pub fn overrides_access_lists(&self) -> bool {
+    pub fn overrides_acls(&self) -> bool {
         self.role() == Some(Role::Admin) && self.origin().protocol == ProtocolKind::Http
     }
 
@@ -353,7 +357,7 @@ impl Caller {
     /// A command in the name of this client.
     pub fn command(&self, action: CommandAction) -> Command {
         let mut identities = self.identities().clone();
-        if self.overrides_access_lists() {
+        if self.overrides_acls() {
             let superuser = ClientIdentity {
                 scheme: "super".into(),
                 id: "".into(),

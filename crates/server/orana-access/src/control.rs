@@ -31,7 +31,7 @@ pub struct AccessControl {
     /// By the name of the user.
     pub(crate) confirmed: Mutex<HashMap<String, ConfirmedPassword>>,
     /// The fingerprints of session tokens with a valid signature. Nacos clients send theirs with each request.
-    pub(crate) verified_tickets: Mutex<HashSet<String>>,
+    pub(crate) verified_session_tokens: Mutex<HashSet<String>>,
     pub(crate) hashes: HashQueue,
     pub(crate) limiter: Mutex<LoginLimiter>,
     pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
@@ -49,7 +49,7 @@ impl AccessControl {
             member,
             policy,
             confirmed: Mutex::default(),
-            verified_tickets: Mutex::default(),
+            verified_session_tokens: Mutex::default(),
             hashes: HashQueue::new(),
             limiter: Mutex::default(),
             failed_logins: Mutex::default(),

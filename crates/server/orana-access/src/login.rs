@@ -14,12 +14,12 @@ use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
 use crate::control::AccessControl;
 use crate::digest_md5::{DigestChallenge, DigestResponse};
 use crate::hash_queue::HashLane;
-use crate::ticket::{SessionTicket, TICKET_PREFIX, TicketKey};
+use crate::session_token::{SESSION_TOKEN_PREFIX, SessionKey, SessionToken};
 
 const TOKEN_USE_PRECISION_MS: i64 = 3_600_000;
 /// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
-const MAX_VERIFIED_TICKETS: usize = 50_000;
+const MAX_VERIFIED_SESSION_TOKENS: usize = 50_000;
 /// Other logins of the same account can change its record at the same time.
 const MAX_KEY_WRITES: usize = 4;
 
@@ -36,7 +36,7 @@ pub(crate) struct ConfirmedPassword {
     slow_hash: String,
     fast_hash: String,
     /// Derived when the first client asks for a session token.
-    ticket_key: Option<TicketKey>,
+    session_key: Option<SessionKey>,
 }
 
 fn unavailable(error: impl ToString) -> AccessDenied {
@@ -56,7 +56,7 @@ impl AccessControl {
                 Credentials::Password(name, password) => {
                     !password.starts_with(TOKEN_PREFIX) && self.user(name).is_none()
                 }
-                Credentials::Bearer(text) => !text.starts_with(TOKEN_PREFIX) && !text.starts_with(TICKET_PREFIX),
+                Credentials::Bearer(text) => !text.starts_with(TOKEN_PREFIX) && !text.starts_with(SESSION_TOKEN_PREFIX),
             }
     }
 
@@ -90,15 +90,15 @@ impl AccessControl {
             return Ok((caller, None));
         };
         let key = match account.kind {
-            AccountKind::Token => TicketKey::of_token(password),
-            AccountKind::User => self.ticket_key(account, password).await,
+            AccountKind::Token => SessionKey::of_token(password),
+            AccountKind::User => self.session_key(account, password).await,
         };
         let key = key.map_err(unavailable)?;
-        if account.ticket_key.is_none() {
-            Box::pin(self.store_ticket_key(account, &key)).await?;
+        if account.session_key.is_none() {
+            Box::pin(self.store_session_key(account, &key)).await?;
         }
-        let ticket = key.issue(account, unix_ms());
-        Ok((caller, Some(ticket)))
+        let session_token = key.issue(account, unix_ms());
+        Ok((caller, Some(session_token)))
     }
 
     /// Checks the response to a SASL challenge, and returns the last message for the client. It needs no TLS,
@@ -126,21 +126,21 @@ impl AccessControl {
     }
 
     /// Returns the session token with its account, if the text is a valid session token.
-    pub fn verify_ticket(&self, text: &str) -> Option<(SessionTicket, Account)> {
-        let (ticket, account) = self.member.read(|state| SessionTicket::open(text, state, unix_ms()))?;
-        let fingerprint = ticket.fingerprint(&account);
-        if self.verified_tickets.lock().contains(&fingerprint) {
-            return Some((ticket, account));
+    pub fn verify_session_token(&self, text: &str) -> Option<(SessionToken, Account)> {
+        let (session_token, account) = self.member.read(|state| SessionToken::open(text, state, unix_ms()))?;
+        let fingerprint = session_token.fingerprint(&account);
+        if self.verified_session_tokens.lock().contains(&fingerprint) {
+            return Some((session_token, account));
         }
-        if !ticket.is_signed_by(&account) {
+        if !session_token.is_signed_by(&account) {
             return None;
         }
-        let mut verified = self.verified_tickets.lock();
-        if verified.len() >= MAX_VERIFIED_TICKETS {
+        let mut verified = self.verified_session_tokens.lock();
+        if verified.len() >= MAX_VERIFIED_SESSION_TOKENS {
             verified.clear();
         }
         verified.insert(fingerprint);
-        Some((ticket, account))
+        Some((session_token, account))
     }
 
     /// Returns the user with a new password, and the key for its session tokens. The caller stores the user.
@@ -152,7 +152,7 @@ impl AccessControl {
         mut user: Account,
         password: String,
         with_digest_md5: bool,
-    ) -> io::Result<(Account, TicketKey)> {
+    ) -> io::Result<(Account, SessionKey)> {
         let turn = self.hashes.wait(HashLane::NewPassword).await?;
         let job = move || {
             let key = user.set_password(&password, with_digest_md5)?;
@@ -185,7 +185,7 @@ impl AccessControl {
         }
         let Some(name) = name else {
             // The login was audited when it got this session token.
-            let session = self.verify_ticket(secret);
+            let session = self.verify_session_token(secret);
             let (_, account) = session.ok_or_else(|| refuse(AccessDenied::WrongCredentials))?;
             return Ok(Caller::new(self.clone(), origin, Some(account.role), Some(account)));
         };
@@ -275,7 +275,7 @@ impl AccessControl {
             let confirmed = ConfirmedPassword {
                 slow_hash: user.hash.clone(),
                 fast_hash,
-                ticket_key: None,
+                session_key: None,
             };
             control.confirmed.lock().insert(user.name.clone(), confirmed);
             Ok(user)
@@ -299,8 +299,8 @@ impl AccessControl {
     }
 
     /// `password` was checked.
-    async fn ticket_key(self: &Arc<Self>, user: &Account, password: &str) -> io::Result<TicketKey> {
-        let remembered = || self.with_confirmed(user, |known| known.ticket_key.clone()).flatten();
+    async fn session_key(self: &Arc<Self>, user: &Account, password: &str) -> io::Result<SessionKey> {
+        let remembered = || self.with_confirmed(user, |known| known.session_key.clone()).flatten();
         if let Some(key) = remembered() {
             return Ok(key);
         }
@@ -312,25 +312,25 @@ impl AccessControl {
         let user = user.clone();
         let password = password.to_owned();
         let job = move || {
-            let key = user.derive_ticket_key(&password)?;
-            control.with_confirmed(&user, |known| known.ticket_key = Some(key.clone()));
+            let key = user.derive_session_key(&password)?;
+            control.with_confirmed(&user, |known| known.session_key = Some(key.clone()));
             Ok(key)
         };
         turn.run(job).await?
     }
 
     /// Gives an account of an earlier version the public half of its key.
-    async fn store_ticket_key(&self, account: &Account, key: &TicketKey) -> Result<(), AccessDenied> {
+    async fn store_session_key(&self, account: &Account, key: &SessionKey) -> Result<(), AccessDenied> {
         for _ in 0..MAX_KEY_WRITES {
             let stored = self
                 .member
                 .read(|state| Account::read(state, account.kind, &account.name));
             let stored = stored.filter(|stored| stored.hash == account.hash);
             let mut stored = stored.ok_or(AccessDenied::WrongCredentials)?;
-            if stored.ticket_key.is_some() {
+            if stored.session_key.is_some() {
                 return Ok(());
             }
-            stored.ticket_key = Some(key.public_half());
+            stored.session_key = Some(key.public_half());
             let save = Command::of_server(CommandAction::WriteRecord(stored.save()));
             self.member.propose(save).await.map_err(unavailable)?;
         }

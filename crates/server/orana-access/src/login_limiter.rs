@@ -84,9 +84,9 @@ impl LoginLimiter {
             }
             failures.names.push(name.clone());
         }
-        let has_place = account_exists || self.accounts.len() < MAX_FAILING_ENTRIES;
+        let has_resource = account_exists || self.accounts.len() < MAX_FAILING_ENTRIES;
         // After a change of the password, the old pods of an application must not delay the new ones.
-        if has_place && !self.is_known(address, &name, now) {
+        if has_resource && !self.is_known(address, &name, now) {
             let failures = self
                 .accounts
                 .entry(name)

@@ -1,7 +1,7 @@
 //! The key with which another site reads the offer of this one.
 //!
 //! A follower must keep its credentials in its state, and so in its backups. It therefore keeps no token, but a
-//! signature that it makes with the [`TicketKey`] of the token. The signature does not lead back to the token, ends
+//! signature that it makes with the [`SessionKey`] of the token. The signature does not lead back to the token, ends
 //! with it, and is valid only for the paths that sites use. This site has only the public half of the key.
 
 use std::io;
@@ -12,7 +12,7 @@ use orana_member::unix_ms;
 use crate::account::{Account, AccountKind, Role, TOKEN_PREFIX};
 use crate::caller::{AccessDenied, Caller, ClientOrigin};
 use crate::control::AccessControl;
-use crate::ticket::{TicketKey, is_signature};
+use crate::session_token::{SessionKey, is_signature};
 
 /// The beginning of each key.
 pub const SITE_KEY_PREFIX: &str = "site.";
@@ -30,7 +30,7 @@ pub fn site_key_of_token(token: &str) -> io::Result<String> {
             "expected a token of the other site, which starts with `{TOKEN_PREFIX}`"
         )));
     };
-    let signature = TicketKey::of_token(token)?.sign(SIGNED_TEXT);
+    let signature = SessionKey::of_token(token)?.sign(SIGNED_TEXT);
     Ok(format!("{SITE_KEY_PREFIX}{name}.{signature}"))
 }
 

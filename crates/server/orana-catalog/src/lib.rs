@@ -34,7 +34,7 @@ pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, Audience, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPlan, ConfigSubscription, ConfigWrite,
     GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan,
-    StoredVersion, Version, check_rights, has_document, history, latest_change, offered_document, recorded_writes,
+    StoredVersion, Version, check_permissions, has_document, history, latest_change, offered_document, recorded_writes,
 };
 pub use error::{CatalogError, DamagedRecord};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};

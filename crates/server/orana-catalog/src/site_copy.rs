@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use orana_access::places::MAX_DIRECTORY_BYTES;
+use orana_access::resources::MAX_DIRECTORY_BYTES;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::setting::InstanceSetting;

@@ -4,8 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use orana_access::{
-    AccessDenied, AccessPatterns, Account, AccountKind, Caller, Credentials, Role, SessionTicket, SetupSecret,
-    TicketKey,
+    AccessDenied, AccessScopes, Account, AccountKind, Caller, Credentials, Role, SessionKey, SessionToken, SetupSecret,
 };
 use orana_api::TextList;
 use orana_api::accounts::{
@@ -52,7 +51,7 @@ fn describe_user(account: &Account) -> User {
     User {
         name: account.name.clone(),
         role: describe_role(account.role),
-        patterns: account.patterns.texts().to_vec(),
+        scopes: account.scopes.texts().to_vec(),
         digest_md5: account.has_digest_md5(),
         by_certificate: account.by_certificate,
     }
@@ -62,16 +61,16 @@ fn describe_token(account: &Account) -> Token {
     Token {
         name: account.name.clone(),
         role: describe_role(account.role),
-        patterns: account.patterns.texts().to_vec(),
+        scopes: account.scopes.texts().to_vec(),
         expires_at: account.expires_at,
         used_at: account.used_at,
     }
 }
 
-fn new_login(user: &Account, ticket: String) -> Login {
+fn new_login(user: &Account, session_token: String) -> Login {
     Login {
         user: describe_user(user),
-        ticket,
+        session_token,
         notice: None,
     }
 }
@@ -88,31 +87,30 @@ fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
 }
 
 /// Absent values stay as they are.
-fn set_rights(account: &mut Account, role: Option<api::Role>, patterns: Option<TextList>) -> OperationResult<()> {
+fn set_permissions(account: &mut Account, role: Option<api::Role>, scopes: Option<TextList>) -> OperationResult<()> {
     if let Some(role) = role {
         account.role = role_of(role);
     }
-    if let Some(TextList(patterns)) = patterns {
-        account.patterns =
-            AccessPatterns::parse(&patterns).map_err(|error| OperationError::field("patterns", error))?;
+    if let Some(TextList(scopes)) = scopes {
+        account.scopes = AccessScopes::parse(&scopes).map_err(|error| OperationError::field("scopes", error))?;
     }
-    if account.role == Role::Admin && !account.patterns.is_empty() {
+    if account.role == Role::Admin && !account.scopes.is_empty() {
         let reason = message!(
-            "administrator-with-patterns",
+            "administrator-with-scopes",
             "an administrator can change its own scopes; use the role `operator`"
         );
-        return Err(OperationError::invalid("patterns", reason));
+        return Err(OperationError::invalid("scopes", reason));
     }
     if account.role == Role::Drainer && account.kind == AccountKind::User {
         let reason = message!("drainer-is-token", "only a token can have the role `drainer`");
         return Err(OperationError::invalid("role", reason));
     }
-    if account.role == Role::Drainer && account.patterns.is_empty() {
+    if account.role == Role::Drainer && account.scopes.is_empty() {
         let reason = message!(
-            "drainer-without-patterns",
+            "drainer-without-scopes",
             "the role `drainer` needs the name of its application as a scope, or `*` for all"
         );
-        return Err(OperationError::invalid("patterns", reason));
+        return Err(OperationError::invalid("scopes", reason));
     }
     Ok(())
 }
@@ -131,7 +129,7 @@ impl Operations {
     /// Creates a user.
     pub async fn add_user(self: &Arc<Self>, caller: &Caller, request: AddUser) -> OperationResult<User> {
         let mut user = new_account(AccountKind::User, &request.name)?;
-        set_rights(&mut user, request.role, request.patterns)?;
+        set_permissions(&mut user, request.role, request.scopes)?;
         user.by_certificate = request.by_certificate.unwrap_or_default();
         if user.by_certificate && request.password.is_empty() && request.digest_md5 != Some(true) {
             user.lock_password().map_err(OperationError::internal)?;
@@ -146,7 +144,7 @@ impl Operations {
     /// Changes a user.
     pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> OperationResult<User> {
         let mut user = self.stored_account(AccountKind::User, &request.name)?;
-        set_rights(&mut user, request.role, request.patterns)?;
+        set_permissions(&mut user, request.role, request.scopes)?;
         user.by_certificate = request.by_certificate.unwrap_or(user.by_certificate);
         if let Some(password) = request.password {
             (user, _) = self.set_password(user, password, request.digest_md5).await?;
@@ -206,7 +204,7 @@ impl Operations {
     /// Creates a token. Only this answer has its text.
     pub async fn add_token(self: &Arc<Self>, caller: &Caller, request: AddToken) -> OperationResult<NewToken> {
         let mut account = new_account(AccountKind::Token, &request.name)?;
-        set_rights(&mut account, request.role, request.patterns)?;
+        set_permissions(&mut account, request.role, request.scopes)?;
         account.expires_at = request.duration.map(|lifetime| unix_ms() + lifetime.millis());
         let token = account.draw_token().map_err(OperationError::internal)?;
         self.store_account(caller, "add token", request.reason, &account, account.save())
@@ -250,7 +248,7 @@ impl Operations {
         let stored = self.stored_account(AccountKind::User, &request.name);
         let mut user = stored.or_else(|_| new_account(AccountKind::User, &request.name))?;
         user.role = Role::Admin;
-        user.patterns = AccessPatterns::default();
+        user.scopes = AccessScopes::default();
         let (user, key) = self.set_password(user, request.password, None).await?;
         self.member.check_writable()?;
         // Of two requests with the same secret, only one can remove the file.
@@ -265,37 +263,40 @@ impl Operations {
 
     /// Describes the caller, and extends its session.
     pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> OperationResult<Session> {
-        let session = self.verify_ticket(caller, request.ticket.as_deref());
+        let session = self.verify_session_token(caller, request.session_token.as_deref());
         let refusal = caller.role().and(self.member.check_writable().err());
         Ok(Session {
             name: caller.account().map(|account| account.name.clone()),
             role: caller.role().map(describe_role),
-            patterns: caller
-                .patterns()
-                .map(|patterns| patterns.texts().to_vec())
+            scopes: caller
+                .scopes()
+                .map(|scopes| scopes.texts().to_vec())
                 .unwrap_or_default(),
             needs_setup: self.access.needs_setup(),
             development_mode: self.access.is_development(),
             read_only: refusal.map(|reason| reason.to_string()),
-            ticket: session.map(|(ticket, account)| ticket.extend(&account, unix_ms())),
+            session_token: session.map(|(session_token, account)| session_token.extend(&account, unix_ms())),
         })
     }
 
     /// Starts a session.
     pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> OperationResult<Login> {
         self.check_accounts_enabled()?;
-        let (known, ticket) = self
+        let (known, session_token) = self
             .access
             .log_in(caller.origin(), &request.name, &request.password)
             .await?;
-        let (user, ticket) = known.account().zip(ticket).ok_or(AccessDenied::WrongCredentials)?;
-        Ok(new_login(user, ticket))
+        let (user, session_token) = known
+            .account()
+            .zip(session_token)
+            .ok_or(AccessDenied::WrongCredentials)?;
+        Ok(new_login(user, session_token))
     }
 
     /// Ends a session on all members.
     pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<EndedSession> {
-        if let Some((ticket, _)) = self.verify_ticket(caller, request.ticket.as_deref()) {
-            let command = caller.command(CommandAction::WriteRecord(ticket.end()));
+        if let Some((session_token, _)) = self.verify_session_token(caller, request.session_token.as_deref()) {
+            let command = caller.command(CommandAction::WriteRecord(session_token.end()));
             self.member.propose(command).await?.result?;
         }
         Ok(EndedSession::default())
@@ -377,7 +378,7 @@ impl Operations {
         user: Account,
         password: String,
         digest_md5: Option<bool>,
-    ) -> OperationResult<(Account, TicketKey)> {
+    ) -> OperationResult<(Account, SessionKey)> {
         if !PASSWORD_BYTES.contains(&password.len()) {
             return Err(OperationError::invalid(
                 "password",
@@ -422,7 +423,7 @@ impl Operations {
         }
     }
 
-    fn verify_ticket(&self, caller: &Caller, ticket: Option<&str>) -> Option<(SessionTicket, Account)> {
-        self.access.verify_ticket(caller.account().and(ticket)?)
+    fn verify_session_token(&self, caller: &Caller, session_token: Option<&str>) -> Option<(SessionToken, Account)> {
+        self.access.verify_session_token(caller.account().and(session_token)?)
     }
 }

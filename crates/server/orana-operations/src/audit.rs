@@ -10,7 +10,7 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::ConfigId;
 use orana_member::unix_ms;
-use orana_state::audit::{AuditEntry, SET_ACCESS_LIST};
+use orana_state::audit::{AuditEntry, SET_ACL};
 use orana_state::{Permission, State, Zxid, path};
 
 use crate::governance::{ChangedLines, describe_config_id};
@@ -120,7 +120,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
 
 /// The name of a node in a protected directory can be the address of an instance.
 fn names_hidden_node(state: &State, entry: &AuditEntry) -> bool {
-    if entry.note.action != SET_ACCESS_LIST {
+    if entry.note.action != SET_ACL {
         return false;
     }
     let directory = state.node(path::parent(&entry.note.subject));
@@ -130,10 +130,10 @@ fn names_hidden_node(state: &State, entry: &AuditEntry) -> bool {
 /// An account with patterns sees its own entries, and those about configurations that it may read. A guest sees none.
 pub(crate) fn is_visible(state: &State, entry: &AuditEntry, caller: &Caller) -> bool {
     let sees = |path: &Arc<str>| ConfigId::of_path(path).is_some_and(|id| id.is_visible(&[], caller));
-    if caller.is_guest() || (names_hidden_node(state, entry) && !caller.overrides_access_lists()) {
+    if caller.is_guest() || (names_hidden_node(state, entry) && !caller.overrides_acls()) {
         return false;
     }
-    caller.patterns().is_none()
+    caller.scopes().is_none()
         || entry.user == caller.name()
         || (!entry.texts.is_empty() && entry.texts.iter().all(sees))
 }

@@ -32,7 +32,7 @@ pub struct User {
     /// Its role.
     pub role: Role,
     /// The scopes in which the role applies; empty for all.
-    pub patterns: Vec<String>,
+    pub scopes: Vec<String>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: bool,
     /// Whether a client certificate with this common name logs in as this user.
@@ -49,7 +49,7 @@ pub struct Token {
     /// Its role.
     pub role: Role,
     /// The scopes in which the role applies; empty for all.
-    pub patterns: Vec<String>,
+    pub scopes: Vec<String>,
     /// When it expires, in milliseconds since the Unix epoch.
     pub expires_at: Option<i64>,
     /// Its last use, to within an hour, in milliseconds since the Unix epoch.
@@ -86,7 +86,7 @@ pub struct AddUser {
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
-    pub patterns: Option<TextList>,
+    pub scopes: Option<TextList>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: Option<bool>,
     /// Whether a client certificate with this common name logs in as this user.
@@ -109,7 +109,7 @@ pub struct ChangeUser {
     /// Its role.
     pub role: Option<Role>,
     /// The scopes in which the role applies; empty for all.
-    pub patterns: Option<TextList>,
+    pub scopes: Option<TextList>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5. A change needs `password`.
     pub digest_md5: Option<bool>,
     /// Whether a client certificate with this common name logs in as this user.
@@ -159,7 +159,7 @@ pub struct AddToken {
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
-    pub patterns: Option<TextList>,
+    pub scopes: Option<TextList>,
     /// Its lifetime; endless if absent.
     #[serde(rename = "for")]
     pub duration: Option<TimeSpan>,
@@ -226,7 +226,7 @@ pub struct Login {
     #[serde(flatten)]
     pub user: User,
     /// The value for the cookie or for `Authorization: Bearer`.
-    pub ticket: String,
+    pub session_token: String,
     /// After the setup: what needs a user or a token from now on.
     pub notice: Option<String>,
 }
@@ -249,7 +249,7 @@ endpoint!(ChangePassword => Login, PUT "/v1/session/password", Json);
 #[serde(deny_unknown_fields)]
 pub struct GetSession {
     /// The session token; if absent, the one in `Authorization` or in the cookie.
-    pub ticket: Option<String>,
+    pub session_token: Option<String>,
 }
 endpoint!(GetSession => Session, GET "/v1/session", Query);
 
@@ -262,7 +262,7 @@ pub struct Session {
     /// `null` if the client may do nothing but log in.
     pub role: Option<Role>,
     /// The scopes in which the role applies; empty for all.
-    pub patterns: Vec<String>,
+    pub scopes: Vec<String>,
     /// Whether the first administrator has yet to be created.
     pub needs_setup: bool,
     /// Whether the server runs in development mode, without accounts or authentication.
@@ -271,7 +271,7 @@ pub struct Session {
     /// Why this member rejects writes.
     pub read_only: Option<String>,
     /// The extended session token.
-    pub ticket: Option<String>,
+    pub session_token: Option<String>,
 }
 
 /// Logs out.
@@ -280,7 +280,7 @@ pub struct Session {
 #[serde(deny_unknown_fields)]
 pub struct LogOut {
     /// The session token; if absent, the one in `Authorization` or in the cookie.
-    pub ticket: Option<String>,
+    pub session_token: Option<String>,
 }
 endpoint!(LogOut => EndedSession, DELETE "/v1/session", Query);
 
@@ -289,7 +289,7 @@ endpoint!(LogOut => EndedSession, DELETE "/v1/session", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct EndedSession {
     /// Always empty.
-    pub ticket: String,
+    pub session_token: String,
 }
 
 /// The name of the cookie with the session token. With the prefix `__Host-`, a browser accepts it only from this host

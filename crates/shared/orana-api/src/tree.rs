@@ -66,7 +66,7 @@ pub struct Node {
     /// Its metadata.
     pub stat: NodeStat,
     /// Its ACL.
-    pub acl: Vec<AccessEntry>,
+    pub acl: Vec<NodeAclEntry>,
     /// The client whose lease owns the node, if it is known.
     pub owner: Option<Client>,
     /// The clients of all members that watch the node.
@@ -93,7 +93,7 @@ pub enum NodeEncoding {
     /// Two hexadecimal digits for each byte.
     Hex,
     /// The caller may not see the data. Binary data cannot be masked, so they need the role `operator`.
-    Withheld,
+    Redacted,
 }
 display_as_name!(NodeEncoding);
 
@@ -128,7 +128,7 @@ pub struct NodeStat {
 /// An entry of an ACL.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct AccessEntry {
+pub struct NodeAclEntry {
     /// Such as `world` or `digest`.
     pub scheme: String,
     /// The identity. That of a digest is only the name, without the hash.

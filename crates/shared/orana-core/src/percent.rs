@@ -45,9 +45,9 @@ pub fn decode(text: &str) -> Result<Cow<'_, str>, DecodeError> {
     let mut decoded = vec![0; text.len()];
     let (mut places, mut bytes) = (decoded.iter_mut(), text.bytes().enumerate());
     while let Some((at, byte)) = bytes.next()
-        && let Some(place) = places.next()
+        && let Some(position) = places.next()
     {
-        *place = match byte {
+        *position = match byte {
             b'+' => b' ',
             b'%' => {
                 let mut digit = || bytes.next().and_then(|(_, digit)| char::from(digit).to_digit(16));

@@ -128,8 +128,8 @@ impl ServiceUrl {
         let text = parse::decode_node_name(name)?;
         let parts = parse::parse_parts(&text)?;
         let written = |key: &str| {
-            let place = parts.parameters.binary_search_by_key(&key, |(key, _)| key).ok()?;
-            parts.parameters.get(place).map(|(_, value)| &**value)
+            let position = parts.parameters.binary_search_by_key(&key, |(key, _)| key).ok()?;
+            parts.parameters.get(position).map(|(_, value)| &**value)
         };
         let parameter = |key: &str, default_key: &str| written(key).or_else(|| written(default_key));
         let interface = parameter("interface", "default.interface").and_then(non_empty);

@@ -67,7 +67,7 @@ pub(crate) fn rejected_after_handshake(reason: impl fmt::Display) -> RpcError {
 
 fn handshake_error(error: io::Error) -> RpcError {
     let advice = match HandshakeFailure::of(&error) {
-        HandshakeFailure::UnknownAuthority => "; no CA that this consumer trusts has signed the certificate",
+        HandshakeFailure::UnknownCa => "; no CA that this consumer trusts has signed the certificate",
         HandshakeFailure::WrongName => "; set the server name to a name in the certificate of the provider",
         HandshakeFailure::Rejected => REJECTION_ADVICE,
         HandshakeFailure::NoTls => "; the provider may not use TLS",

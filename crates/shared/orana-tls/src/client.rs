@@ -13,13 +13,13 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::TlsError;
-use crate::identity::{crypto_provider, read_authorities, read_certificates, read_key};
+use crate::identity::{crypto_provider, read_ca_certificates, read_certificates, read_key};
 
 /// Names another file with the CAs of the system, as for OpenSSL.
-const AUTHORITIES_VARIABLE: &str = "SSL_CERT_FILE";
+const CA_CERTIFICATES_VARIABLE: &str = "SSL_CERT_FILE";
 
 /// Where Linux distributions keep the CAs that they trust.
-const SYSTEM_AUTHORITY_FILES: [&str; 4] = [
+const SYSTEM_CA_FILES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/ssl/ca-bundle.pem",
@@ -30,7 +30,7 @@ const SYSTEM_AUTHORITY_FILES: [&str; 4] = [
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsClientFiles {
     /// The CAs of the servers; `None` for those of the system.
-    pub authority: Option<PathBuf>,
+    pub ca: Option<PathBuf>,
     /// The certificate of the client, if servers require one.
     pub certificate: Option<PathBuf>,
     /// Its private key; `None` if it is in the file of the certificate.
@@ -50,11 +50,11 @@ impl TlsClient {
     /// # Errors
     /// [`TlsError`] names the file that is missing or invalid.
     pub fn load(files: &TlsClientFiles) -> Result<TlsClient, TlsError> {
-        let authorities = match &files.authority {
-            Some(file) => read_authorities(file)?,
-            None => read_system_authorities()?,
+        let ca_certificates = match &files.ca {
+            Some(file) => read_ca_certificates(file)?,
+            None => read_system_ca_certificates()?,
         };
-        let builder = trusting(authorities)?;
+        let builder = trusting(ca_certificates)?;
         let config = match (&files.certificate, &files.key) {
             (Some(certificate), key) => {
                 let key = read_key(key.as_ref().unwrap_or(certificate))?;
@@ -74,24 +74,24 @@ impl TlsClient {
     ///
     /// # Errors
     /// [`TlsError::Client`] if the text has no certificate, or an invalid one.
-    pub fn with_authorities(pem: &str) -> Result<TlsClient, TlsError> {
-        let mut authorities = RootCertStore::empty();
+    pub fn with_ca_certificates(pem: &str) -> Result<TlsClient, TlsError> {
+        let mut ca_certificates = RootCertStore::empty();
         for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
             let certificate = certificate.map_err(|error| TlsError::Client(format!("invalid PEM: {error}")))?;
-            let added = authorities.add(certificate);
+            let added = ca_certificates.add(certificate);
             added.map_err(|error| TlsError::Client(format!("invalid certificate: {error}")))?;
         }
-        if authorities.is_empty() {
+        if ca_certificates.is_empty() {
             return Err(TlsError::Client("expected a certificate in PEM format".to_owned()));
         }
-        Ok(TlsClient(Arc::new(trusting(authorities)?.with_no_client_auth())))
+        Ok(TlsClient(Arc::new(trusting(ca_certificates)?.with_no_client_auth())))
     }
 
     /// A client that trusts no server, for a library that needs a configuration even for plain text.
     ///
     /// # Errors
     /// [`TlsError::Client`] if the cryptography supports no version of TLS.
-    pub fn without_authorities() -> Result<TlsClient, TlsError> {
+    pub fn without_ca_certificates() -> Result<TlsClient, TlsError> {
         let config = trusting(RootCertStore::empty())?.with_no_client_auth();
         Ok(TlsClient(Arc::new(config)))
     }
@@ -118,11 +118,11 @@ impl TlsClient {
     }
 }
 
-fn trusting(authorities: RootCertStore) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
+fn trusting(ca_certificates: RootCertStore) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
     let builder = ClientConfig::builder_with_provider(crypto_provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| TlsError::Client(error.to_string()))?;
-    Ok(builder.with_root_certificates(authorities))
+    Ok(builder.with_root_certificates(ca_certificates))
 }
 
 fn server_name(host: &str) -> io::Result<ServerName<'static>> {
@@ -130,27 +130,24 @@ fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     name.map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, format!("`{host}` is not a host name")))
 }
 
-fn read_system_authorities() -> Result<RootCertStore, TlsError> {
-    let file = match env::var_os(AUTHORITIES_VARIABLE) {
+fn read_system_ca_certificates() -> Result<RootCertStore, TlsError> {
+    let file = match env::var_os(CA_CERTIFICATES_VARIABLE) {
         Some(file) => Some(PathBuf::from(file)),
-        None => SYSTEM_AUTHORITY_FILES
-            .iter()
-            .map(PathBuf::from)
-            .find(|file| file.exists()),
+        None => SYSTEM_CA_FILES.iter().map(PathBuf::from).find(|file| file.exists()),
     };
     let Some(file) = file else {
         let message = "this system has no file of trusted CAs; specify the CA of the server";
         return Err(TlsError::Client(message.to_owned()));
     };
-    read_known_authorities(&file)
+    read_known_ca_certificates(&file)
 }
 
 /// Ignores CAs that are written in an unusual way, because a system has more than a hundred.
-fn read_known_authorities(file: &Path) -> Result<RootCertStore, TlsError> {
-    let mut authorities = RootCertStore::empty();
-    authorities.add_parsable_certificates(read_certificates(file)?);
-    match authorities.is_empty() {
+fn read_known_ca_certificates(file: &Path) -> Result<RootCertStore, TlsError> {
+    let mut ca_certificates = RootCertStore::empty();
+    ca_certificates.add_parsable_certificates(read_certificates(file)?);
+    match ca_certificates.is_empty() {
         true => Err(TlsError::invalid(file, "no valid certificate")),
-        false => Ok(authorities),
+        false => Ok(ca_certificates),
     }
 }

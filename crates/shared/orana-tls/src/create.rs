@@ -15,7 +15,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::ServerName;
 
 use crate::TlsError;
-use crate::identity::{read_authorities, read_key};
+use crate::identity::{read_ca_certificates, read_key};
 
 /// Names in the certificate of each member, so that clients on the same host can use them.
 const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
@@ -39,7 +39,7 @@ pub struct CertificateRequest {
 #[derive(Debug)]
 pub struct CreatedCertificates {
     /// The CA with its private key. Members do not need it.
-    pub authority: PathBuf,
+    pub ca: PathBuf,
     /// One directory for each member.
     pub members: Vec<PathBuf>,
     /// One directory for each client.
@@ -65,16 +65,13 @@ pub fn create_certificates(directory: &Path, request: &CertificateRequest) -> Re
     {
         return Err(TlsError::Exists(existing));
     }
-    let authority_directory = directory.join("authority");
-    let (certificate_file, key_file) = (
-        authority_directory.join("ca.pem"),
-        authority_directory.join("ca-key.pem"),
-    );
+    let ca_directory = directory.join("authority");
+    let (certificate_file, key_file) = (ca_directory.join("ca.pem"), ca_directory.join("ca-key.pem"));
     if !key_file.exists() {
-        create_authority(&authority_directory, &certificate_file, &key_file)?;
+        create_ca(&ca_directory, &certificate_file, &key_file)?;
     }
-    let issuer = read_authority(&certificate_file, &key_file)?;
-    let authority = fs::read_to_string(&certificate_file).map_err(TlsError::file("read", &certificate_file))?;
+    let issuer = read_ca(&certificate_file, &key_file)?;
+    let ca = fs::read_to_string(&certificate_file).map_err(TlsError::file("read", &certificate_file))?;
 
     let create = |directory: PathBuf,
                   name: &str,
@@ -92,7 +89,7 @@ pub fn create_certificates(directory: &Path, request: &CertificateRequest) -> Re
         let key = KeyPair::generate().map_err(invalid)?;
         let certificate = parameters.signed_by(&key, &issuer).map_err(invalid)?;
         create_directory(&directory)?;
-        write_new(&directory.join("ca.pem"), &authority, 0o644)?;
+        write_new(&directory.join("ca.pem"), &ca, 0o644)?;
         write_new(
             &directory.join("certificate.pem"),
             &pem("CERTIFICATE", certificate.der()),
@@ -128,7 +125,7 @@ pub fn create_certificates(directory: &Path, request: &CertificateRequest) -> Re
     Ok(CreatedCertificates {
         members,
         clients: clients.collect::<Result<_, _>>()?,
-        authority: authority_directory,
+        ca: ca_directory,
     })
 }
 
@@ -152,27 +149,27 @@ fn check_names(request: &CertificateRequest) -> Result<(), TlsError> {
     }
 }
 
-fn create_authority(directory: &Path, certificate_file: &Path, key_file: &Path) -> Result<(), TlsError> {
-    let created = KeyPair::generate().and_then(authority_with_key);
-    let authority = created.map_err(|error| TlsError::Create {
+fn create_ca(directory: &Path, certificate_file: &Path, key_file: &Path) -> Result<(), TlsError> {
+    let created = KeyPair::generate().and_then(ca_with_key);
+    let ca = created.map_err(|error| TlsError::Create {
         name: "the CA".to_owned(),
         reason: error.to_string(),
     })?;
     create_directory(directory)?;
-    write_new(certificate_file, &pem("CERTIFICATE", authority.der()), 0o644)?;
-    write_new(key_file, &pem("PRIVATE KEY", &authority.key().serialize_der()), 0o600)
+    write_new(certificate_file, &pem("CERTIFICATE", ca.der()), 0o644)?;
+    write_new(key_file, &pem("PRIVATE KEY", &ca.key().serialize_der()), 0o600)
 }
 
 /// Reads the key of a CA, and checks that the certificate is one that was created for it.
-fn read_authority(certificate_file: &Path, key_file: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, TlsError> {
+fn read_ca(certificate_file: &Path, key_file: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, TlsError> {
     let key = KeyPair::try_from(&read_key(key_file)?);
-    let authority = key.and_then(authority_with_key);
-    let authority = authority.map_err(|error| TlsError::invalid(key_file, error))?;
+    let ca = key.and_then(ca_with_key);
+    let ca = ca.map_err(|error| TlsError::invalid(key_file, error))?;
     let mut expected = RootCertStore::empty();
-    let added = expected.add(authority.der().clone());
+    let added = expected.add(ca.der().clone());
     added.map_err(|error| TlsError::invalid(key_file, error))?;
-    match read_authorities(certificate_file)?.roots == expected.roots {
-        true => Ok(authority),
+    match read_ca_certificates(certificate_file)?.roots == expected.roots {
+        true => Ok(ca),
         false => {
             let found = format!("a CA that was not created for `{}`", key_file.display());
             Err(TlsError::invalid(certificate_file, found))
@@ -181,7 +178,7 @@ fn read_authority(certificate_file: &Path, key_file: &Path) -> Result<CertifiedI
 }
 
 /// All CAs have the same name and differ in their keys.
-fn authority_with_key(key: KeyPair) -> Result<CertifiedIssuer<'static, KeyPair>, rcgen::Error> {
+fn ca_with_key(key: KeyPair) -> Result<CertifiedIssuer<'static, KeyPair>, rcgen::Error> {
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name = common_name("Orana authority");
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -14,30 +14,27 @@ pub struct CertificateExpiry {
     /// The certificate of this member, or an intermediate one that expires before it.
     pub member: Option<i64>,
     /// The CA of the members. Of several in its file, the one that lasts longest.
-    pub authority: Option<i64>,
+    pub ca: Option<i64>,
     /// The same for the CA of clients.
-    pub client_authority: Option<i64>,
+    pub client_ca: Option<i64>,
 }
 
 impl CertificateExpiry {
     pub(crate) fn of(
         chain: &[CertificateDer<'_>],
-        authorities: &[CertificateDer<'_>],
-        client_authorities: &[CertificateDer<'_>],
+        ca_certificates: &[CertificateDer<'_>],
+        client_ca_certificates: &[CertificateDer<'_>],
     ) -> CertificateExpiry {
         CertificateExpiry {
             member: chain.iter().filter_map(not_after).min(),
-            authority: authorities.iter().filter_map(not_after).max(),
-            client_authority: client_authorities.iter().filter_map(not_after).max(),
+            ca: ca_certificates.iter().filter_map(not_after).max(),
+            client_ca: client_ca_certificates.iter().filter_map(not_after).max(),
         }
     }
 
     /// The first of these times.
     pub fn earliest(&self) -> Option<i64> {
-        [self.member, self.authority, self.client_authority]
-            .into_iter()
-            .flatten()
-            .min()
+        [self.member, self.ca, self.client_ca].into_iter().flatten().min()
     }
 }
 

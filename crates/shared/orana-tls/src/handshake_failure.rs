@@ -9,7 +9,7 @@ use rustls::{CertificateError, Error};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HandshakeFailure {
     /// No trusted CA has signed the certificate of the server.
-    UnknownAuthority,
+    UnknownCa,
     /// The certificate of the server lacks the expected name.
     WrongName,
     /// The server has sent an alert.
@@ -32,7 +32,7 @@ impl HandshakeFailure {
         match error {
             // Two CAs with the same name differ in their signatures only.
             Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-                HandshakeFailure::UnknownAuthority
+                HandshakeFailure::UnknownCa
             }
             Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },

@@ -26,8 +26,8 @@ use crate::member_error::explain;
 /// Interval between two checks for changed files.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
-const AUTHORITY_FILE: &str = "ca.pem";
-const CLIENT_AUTHORITY_FILE: &str = "client-ca.pem";
+const CA_FILE: &str = "ca.pem";
+const CLIENT_CA_FILE: &str = "client-ca.pem";
 const CERTIFICATE_FILE: &str = "certificate.pem";
 const KEY_FILE: &str = "key.pem";
 
@@ -43,9 +43,9 @@ pub struct TlsIdentity {
 #[derive(Debug)]
 struct IdentityFiles {
     /// The CA of the members.
-    authority: PathBuf,
+    ca: PathBuf,
     /// Without this file, clients have the CA of the members.
-    client_authority: PathBuf,
+    client_ca: PathBuf,
     certificate: PathBuf,
     key: PathBuf,
 }
@@ -81,27 +81,23 @@ impl TlsIdentity {
     /// [`TlsError`] names the file that is missing or invalid.
     pub fn load(directory: &Path) -> Result<TlsIdentity, TlsError> {
         TlsIdentity::read(IdentityFiles {
-            authority: directory.join(AUTHORITY_FILE),
-            client_authority: directory.join(CLIENT_AUTHORITY_FILE),
+            ca: directory.join(CA_FILE),
+            client_ca: directory.join(CLIENT_CA_FILE),
             certificate: directory.join(CERTIFICATE_FILE),
             key: directory.join(KEY_FILE),
         })
     }
 
-    /// Reads the files of a server that is no member. Without `client_authority`, it trusts only its own
+    /// Reads the files of a server that is no member. Without `client_ca`, it trusts only its own
     /// certificates.
     ///
     /// # Errors
     /// [`TlsError`] names the file that is missing or invalid.
-    pub fn load_files(
-        certificate: &Path,
-        key: &Path,
-        client_authority: Option<&Path>,
-    ) -> Result<TlsIdentity, TlsError> {
-        let authority = client_authority.unwrap_or(certificate);
+    pub fn load_files(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<TlsIdentity, TlsError> {
+        let ca = client_ca.unwrap_or(certificate);
         TlsIdentity::read(IdentityFiles {
-            authority: authority.to_owned(),
-            client_authority: authority.to_owned(),
+            ca: ca.to_owned(),
+            client_ca: ca.to_owned(),
             certificate: certificate.to_owned(),
             key: key.to_owned(),
         })
@@ -209,12 +205,7 @@ impl fmt::Debug for TlsIdentity {
 /// When the files were changed; `None` for a missing one.
 fn modified(files: &IdentityFiles) -> Vec<Option<SystemTime>> {
     let modified = |file: &PathBuf| std::fs::metadata(file).and_then(|metadata| metadata.modified());
-    let files = [
-        &files.authority,
-        &files.client_authority,
-        &files.certificate,
-        &files.key,
-    ];
+    let files = [&files.ca, &files.client_ca, &files.certificate, &files.key];
     files.map(|file| modified(file).ok()).into()
 }
 
@@ -222,22 +213,22 @@ impl LoadedCertificates {
     fn read(files: &IdentityFiles) -> Result<LoadedCertificates, TlsError> {
         // Before the files, so that a later change is noticed.
         let modified = modified(files);
-        let authority_file = files.authority.clone();
+        let ca_file = files.ca.clone();
         let certificate_file = files.certificate.clone();
-        let client_authority_file = Some(files.client_authority.clone()).filter(|file| file.exists());
-        let client_authority_file = client_authority_file.unwrap_or_else(|| authority_file.clone());
+        let client_ca_file = Some(files.client_ca.clone()).filter(|file| file.exists());
+        let client_ca_file = client_ca_file.unwrap_or_else(|| ca_file.clone());
 
-        let authorities = Arc::new(read_authorities(&authority_file)?);
-        let client_authorities = Arc::new(read_authorities(&client_authority_file)?);
+        let ca_certificates = Arc::new(read_ca_certificates(&ca_file)?);
+        let client_ca_certificates = Arc::new(read_ca_certificates(&client_ca_file)?);
         let certificates = read_certificates(&certificate_file)?;
         let key = read_key(&files.key)?;
         let expiry = CertificateExpiry::of(
             &certificates,
-            &read_certificates(&authority_file)?,
-            &read_certificates(&client_authority_file)?,
+            &read_certificates(&ca_file)?,
+            &read_certificates(&client_ca_file)?,
         );
         let provider = crypto_provider();
-        let of_authority = |error| TlsError::invalid(&authority_file, error);
+        let of_ca = |error| TlsError::invalid(&ca_file, error);
         let of_certificate = |error| TlsError::invalid(&certificate_file, error);
 
         let server = |verifier: Option<Arc<dyn ClientCertVerifier>>| {
@@ -250,29 +241,30 @@ impl LoadedCertificates {
             let config = builder.with_single_cert(certificates.clone(), key.clone_key());
             config.map(Arc::new).map_err(of_certificate)
         };
-        let client_verifier = |authorities: &Arc<RootCertStore>, file: &Path| {
-            let verifier = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider.clone()).build();
+        let client_verifier = |ca_certificates: &Arc<RootCertStore>, file: &Path| {
+            let verifier =
+                WebPkiClientVerifier::builder_with_provider(ca_certificates.clone(), provider.clone()).build();
             verifier.map_err(|error| TlsError::invalid(file, error))
         };
         let member_verifier = IncomingMemberVerifier {
-            inner: client_verifier(&authorities, &authority_file)?,
-            authorities: authorities.clone(),
+            inner: client_verifier(&ca_certificates, &ca_file)?,
+            ca_certificates: ca_certificates.clone(),
             provider: provider.clone(),
         };
-        let verifier = WebPkiServerVerifier::builder_with_provider(authorities, provider.clone()).build();
+        let verifier = WebPkiServerVerifier::builder_with_provider(ca_certificates, provider.clone()).build();
         let verifier = MemberVerifier {
-            inner: verifier.map_err(|error| TlsError::invalid(&authority_file, error))?,
+            inner: verifier.map_err(|error| TlsError::invalid(&ca_file, error))?,
             provider: provider.clone(),
         };
         let client = ClientConfig::builder_with_provider(provider.clone());
-        let client = client.with_safe_default_protocol_versions().map_err(of_authority)?;
+        let client = client.with_safe_default_protocol_versions().map_err(of_ca)?;
         let client = client.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
         let client = client.with_client_auth_cert(certificates.clone(), key.clone_key());
         Ok(LoadedCertificates {
             modified,
             member_port: server(Some(Arc::new(member_verifier)))?,
             client_port: server(None)?,
-            authenticated_client_port: server(Some(client_verifier(&client_authorities, &client_authority_file)?))?,
+            authenticated_client_port: server(Some(client_verifier(&client_ca_certificates, &client_ca_file)?))?,
             member_client: Arc::new(client.map_err(of_certificate)?),
             certificates,
             expiry,
@@ -289,14 +281,14 @@ pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-pub(crate) fn read_authorities(path: &Path) -> Result<RootCertStore, TlsError> {
-    let mut authorities = RootCertStore::empty();
-    for authority in read_certificates(path)? {
-        authorities
-            .add(authority)
+pub(crate) fn read_ca_certificates(path: &Path) -> Result<RootCertStore, TlsError> {
+    let mut ca_certificates = RootCertStore::empty();
+    for ca in read_certificates(path)? {
+        ca_certificates
+            .add(ca)
             .map_err(|error| TlsError::invalid(path, error))?;
     }
-    Ok(authorities)
+    Ok(ca_certificates)
 }
 
 pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -316,7 +308,7 @@ pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> 
 #[derive(Debug)]
 struct IncomingMemberVerifier {
     inner: Arc<dyn ClientCertVerifier>,
-    authorities: Arc<RootCertStore>,
+    ca_certificates: Arc<RootCertStore>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -334,7 +326,7 @@ impl ClientCertVerifier for IncomingMemberVerifier {
         let verified = self.inner.verify_client_cert(certificate, intermediates, now)?;
         let algorithms = self.provider.signature_verification_algorithms.all;
         let certificate = ParsedCertificate::try_from(certificate)?;
-        verify_server_cert_signed_by_trust_anchor(&certificate, &self.authorities, intermediates, now, algorithms)?;
+        verify_server_cert_signed_by_trust_anchor(&certificate, &self.ca_certificates, intermediates, now, algorithms)?;
         Ok(verified)
     }
 

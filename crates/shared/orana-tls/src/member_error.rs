@@ -16,7 +16,7 @@ pub(crate) fn explain(error: io::Error) -> io::Error {
 }
 
 fn hint(error: &Error) -> Option<&'static str> {
-    const OTHER_AUTHORITY: &str = "the members have certificates of different CAs; copy the files that one \
+    const OTHER_CA: &str = "the members have certificates of different CAs; copy the files that one \
                                    `orana certificate create` has created";
     match error {
         Error::InvalidMessage(_) => Some("the other member does not use TLS; start it with `--certificates`"),
@@ -26,15 +26,13 @@ fn hint(error: &Error) -> Option<&'static str> {
         Error::InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
             Some("the certificate of the other member is not valid yet; compare the clocks of the hosts")
         }
-        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            Some(OTHER_AUTHORITY)
-        }
+        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => Some(OTHER_CA),
         Error::AlertReceived(AlertDescription::CertificateExpired) => {
             Some("the certificate of this member has expired, or the clock of the other host is wrong")
         }
         Error::AlertReceived(
             AlertDescription::DecryptError | AlertDescription::UnknownCA | AlertDescription::BadCertificate,
-        ) => Some(OTHER_AUTHORITY),
+        ) => Some(OTHER_CA),
         _ => None,
     }
 }

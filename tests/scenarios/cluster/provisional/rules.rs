@@ -97,16 +97,16 @@ fn drains_and_settings_hold_and_all_other_writes_are_refused() {
 }
 
 #[tier(basic)]
-fn logins_rights_and_limits_hold() {
-    run_scenario("provisional-rights", 0, |scenario| {
+fn logins_permissions_and_limits_hold() {
+    run_scenario("provisional-permissions", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[("anonymous", "none"), ("max-state-bytes", "1MiB")])?;
         let survivor = cluster.ports[0];
         let anonymous = AdminClient::new(survivor.http);
         let data = cluster.members.server(0).data();
         let root = eventually(MAX_WAIT, || anonymous.set_up(&data))?;
-        let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "patterns": ["shop"]});
+        let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "scopes": ["shop"]});
         root.expect(201, "POST /v1/users", user)?;
-        let token = json!({"name": "shop", "role": "client", "patterns": ["shop", "read:*"]});
+        let token = json!({"name": "shop", "role": "client", "scopes": ["shop", "read:*"]});
         let shop = root.with_bearer(&root.expect(201, "POST /v1/tokens", token)?["token"]);
         stop(&mut cluster, &[1, 2])?;
         wait_for_outage(&mut cluster, 0)?;
@@ -127,8 +127,8 @@ fn logins_rights_and_limits_hold() {
         let (status, login) = http::request(survivor.nacos, "POST", "/nacos/v1/auth/login", FORM, &form)?;
         ensure!(status == 200, "{login}");
         let login: Value = serde_json::from_str(&login)?;
-        let ticket = login["accessToken"].as_str().context("a token")?;
-        let nacos = AdminClient::new(survivor.nacos).with(&format!("accessToken: {ticket}"));
+        let session_token = login["accessToken"].as_str().context("a token")?;
+        let nacos = AdminClient::new(survivor.nacos).with(&format!("accessToken: {session_token}"));
         let register = |service| format!("POST /nacos/v1/ns/instance?serviceName={service}&ip={HOST}&port=2");
         nacos.expect(200, &register("shop"), "")?;
         nacos.expect(403, &register("cart"), "")?;

@@ -270,8 +270,8 @@ fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
         let port = cluster.ports[0].http;
         let root = AdminClient::new(port).set_up(&cluster.members.server(0).data())?;
         root.expect(201, "POST /v1/namespaces", json!({"id": "dev"}))?;
-        let patterns = ["namespace:dev", "read:namespace:public"];
-        let user = json!({"name": "bob", "password": PASSWORD, "role": "operator", "patterns": patterns});
+        let scopes = ["namespace:dev", "read:namespace:public"];
+        let user = json!({"name": "bob", "password": PASSWORD, "role": "operator", "scopes": scopes});
         root.expect(201, "POST /v1/users", user)?;
         let mut browser = Browser::new(port);
         browser.submit("/login", "log_in", &[("name", "bob"), ("password", PASSWORD)])?;

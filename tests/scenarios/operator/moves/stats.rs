@@ -183,7 +183,7 @@ fn an_import_that_follows_keeps_them_too() {
 
 #[tier(basic)]
 fn only_an_administrator_imports_a_tree_and_a_closed_port_takes_the_same_account() {
-    run_scenario("import-stats-rights", 0, |scenario| {
+    run_scenario("import-stats-permissions", 0, |scenario| {
         let old = start_source(scenario)?;
         let mut source = TreeSession::open(&old)?;
         for path in ["/brokers", "/controller_epoch"] {

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 /// The plan of the latest run.
 pub(super) const PLAN_FILE: &str = "init.toml";
 /// The certificate of the CA, for clients.
-pub(super) const AUTHORITY_FILE: &str = "ca.pem";
+pub(super) const CA_FILE: &str = "ca.pem";
 /// The entries beside the directories of the hosts.
-const RESERVED_NAMES: [&str; 4] = [PLAN_FILE, AUTHORITY_FILE, "authority", "clients"];
+const RESERVED_NAMES: [&str; 4] = [PLAN_FILE, CA_FILE, "authority", "clients"];
 
 /// The options of `orana init`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

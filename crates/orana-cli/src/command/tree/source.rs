@@ -51,7 +51,7 @@ fn bytes_of(node: &Node) -> Result<Vec<u8>, CommandError> {
             let bytes: Option<Vec<u8>> = (0..node.data.len()).step_by(2).map(byte).collect();
             bytes.ok_or_else(|| CommandError::new(FailureKind::Failed, "the server has sent invalid data"))
         }
-        NodeEncoding::Withheld => {
+        NodeEncoding::Redacted => {
             let message = format!("this account may not see the data of `{}`", node.path);
             Err(CommandError::new(FailureKind::Forbidden, message))
         }

@@ -32,7 +32,7 @@ pub(crate) const TLS_PARAMETERS: [UrlParameter; 4] = [
 pub(super) fn parse_tls(parameters: &ParameterReader<'_>) -> Result<Option<TlsClientFiles>, RegistryError> {
     let file = |name| parameters.get(name).map(PathBuf::from);
     let files = TlsClientFiles {
-        authority: file("ssl-ca"),
+        ca: file("ssl-ca"),
         certificate: file("ssl-certificate"),
         key: file("ssl-key"),
     };

@@ -6,7 +6,7 @@ use orana_tls::TlsClientFiles;
 
 const ENABLE_TLS: &str = "if the port requires TLS, add `ssl-enabled=true`";
 const DISABLE_TLS: &str = "the port does not respond with TLS: enable TLS on the server, or remove `ssl-enabled=true`";
-const NAME_AUTHORITY: &str = "set `ssl-ca` to the CA that has signed the certificate of the server";
+const NAME_CA: &str = "set `ssl-ca` to the CA that has signed the certificate of the server";
 const NAME_HOST: &str = "use a host name that the certificate of the server contains";
 const NAME_CERTIFICATE: &str =
     "if the server requires a client certificate, set `ssl-certificate` and `ssl-key` to one that it trusts";
@@ -18,8 +18,8 @@ const AFTER_RESET: &str = "if the port has no TLS, remove `ssl-enabled=true`; if
 const ADVICE_WITH_TLS: [(&str, &str); 10] = [
     ("corrupt message", DISABLE_TLS),
     ("handshake eof", DISABLE_TLS),
-    ("peer certificate: UnknownIssuer", NAME_AUTHORITY),
-    ("peer certificate: BadSignature", NAME_AUTHORITY),
+    ("peer certificate: UnknownIssuer", NAME_CA),
+    ("peer certificate: BadSignature", NAME_CA),
     ("not valid for name", NAME_HOST),
     ("alert: CertificateRequired", NAME_CERTIFICATE),
     ("alert: BadCertificate", NAME_CERTIFICATE),
@@ -78,11 +78,7 @@ mod tests {
             ("invalid HTTP version parsed", Some(&files), None),
             ("Connection reset by peer", Some(&files), Some(AFTER_RESET)),
             ("tls handshake eof", Some(&files), Some(DISABLE_TLS)),
-            (
-                "invalid peer certificate: UnknownIssuer",
-                Some(&files),
-                Some(NAME_AUTHORITY),
-            ),
+            ("invalid peer certificate: UnknownIssuer", Some(&files), Some(NAME_CA)),
             (
                 "received fatal alert: BadCertificate",
                 Some(&files),

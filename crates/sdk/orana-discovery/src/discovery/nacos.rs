@@ -109,7 +109,7 @@ impl NacosDiscovery {
         let record = to_nacos(instance.clone(), self.format);
         let application = &instance.application;
         let change = async |client: NacosGrpcClient| {
-            let request = InstanceRequest::new(self.settings.service_place(application), operation, record);
+            let request = InstanceRequest::new(self.settings.service_location(application), operation, record);
             let changed = client.call(&request).await;
             let error =
                 |failure: NacosRequestError| self.settings.request_error(action, application.as_str(), &failure);
@@ -288,8 +288,8 @@ impl NacosSessionHandler for InstanceWatchHandler {
                 },
                 request = requests.recv() => match request {
                     Some(request) => {
-                        let place = self.settings.service_place(&request.application);
-                        subscriptions.push(subscribe(connection.client.clone(), place, request));
+                        let location = self.settings.service_location(&request.application);
+                        subscriptions.push(subscribe(connection.client.clone(), location, request));
                     }
                     None => return NacosSessionEnd::Closed,
                 },
@@ -375,11 +375,11 @@ fn from_nacos(application: &str, record: &Instance, format: InstanceFormat) -> S
 
 async fn subscribe(
     client: NacosGrpcClient,
-    place: NacosServiceKey,
+    location: NacosServiceKey,
     request: InstanceWatchRequest,
 ) -> (InstanceWatchRequest, Result<ServiceInfo, NacosRequestError>) {
     let answer = client
-        .call(&SubscribeServiceRequest::new(place, true, String::new()))
+        .call(&SubscribeServiceRequest::new(location, true, String::new()))
         .await;
     let info = answer.and_then(|answer| naming_client::complete_list(answer.service_info));
     (request, info)

@@ -157,12 +157,12 @@ impl ConsumerRules {
             configurators.add_layer(&self.program.overrides);
             configurators.add_layer(&self.override_urls.overrides);
         });
-        let place = OverrideContext {
+        let position = OverrideContext {
             side: ServiceSide::Consumer,
             local_host: &self.local_host,
         };
         let configurators = &self.overrides.configurators;
-        self.configurator = (!configurators.is_empty()).then(|| Arc::new(configurators.index_for(&place)) as _);
+        self.configurator = (!configurators.is_empty()).then(|| Arc::new(configurators.index_for(&position)) as _);
         notes
     }
 }

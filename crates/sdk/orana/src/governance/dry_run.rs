@@ -62,11 +62,11 @@ impl RegistrySnapshot<'_> {
                 }
                 overrides.rebuild(|_| {});
             }
-            let place = OverrideContext {
+            let position = OverrideContext {
                 side: ServiceSide::Provider,
                 local_host: url.host().unwrap_or_default(),
             };
-            overrides.configurators.index_for(&place).configure(url)
+            overrides.configurators.index_for(&position).configure(url)
         };
         self.providers = self.providers.iter().map(configure).collect();
     }

@@ -16,20 +16,20 @@ pub(crate) struct MergedRegistries {
     /// The program's own settings for a migration.
     migration: MigrationSettings,
     /// The place of this consumer in `0..100` among all consumers that migrate.
-    place: u32,
+    position: u32,
 }
 
 impl MergedRegistries {
-    /// Starts without a notification from any registry. `place` is a random number in `0..100`.
+    /// Starts without a notification from any registry. `position` is a random number in `0..100`.
     pub(crate) fn new(
         kinds: impl IntoIterator<Item = RegistrationKind>,
         migration: MigrationSettings,
-        place: u32,
+        position: u32,
     ) -> MergedRegistries {
         MergedRegistries {
             registries: kinds.into_iter().map(|kind| (kind, None)).collect(),
             migration,
-            place,
+            position,
         }
     }
 
@@ -118,7 +118,7 @@ impl MergedRegistries {
             &settings,
             count(RegistrationKind::Interface),
             count(RegistrationKind::Application),
-            self.place,
+            self.position,
         )
     }
 

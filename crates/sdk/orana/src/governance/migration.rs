@@ -41,7 +41,7 @@ pub(crate) fn effective_settings(
 }
 
 /// The kinds of registrations to use, the preferred one first. `interfaces` and `applications` are the
-/// numbers of providers that are registered each way. `place` is the place of this consumer in `0..100` among
+/// numbers of providers that are registered each way. `position` is the place of this consumer in `0..100` among
 /// all.
 ///
 /// Unlike Dubbo, which calls the providers of one list only, `APPLICATION_FIRST` never ignores a provider.
@@ -49,7 +49,7 @@ pub(crate) fn used_kinds(
     settings: &MigrationSettings,
     interfaces: usize,
     applications: usize,
-    place: u32,
+    position: u32,
 ) -> &'static [RegistrationKind] {
     use RegistrationKind::{Application, Interface};
     let threshold = settings.threshold.unwrap_or_default();
@@ -58,7 +58,7 @@ pub(crate) fn used_kinds(
     match settings.step.unwrap_or_default() {
         MigrationStep::ForceInterface if is_forced || interfaces > 0 => &[Interface],
         MigrationStep::ForceApplication if is_forced || applications > 0 && is_complete => &[Application],
-        MigrationStep::ApplicationFirst if is_complete && place < settings.proportion.unwrap_or(100) => {
+        MigrationStep::ApplicationFirst if is_complete && position < settings.proportion.unwrap_or(100) => {
             &[Application, Interface]
         }
         _ => &[Interface, Application],

@@ -70,7 +70,7 @@ impl CollectorSettings {
         };
         let file = |suffix: &str| of_exporter(suffix).map(|file| PathBuf::from(file.value));
         let tls = uses_tls.then(|| TlsClientFiles {
-            authority: file("CERTIFICATE"),
+            ca: file("CERTIFICATE"),
             certificate: file("CLIENT_CERTIFICATE"),
             key: file("CLIENT_KEY"),
         });
@@ -140,7 +140,7 @@ mod tests {
         };
         assert_eq!(tls("http://collector:4318"), None);
         let files = TlsClientFiles {
-            authority: Some("ca".into()),
+            ca: Some("ca".into()),
             certificate: Some("own".into()),
             key: Some("key".into()),
         };

@@ -10,7 +10,7 @@ struct ConfiguredFiles<'a> {
     /// The certificate and its private key.
     identity: Option<(&'a str, &'a str)>,
     /// The CAs of the other side.
-    authorities: Option<&'a str>,
+    ca_certificates: Option<&'a str>,
 }
 
 impl ClientTls {
@@ -18,11 +18,11 @@ impl ClientTls {
     pub(crate) fn configured(ssl: &Settings) -> SetupResult<Option<ClientTls>> {
         let files = ConfiguredFiles::of(ssl, "client")?;
         let server_name = text(ssl, "client-server-name");
-        if files.identity.is_none() && files.authorities.is_none() && server_name.is_none() {
+        if files.identity.is_none() && files.ca_certificates.is_none() && server_name.is_none() {
             return Ok(None);
         }
-        let mut tls = match files.authorities {
-            Some(authorities) => ClientTls::trusting(authorities)?,
+        let mut tls = match files.ca_certificates {
+            Some(ca_certificates) => ClientTls::trusting(ca_certificates)?,
             None => ClientTls::trusting_system()?,
         };
         if let Some((certificate, key)) = files.identity {
@@ -39,15 +39,15 @@ impl ServerTls {
     /// The TLS that the settings `dubbo.ssl.server-…` describe. `None` without such settings.
     pub(crate) fn configured(ssl: &Settings) -> SetupResult<Option<ServerTls>> {
         let files = ConfiguredFiles::of(ssl, "server")?;
-        match (files.identity, files.authorities) {
+        match (files.identity, files.ca_certificates) {
             (None, None) => Ok(None),
             (None, Some(_)) => Err(tls_error(
                 "`dubbo.ssl.server-trust-cert-collection-path` needs `dubbo.ssl.server-key-cert-chain-path`",
             )),
             (Some((certificate, key)), None) => ServerTls::load(certificate, key).map(Some),
-            (Some((certificate, key)), Some(authorities)) => {
+            (Some((certificate, key)), Some(ca_certificates)) => {
                 let tls = ServerTls::load(certificate, key)?;
-                tls.require_client_certificate(authorities).map(Some)
+                tls.require_client_certificate(ca_certificates).map(Some)
             }
         }
     }
@@ -73,7 +73,7 @@ impl<'a> ConfiguredFiles<'a> {
         };
         Ok(ConfiguredFiles {
             identity,
-            authorities: value("trust-cert-collection-path"),
+            ca_certificates: value("trust-cert-collection-path"),
         })
     }
 }

@@ -52,7 +52,7 @@ pub struct ConfigId {
 
 /// Where a configuration can be.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ConfigPlace {
+pub(super) enum ConfigLocation {
     /// In this node, which Dubbo applications write by themselves.
     Generated(String),
     /// In a node below [`CONFIG_ROOT`].
@@ -133,17 +133,18 @@ impl ConfigId {
 
     /// Whether ZooKeeper clients see the configuration as a node.
     pub fn is_in_tree(&self) -> bool {
-        self.place() != ConfigPlace::Record
+        self.location() != ConfigLocation::Record
     }
 
-    pub(super) fn place(&self) -> ConfigPlace {
+    pub(super) fn location(&self) -> ConfigLocation {
         if *self.namespace != *PUBLIC_NAMESPACE || !path::is_valid(&self.path()) {
-            return ConfigPlace::Record;
+            return ConfigLocation::Record;
         }
-        self.generated_path().map_or(ConfigPlace::Node, ConfigPlace::Generated)
+        self.generated_path()
+            .map_or(ConfigLocation::Node, ConfigLocation::Generated)
     }
 
-    /// The node of a configuration at [`ConfigPlace::Node`]. A ZooKeeper client may have spelled it with `___`.
+    /// The node of a configuration at [`ConfigLocation::Node`]. A ZooKeeper client may have spelled it with `___`.
     pub(crate) fn node_path(&self, state: &State) -> String {
         let usual = self.path();
         let literal = self.literal_path();
@@ -176,19 +177,19 @@ impl ConfigId {
 
     /// The path under which the state keeps its versions, and which the audit log names.
     pub fn history_path(&self, state: &State) -> String {
-        match self.place() {
-            ConfigPlace::Record => format!("{CONFIG_AREA_PATH}{self}"),
-            ConfigPlace::Generated(path) => path,
-            ConfigPlace::Node => self.node_path(state),
+        match self.location() {
+            ConfigLocation::Record => format!("{CONFIG_AREA_PATH}{self}"),
+            ConfigLocation::Generated(path) => path,
+            ConfigLocation::Node => self.node_path(state),
         }
     }
 
     /// The nodes and records whose changes belong to it. Its canary releases are below the last one.
     pub(super) fn watched_paths(&self) -> Vec<String> {
-        let mut paths = match self.place() {
-            ConfigPlace::Record => vec![format!("{CONFIG_AREA_PATH}{self}")],
-            ConfigPlace::Generated(path) => vec![path],
-            ConfigPlace::Node => [self.path(), self.literal_path()]
+        let mut paths = match self.location() {
+            ConfigLocation::Record => vec![format!("{CONFIG_AREA_PATH}{self}")],
+            ConfigLocation::Generated(path) => vec![path],
+            ConfigLocation::Node => [self.path(), self.literal_path()]
                 .into_iter()
                 .chain(self.document_path())
                 .collect(),
@@ -231,14 +232,14 @@ impl ConfigId {
             for group in state.record_names(&[CONFIG_AREA, namespace]) {
                 let records = state.records(&[CONFIG_AREA, namespace, group]);
                 let found = records.map(|record| ConfigId::of_names(namespace, group, record.name));
-                ids.extend(found.filter(|id| id.place() == ConfigPlace::Record));
+                ids.extend(found.filter(|id| id.location() == ConfigLocation::Record));
             }
         }
         if is_wanted(PUBLIC_NAMESPACE) {
             for group in child_names(state, CONFIG_ROOT) {
                 let keys = names_with_text(state, &format!("{CONFIG_ROOT}/{group}"));
                 let found = keys.iter().map(|key| ConfigId::of_names(PUBLIC_NAMESPACE, &group, key));
-                ids.extend(found.filter(|id| id.place() == ConfigPlace::Node));
+                ids.extend(found.filter(|id| id.location() == ConfigLocation::Node));
             }
         }
         ids.into_iter().collect()
@@ -417,8 +418,8 @@ mod tests {
             assert_eq!(id(group, key).path(), path);
         }
         assert_eq!(
-            id("dubbo", "..").place(),
-            ConfigPlace::Record,
+            id("dubbo", "..").location(),
+            ConfigLocation::Record,
             "no node can have this name"
         );
         assert_eq!(id("g", "a$b"), id("g", "a___b"));
@@ -441,7 +442,7 @@ mod tests {
         for group in &names {
             for key in &names {
                 let id = id(group, key);
-                if id.place() != ConfigPlace::Record {
+                if id.location() != ConfigLocation::Record {
                     assert_eq!(ConfigId::of_path(&id.path()), Some(id));
                 }
             }

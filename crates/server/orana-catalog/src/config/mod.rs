@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use dubbo::{mapped_applications, provided_services};
 pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_writes};
 pub use id::ConfigId;
-pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_rights};
+pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_permissions};
 pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
 pub(crate) use stored::VersionRecord;
 pub use stored::{Config, GrayRelease, Release, StoredVersion};

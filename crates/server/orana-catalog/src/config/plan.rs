@@ -13,7 +13,7 @@ use orana_state::{
 use orana_wire::nacos::content_md5;
 
 use super::dubbo::is_metadata_document;
-use super::id::{ConfigPlace, GRAY_AREA};
+use super::id::{ConfigLocation, GRAY_AREA};
 use super::stored::{VersionRecord, holds_document};
 use super::{Audience, Config, ConfigAttributes, ConfigId, MAX_CONFIG_BYTES, Version};
 use crate::catalog::MAX_ATTEMPTS;
@@ -71,7 +71,7 @@ pub struct ConfigPlan {
 ///
 /// # Errors
 /// [`CatalogError::Denied`]. The rejection is audited.
-pub fn check_rights(
+pub fn check_permissions(
     state: &State,
     services: &[Arc<Service>],
     caller: &Caller,
@@ -84,7 +84,7 @@ pub fn check_rights(
             Access::Write => caller.check_path(&id.namespace, &id.path())?,
         }
     }
-    if !caller.overrides_access_lists() && !is_permitted_by_access_lists(state, id, access) {
+    if !caller.overrides_acls() && !is_permitted_by_acls(state, id, access) {
         let denial = AccessDenied::Forbidden(CatalogError::Protected(id.shown_key()).to_string());
         return Err(caller.refuse("access", &id.key, denial).into());
     }
@@ -92,7 +92,7 @@ pub fn check_rights(
 }
 
 fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &ConfigId, access: Access) -> bool {
-    if caller.patterns().is_none() || !id.is_rule() {
+    if caller.scopes().is_none() || !id.is_rule() {
         return false;
     }
     let key = id.dubbo_key();
@@ -113,8 +113,8 @@ fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &C
 
 /// Clients of other protocols than ZooKeeper's have the rights of a client without a password. The lists are
 /// those of the node that readers see, wherever a write goes.
-fn is_permitted_by_access_lists(state: &State, id: &ConfigId, access: Access) -> bool {
-    if id.place() == ConfigPlace::Record {
+fn is_permitted_by_acls(state: &State, id: &ConfigId, access: Access) -> bool {
+    if id.location() == ConfigLocation::Record {
         return true;
     }
     let path = id.history_path(state);
@@ -134,19 +134,19 @@ fn is_permitted_by_access_lists(state: &State, id: &ConfigId, access: Access) ->
 
 impl ConfigId {
     /// Whether the patterns of a caller include the configuration. Nothing is audited. `services` is as in
-    /// [`check_rights`].
+    /// [`check_permissions`].
     pub fn is_visible(&self, services: &[Arc<Service>], caller: &Caller) -> bool {
         caller.sees(&self.namespace, &self.path()) || is_rule_of_granted_service(services, caller, self, Access::Read)
     }
 
     /// Whether an ACL hides the configuration or one of its versions.
     pub fn is_protected(&self, state: &State) -> bool {
-        !is_permitted_by_access_lists(state, self, Access::Read)
+        !is_permitted_by_acls(state, self, Access::Read)
     }
 }
 
 impl ConfigPlan {
-    /// Checks a write and adds it. `services` is as in [`check_rights`]. The role is the business of the route,
+    /// Checks a write and adds it. `services` is as in [`check_permissions`]. The role is the business of the route,
     /// because a viewer may plan a write for a dry run.
     ///
     /// # Errors
@@ -159,7 +159,7 @@ impl ConfigPlan {
         write: &ConfigWrite,
     ) -> Result<(), CatalogError> {
         if let Author::Client(caller) = author {
-            check_rights(state, services, caller, &write.id, Access::Write)?;
+            check_permissions(state, services, caller, &write.id, Access::Write)?;
         }
         let version = write.version.as_ref().filter(|version| !version.text.is_empty());
         version.map_or(Ok(()), check_size)?;
@@ -170,13 +170,13 @@ impl ConfigPlan {
             self.write_record(state, &names, data, write.expected);
             return Ok(());
         }
-        match id.place() {
-            ConfigPlace::Record => {
+        match id.location() {
+            ConfigLocation::Record => {
                 let data = version.map(|version| VersionRecord::encode(version, None));
                 self.write_record(state, &id.record_names(), data, write.expected);
             }
-            ConfigPlace::Generated(path) => self.write_node(state, path, version, write.expected),
-            ConfigPlace::Node => self.write_in_tree(state, id, version, write.expected),
+            ConfigLocation::Generated(path) => self.write_node(state, path, version, write.expected),
+            ConfigLocation::Node => self.write_in_tree(state, id, version, write.expected),
         }
         Ok(())
     }
@@ -335,7 +335,7 @@ impl Catalog {
             {
                 let state = self.member.clone_state();
                 // Before the comparison, which would tell about a text that the caller may not read.
-                check_rights(&state, &[], caller, id, Access::Write)?;
+                check_permissions(&state, &[], caller, id, Access::Write)?;
                 match publication.to_write(&Config::read(&state, id)?)? {
                     Some(write) => plan.add(&state, &[], Author::Client(caller), &write)?,
                     None => return Ok(()),

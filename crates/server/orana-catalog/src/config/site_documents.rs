@@ -5,7 +5,7 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use orana_access::{AccessPatterns, Caller};
+use orana_access::{AccessScopes, Caller};
 use orana_core::ServiceKey;
 use orana_state::site::SitePolicy;
 use orana_state::{ServiceDirectory, State};
@@ -103,7 +103,7 @@ impl SiteDocumentPlan {
     /// If a name or a document is invalid, or a record here cannot be read.
     pub fn new(
         state: &State,
-        filter: &AccessPatterns,
+        filter: &AccessScopes,
         directory: &ServiceDirectory,
         interfaces: &[String],
         documents: &BTreeMap<String, String>,

@@ -6,8 +6,8 @@ use orana_state::{NodeRef, Permission, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
-use super::id::{ConfigPlace, GRAY_AREA};
-use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_rights, select};
+use super::id::{ConfigLocation, GRAY_AREA};
+use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_permissions, select};
 use crate::{Catalog, CatalogError, DamagedRecord, record};
 
 const BY_ADDRESS: &str = "beta";
@@ -128,18 +128,18 @@ impl Config {
             is_protected: false,
             is_generated: false,
         };
-        match id.place() {
-            ConfigPlace::Record => {
+        match id.location() {
+            ConfigLocation::Record => {
                 if let Some(stored) = record::read::<VersionRecord>(state, &id.record_names())? {
                     config.changed = stored.changed;
                     config.current = Some(stored_version(stored));
                 }
             }
-            ConfigPlace::Generated(path) => {
+            ConfigLocation::Generated(path) => {
                 config.is_generated = true;
                 config.read_node(state, &path)?;
             }
-            ConfigPlace::Node => {
+            ConfigLocation::Node => {
                 config.read_node(state, &id.node_path(state))?;
                 // A document never hides a configuration, not even one that its reader may not see.
                 if config.current.is_none()
@@ -280,7 +280,7 @@ impl Catalog {
         id: &ConfigId,
     ) -> Result<Vec<super::HistoryEntry>, CatalogError> {
         let state = self.member.clone_state();
-        check_rights(&state, &[], caller, id, Access::Read)?;
+        check_permissions(&state, &[], caller, id, Access::Read)?;
         Ok(super::history(&state, id)?)
     }
 }

@@ -4,7 +4,7 @@ use orana_state::State;
 use orana_state::stat_import::{ImportedStat, ImportedTimes};
 use orana_wire::nacos::content_md5;
 
-use super::id::ConfigPlace;
+use super::id::ConfigLocation;
 use super::{Config, ConfigId};
 use crate::CatalogError;
 
@@ -30,7 +30,7 @@ impl ConfigId {
             return Ok(None);
         }
         let path = match self.document_path() {
-            Some(document) if config.is_generated && self.place() == ConfigPlace::Node => document,
+            Some(document) if config.is_generated && self.location() == ConfigLocation::Node => document,
             _ => self.history_path(state),
         };
         Ok(Some(ImportedStat {

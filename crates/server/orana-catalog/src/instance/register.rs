@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::time::Instant;
 
-use orana_access::places::DirectoryEntry;
+use orana_access::resources::DirectoryEntry;
 use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
@@ -74,7 +74,7 @@ impl Catalog {
         check_metadata_size(&key.directory, &record.metadata, other_bytes)?;
         let record = record.encode();
         let is_ephemeral = !matches!(owner, RegistrationOwner::Persistent);
-        check_rights(
+        check_permissions(
             caller,
             &key,
             record.len(),
@@ -126,7 +126,7 @@ impl Catalog {
     /// # Errors
     /// [`CatalogError::Denied`]. The rejection is audited.
     pub fn check_own_registration(&self, caller: &Caller, key: &RegistrationKey) -> Result<(), CatalogError> {
-        check_rights(caller, key, 0, !self.is_persistent(caller, key))
+        check_permissions(caller, key, 0, !self.is_persistent(caller, key))
     }
 
     /// Whether a caller that may only read would touch a persistent registration. Other callers cost no lookup.
@@ -179,7 +179,7 @@ pub(crate) fn check_metadata_size(
     Ok(())
 }
 
-fn check_rights(
+fn check_permissions(
     caller: &Caller,
     key: &RegistrationKey,
     data_bytes: usize,

@@ -1,8 +1,8 @@
 //! A service as operators see it: its providers, whichever protocol and directory has them, and its consumers.
 
 mod id;
+mod permissions;
 mod removal;
-mod rights;
 mod settings;
 mod snapshot;
 

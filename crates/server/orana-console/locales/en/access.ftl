@@ -52,7 +52,7 @@ message-advice-open-monitor = Restrict access to this port with a firewall.
 ## Errors of accounts
 
 message-invalid-account-name = A name can contain up to 64 letters, digits and <code>._-@</code>.
-message-administrator-with-patterns = An administrator cannot be limited to scopes, because administrators can edit their own scopes. Choose the Operator role.
+message-administrator-with-scopes = An administrator cannot be limited to scopes, because administrators can edit their own scopes. Choose the Operator role.
 message-digest-needs-password = To enable or disable DIGEST-MD5, you must also set a password.
 message-wrong-present-password = The current password is incorrect.
 message-unknown-account = There is no account <code>{ $name }</code>.
@@ -73,7 +73,7 @@ access-password = My password
 access-self-check = Self-check
 access-you-are = You are logged in as <b>{ $name }</b>, with the role { $role }.
 access-anonymous = You are not logged in. Anonymous users have the role { $role }.
-access-your-limits = Your role is scoped to { $patterns }.
+access-your-limits = Your role is scoped to { $scopes }.
 access-no-administrator = There is no administrator yet
 access-no-administrator-hint = Until you create one, there are no users or tokens, and every process on the server host has operator permissions.
 access-filter = Filter by name
@@ -104,8 +104,8 @@ access-role-hint-viewer = Read-only access, with secrets masked.
 access-role-hint-client = Can also register and write through the client protocols.
 access-role-hint-operator = Can also drain instances and edit rules and configurations.
 access-role-hint-admin = Can also manage users, tokens and members.
-access-patterns = Scopes
-access-patterns-hint = A comma-separated list, such as <code>namespace:dev</code>, <code>service:shop*</code> or <code>read:service:bank</code>.
+access-scopes = Scopes
+access-scopes-hint = A comma-separated list, such as <code>namespace:dev</code>, <code>service:shop*</code> or <code>read:service:bank</code>.
 access-lifetime = Lifetime
 access-by-certificate = A client certificate with this name logs in as this user
 access-by-digest = ZooKeeper clients may log in with SASL DIGEST-MD5
@@ -144,7 +144,7 @@ message-check-plain-logins-unused = Applications may send passwords without TLS.
 message-check-plain-logins-used = Accounts whose password has crossed the network without TLS: { $count }.
 message-advice-plain-logins-used = The audit log shows these logins. Give the applications TLS, then remove this protocol from the <code>plain-logins</code> setting.
 message-drainer-is-token = Only a token can have the Drainer role.
-message-drainer-without-patterns = The Drainer role needs a scope: enter the application name, or * for all applications.
+message-drainer-without-scopes = The Drainer role needs a scope: enter the application name, or * for all applications.
 message-check-imported-sessions = { $count ->
     [one] 1 session comes from ZooKeeper, and other clients can take it over.
    *[other] { $count } sessions come from ZooKeeper, and other clients can take them over.

@@ -120,14 +120,14 @@ tree-data = { $count ->
    *[other] Data, { $count } bytes
   }
 tree-hex = Binary, shown as hexadecimal digits
-tree-withheld = You do not have permission to view this data.
+tree-redacted = You do not have permission to view this data.
 tree-no-data = The node has no data.
 tree-stat = Stat
 tree-versions = Versions
 tree-version-numbers = data { $data }, children { $children }, ACL { $acl }
 tree-children = Children
 tree-access = ACL
-tree-all-rights = All permissions
+tree-all-permissions = All permissions
 tree-right-c = Create
 tree-right-d = Delete
 tree-right-r = Read

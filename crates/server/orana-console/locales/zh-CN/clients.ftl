@@ -102,14 +102,14 @@ tree-watchers-both = 此节点上有 { $count } 个，<a href="{ $parent }">父�
 tree-decoded = 解码后的名称
 tree-data = 数据（{ $count } 字节）
 tree-hex = 二进制数据，以十六进制显示
-tree-withheld = 你的账号无权查看这些数据。
+tree-redacted = 你的账号无权查看这些数据。
 tree-no-data = 此节点没有数据。
 tree-stat = 节点状态（Stat）
 tree-versions = 版本
 tree-version-numbers = 数据 { $data }，子节点 { $children }，ACL { $acl }
 tree-children = 子节点
 tree-access = ACL
-tree-all-rights = 全部权限
+tree-all-permissions = 全部权限
 tree-right-c = 创建
 tree-right-d = 删除
 tree-right-r = 读取

@@ -9,7 +9,7 @@ use crate::request::PageRequest;
 const MIGRATION_GROUP: &str = "DUBBO_SERVICEDISCOVERY_MIGRATION";
 
 /// `None` if the URL is no former one.
-pub(super) fn present_place(request: &PageRequest, segments: &[&str]) -> Option<Link> {
+pub(super) fn current_location(request: &PageRequest, segments: &[&str]) -> Option<Link> {
     let tab = request.value("tab");
     Some(match (segments, tab) {
         (["centre"], "changes") => Link::new("/changes").with("q", request.value("q")),

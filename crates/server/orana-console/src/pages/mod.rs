@@ -60,7 +60,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         );
         return Err(Problem::new(ProblemCode::NotFound, cause).into());
     }
-    if let Some(target) = bookmarks::present_place(request, &segments) {
+    if let Some(target) = bookmarks::current_location(request, &segments) {
         return PageAnswer::redirect(target);
     }
     // The futures are boxed, because the largest one would set the size of all.

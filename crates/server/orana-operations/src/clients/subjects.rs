@@ -13,7 +13,7 @@ use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, State, is_registration_node, path};
 
-use crate::tree::rights;
+use crate::tree::permissions;
 
 /// One subject, shared by all clients of a member that follow it.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ pub(super) fn owned_nodes(state: &State, lease: LeaseId, caller: &Caller) -> Vec
             ..plain_use(
                 UseKind::Owns,
                 PUBLIC_NAMESPACE,
-                rights::shown_path(state, &owned, caller)?,
+                permissions::shown_path(state, &owned, caller)?,
             )
         })
     });
@@ -117,7 +117,7 @@ impl<'s> SubjectResolver<'s> {
         match subject {
             FollowedSubject::List { directory, service } => self.lists(directory, service.as_deref()),
             FollowedSubject::Config(id) => Vec::from_iter(self.config(id)),
-            FollowedSubject::AllApplications if self.caller.patterns().is_some() => Vec::new(),
+            FollowedSubject::AllApplications if self.caller.scopes().is_some() => Vec::new(),
             FollowedSubject::AllApplications => {
                 let row = plain_use(UseKind::SubscribesToAll, PUBLIC_NAMESPACE, String::new());
                 vec![ResolvedSubject::new(row, 0)]
@@ -179,10 +179,10 @@ impl<'s> SubjectResolver<'s> {
         if lists_instances(path) {
             return self.lists(&ServiceDirectory::new(PUBLIC_NAMESPACE, path), None);
         }
-        if let Some(id) = rights::config_at(path) {
+        if let Some(id) = permissions::config_at(path) {
             return Vec::from_iter(self.config(&id));
         }
-        let shown = rights::shown_path(&self.snapshot.state, path, self.caller);
+        let shown = permissions::shown_path(&self.snapshot.state, path, self.caller);
         Vec::from_iter(shown.map(|shown| {
             let row = ClientUse {
                 state: self.snapshot.state.node(path).is_none().then_some(UseState::Missing),

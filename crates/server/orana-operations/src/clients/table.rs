@@ -107,7 +107,7 @@ impl ClientTable {
             }
         }
         let mut clients = builder.clients;
-        if caller.patterns().is_some() {
+        if caller.scopes().is_some() {
             clients.retain(|client| !client.is_idle());
         }
         clients.sort_by_cached_key(|client| {

@@ -83,7 +83,7 @@ fn refuse(caller: &Caller, address: &str, refusal: DrainRefusal) -> OperationErr
     let audit = || caller.refuse("drain", address, AccessDenied::Forbidden(detail.text.clone()));
     match refusal {
         DrainRefusal::NoInstance => OperationError::not_found(detail),
-        DrainRefusal::BeyondPatterns | DrainRefusal::OutlivesProcess => audit().into(),
+        DrainRefusal::BeyondScopes | DrainRefusal::OutlivesProcess => audit().into(),
         DrainRefusal::LastInstance(services) => {
             audit();
             Problem {
@@ -188,7 +188,7 @@ impl Operations {
             }
             Ok(drain) => drain.is_some_and(|drain| drain.is_writable(caller)),
             // A corrupted record still hides its instances.
-            Err(_) => caller.patterns().is_none(),
+            Err(_) => caller.scopes().is_none(),
         };
         if !may_end {
             return Err(not_drained(&address));
@@ -250,7 +250,7 @@ impl Operations {
         let existing = DrainRecord::read(&snapshot.state, &address)?;
         let situation = DrainContext {
             author: caller.name(),
-            is_limited: caller.patterns().is_some(),
+            is_limited: caller.scopes().is_some(),
             is_drainer: caller.role() == Some(Role::Drainer),
             site: self.catalog.site(),
             is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),

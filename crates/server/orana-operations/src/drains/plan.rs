@@ -39,7 +39,7 @@ pub(super) struct DrainContext<'a> {
 pub(super) enum DrainRefusal {
     NoInstance,
     /// A drain also hides the instances that register later, whichever service they have.
-    BeyondPatterns,
+    BeyondScopes,
     /// The next process at the address can belong to another application, as when a pod inherits an IP address.
     OutlivesProcess,
     /// The ids of the first services that would have no provider.
@@ -59,8 +59,8 @@ impl DrainRefusal {
                 "no instance is registered at `{address}`; check the address, or use `force` to drain it in advance",
                 address = address
             ),
-            DrainRefusal::BeyondPatterns => message!(
-                "drain-beyond-patterns",
+            DrainRefusal::BeyondScopes => message!(
+                "drain-beyond-scopes",
                 "an account with scopes can drain only its own instances, as `HOST:PORT`"
             ),
             DrainRefusal::OutlivesProcess => message!(
@@ -98,7 +98,7 @@ pub(super) fn plan_drain(
         return Err(DrainRefusal::NoInstance);
     }
     if situation.is_limited && (target.address.port == 0 || situation.is_foreign) {
-        return Err(DrainRefusal::BeyondPatterns);
+        return Err(DrainRefusal::BeyondScopes);
     }
     if situation.is_drainer && !request.until_exit {
         return Err(DrainRefusal::OutlivesProcess);
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_must_leave_a_provider_and_stay_within_the_patterns() {
+    fn a_drain_must_leave_a_provider_and_stay_within_the_scopes() {
         let last = |id: &str| Some(DrainRefusal::LastInstance(vec![id.to_owned()]));
         for (address, flags, expected) in [
             ("one:1", "", None),
@@ -219,12 +219,12 @@ mod tests {
                 Some(DrainRefusal::LastInstance(vec!["a.B::".into(), "a.C::".into()])),
             ),
             ("*", "force", None),
-            ("*", "force limited", Some(DrainRefusal::BeyondPatterns)),
+            ("*", "force limited", Some(DrainRefusal::BeyondScopes)),
             ("one:1", "limited", None),
             ("one:1", "limited drainer exit", None),
             ("one:1", "limited drainer force", Some(DrainRefusal::OutlivesProcess)),
-            ("one", "force limited", Some(DrainRefusal::BeyondPatterns)),
-            ("one:1", "limited foreign", Some(DrainRefusal::BeyondPatterns)),
+            ("one", "force limited", Some(DrainRefusal::BeyondScopes)),
+            ("one:1", "limited foreign", Some(DrainRefusal::BeyondScopes)),
         ] {
             assert_eq!(plan(address, flags).err(), expected, "{address} {flags}");
         }

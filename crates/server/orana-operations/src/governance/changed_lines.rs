@@ -64,7 +64,7 @@ impl ChangedLines {
     pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, DamagedRecord> {
         let mut changed = ChangedLines::default();
         for write in recorded_writes(state, entry)? {
-            if caller.overrides_access_lists() || !write.id.is_protected(state) {
+            if caller.overrides_acls() || !write.id.is_protected(state) {
                 changed.creates |= write.before.is_none() && write.after.is_some();
                 changed.add(
                     &write.id,

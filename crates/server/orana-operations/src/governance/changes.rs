@@ -6,7 +6,7 @@ use orana_access::Caller;
 use orana_api::changes::{ApplyIntent, ChangeDetails, ChangeResult, GetChange, IntentKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_rights, recorded_writes};
+use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
 use orana_member::unix_ms;
 use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
@@ -157,12 +157,12 @@ impl IntentScope {
 
 /// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does
 /// not name a configuration outside its patterns.
-fn check_change_rights(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
+fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
     for config in audit::configs_of(entry) {
         if !config.is_visible(&snapshot.services, caller) {
             return Err(caller.refuse_foreign(&format!("change {}", entry.zxid.0)).into());
         }
-        check_rights(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
+        check_permissions(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
     }
     Ok(())
 }
@@ -173,7 +173,7 @@ fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationR
     if entry.texts.is_empty() && !audit::is_visible(state, &entry, caller) {
         return Err(unknown_change(id.0));
     }
-    check_change_rights(snapshot, caller, &entry)?;
+    check_change_permissions(snapshot, caller, &entry)?;
     let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
         let write = PlannedWrite {
             id: made.id,
@@ -254,7 +254,7 @@ impl Operations {
         let id = parse_change_id(&request.id)?;
         let snapshot = self.catalog.snapshot().await?;
         // Before the plan, whose rejections name the configurations.
-        check_change_rights(&snapshot, caller, &find_change(&snapshot.state, id)?)?;
+        check_change_permissions(&snapshot, caller, &find_change(&snapshot.state, id)?)?;
         let undo = plan_undo(&snapshot.state, id)?;
         self.publish(
             snapshot,

@@ -156,7 +156,7 @@ impl Operations {
         };
         // The row itself reports a record that cannot be read.
         if let Ok(config) = self.member.read(|state| Config::read(state, id))
-            && (!config.is_protected || caller.overrides_access_lists())
+            && (!config.is_protected || caller.overrides_acls())
         {
             activity.listeners = ListenerCounts::of(&self.describe_listeners(&config).await);
         }

@@ -10,7 +10,7 @@ use orana_api::configs::{
 };
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ContentBytes, CurrentText, Message, Problem, ProblemCode, TextList, message};
-use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_rights};
+use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_permissions};
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
@@ -252,7 +252,7 @@ impl Operations {
         let keys: Vec<String> = ids.iter().map(ConfigId::shown_key).collect();
         let mut change = PlannedChange::new("delete", &keys.join(", "), Vec::new());
         for id in &ids {
-            check_rights(&snapshot.state, &snapshot.services, caller, id, Access::Read)?;
+            check_permissions(&snapshot.state, &snapshot.services, caller, id, Access::Read)?;
             add_deletion(&mut change, &Config::read(&snapshot.state, id)?)?;
         }
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
@@ -268,7 +268,7 @@ impl Operations {
     ) -> OperationResult<(Snapshot, ConfigId)> {
         let id = config_id(path)?;
         let snapshot = self.catalog.snapshot().await?;
-        check_rights(&snapshot.state, &snapshot.services, caller, &id, access)?;
+        check_permissions(&snapshot.state, &snapshot.services, caller, &id, access)?;
         Ok((snapshot, id))
     }
 }

@@ -8,7 +8,7 @@ use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWri
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
     Access, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
-    check_rights,
+    check_permissions,
 };
 use orana_member::unix_ms;
 use orana_state::{RecordWrite, State, Zxid};
@@ -206,7 +206,7 @@ impl Operations {
                 .extend(change.writes.iter().filter_map(PlannedWrite::added_mask));
         }
         for write in &change.writes {
-            check_rights(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
+            check_permissions(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
         }
         change.validate()?;
         change.report_gray_releases(&snapshot.state)?;

@@ -124,7 +124,7 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleBook, caller: &Caller) {
     let Some(text) = book.texts(&name.namespace)(&name.key) else {
         return;
     };
-    let is_hidden = caller.is_guest() || (id.is_protected(&book.state) && !caller.overrides_access_lists());
+    let is_hidden = caller.is_guest() || (id.is_protected(&book.state) && !caller.overrides_acls());
     if is_hidden || rule.state == RuleState::Misplaced {
         return;
     }

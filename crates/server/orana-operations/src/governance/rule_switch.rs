@@ -7,7 +7,7 @@ use orana_api::changes::ChangeResult;
 use orana_api::message;
 use orana_api::rules::SwitchRule;
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_catalog::{Access, Config, ConfigId, check_rights};
+use orana_catalog::{Access, Config, ConfigId, check_permissions};
 
 use super::configs::next_version;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
@@ -26,7 +26,7 @@ impl Operations {
         let key = &request.key;
         let id = ConfigId::of_rule(request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), key)?;
         let snapshot = self.catalog.snapshot().await?;
-        check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
+        check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
         let config = Config::read(&snapshot.state, &id)?;
         let (_, kind) = rule_subject_of(key);
         let Some(present) = config.version().filter(|_| ROUTING_KINDS.contains(&kind)) else {

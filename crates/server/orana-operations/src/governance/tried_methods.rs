@@ -42,10 +42,10 @@ fn select<'a>(mut methods: BTreeSet<&'a str>, rules: &'a str) -> Vec<String> {
         let values = conditions.filter_map(|rest| rest.split(['&', '>', '\n']).next());
         methods.extend(values.flat_map(words).chain(["any"]));
     }
-    let (patterns, names): (BTreeSet<&str>, BTreeSet<&str>) = words(rules).partition(|word| word.contains('*'));
+    let (scopes, names): (BTreeSet<&str>, BTreeSet<&str>) = words(rules).partition(|word| word.contains('*'));
     let is_named = |method: &&str| {
-        let mut patterns = patterns.iter().filter_map(|pattern| pattern.split_once('*'));
-        names.contains(*method) || patterns.any(|(start, end)| method.starts_with(start) && method.ends_with(end))
+        let mut scopes = scopes.iter().filter_map(|pattern| pattern.split_once('*'));
+        names.contains(*method) || scopes.any(|(start, end)| method.starts_with(start) && method.ends_with(end))
     };
     let (named, others): (Vec<&str>, Vec<&str>) = methods.into_iter().partition(is_named);
     let tried = named.into_iter().chain(others.first().copied());

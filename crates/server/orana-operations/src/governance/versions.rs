@@ -119,7 +119,7 @@ pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) ->
         Ok(summary) => current = summary,
         Err(damaged) => current.attributes.description = damaged.to_string(),
     }
-    if id.is_protected(state) && !caller.overrides_access_lists() {
+    if id.is_protected(state) && !caller.overrides_acls() {
         current.attributes = ConfigAttributes::default();
     }
     ConfigSummary {

@@ -97,7 +97,7 @@ pub(crate) fn visible_services(snapshot: &Snapshot, caller: &Caller, namespace: 
 
 /// Whether no ZooKeeper ACL hides the instances from the caller.
 pub(crate) fn may_read_details(service: &Service, caller: &Caller) -> bool {
-    !service.is_protected || caller.overrides_access_lists()
+    !service.is_protected || caller.overrides_acls()
 }
 
 /// Whether the words occur in the id of a service or in the names of its applications.

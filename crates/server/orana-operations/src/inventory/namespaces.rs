@@ -104,14 +104,14 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
             configs.iter().filter(|id| id.is_visible(&services, caller)).count()
         };
         let is_granted = caller
-            .patterns()
-            .is_none_or(|patterns| patterns.grant_namespace(&namespace.id));
+            .scopes()
+            .is_none_or(|scopes| scopes.scope_namespace(&namespace.id));
         if !is_granted && services.is_empty() && (!caller.may_use_namespace(&namespace.id) || count_configs() == 0) {
             continue;
         }
         let may_write = caller
-            .patterns()
-            .is_none_or(|patterns| patterns.permit_writing_in(&namespace.id));
+            .scopes()
+            .is_none_or(|scopes| scopes.permit_writing_in(&namespace.id));
         let mut row = api::Namespace {
             id: namespace.id.clone(),
             name: name_of(&namespace).to_owned(),

@@ -72,7 +72,7 @@ impl Operations {
                 drains: drains.map(DrainRecord::describe).collect(),
                 damaged: Vec::new(),
             };
-            if caller.patterns().is_none() && !caller.is_guest() {
+            if caller.scopes().is_none() && !caller.is_guest() {
                 sources.damaged = [&book.damaged[..], &stored.damaged].concat();
             }
             let latest = AuditQuery {

@@ -124,7 +124,7 @@ impl Operations {
         let limit = query.limit;
         let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Journal(query)).await;
         entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
-        if !caller.overrides_access_lists() {
+        if !caller.overrides_acls() {
             let state = self.member.clone_state();
             entries.retain(|entry| !is_protected(&state, entry));
         }

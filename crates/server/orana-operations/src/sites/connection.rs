@@ -104,7 +104,7 @@ impl SiteConnection {
     /// Opens no connection yet. The error says which setting of the link cannot be used.
     pub(super) fn new(own_site: &str, link: &LinkRecord) -> Result<SiteConnection, String> {
         let tls = match &link.ca {
-            Some(pem) => Some(TlsClient::with_authorities(pem)),
+            Some(pem) => Some(TlsClient::with_ca_certificates(pem)),
             None if link.urls.iter().any(|url| url.starts_with("https:")) => {
                 Some(TlsClient::load(&TlsClientFiles::default()))
             }

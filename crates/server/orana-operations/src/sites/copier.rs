@@ -12,7 +12,7 @@ use orana_state::site::SitePolicy;
 use orana_state::{Command, CommandAction, LeaseId, RefusalReason, State};
 
 use super::connection::LinkFailure;
-use super::copy_plan::{ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, Shortfall, place};
+use super::copy_plan::{ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, Shortfall, location};
 use super::settings::link_filter;
 use crate::Operations;
 use crate::operations::audit_note;
@@ -108,7 +108,7 @@ impl SiteCopier {
             confirmed.extend(plan.unchanged);
         }
         for description in plan.descriptions {
-            let application = place(&description.directory);
+            let application = location(&description.directory);
             match self.describe_application(Arc::new(description)).await? {
                 Ok(()) => {}
                 Err(CatalogError::Unavailable(error)) if !is_full(&error) => return Err(LinkFailure::local(error)),
@@ -139,7 +139,7 @@ impl SiteCopier {
     ) -> Result<(), LinkFailure> {
         let count = planned.write.copies.len();
         let not_copied = |cause: &str| {
-            let service = place(&planned.write.directory);
+            let service = location(&planned.write.directory);
             format!("the instances of {service} are not copied: {cause}")
         };
         match outcome {
@@ -197,7 +197,7 @@ impl SiteCopier {
                 let reason = format!(
                     "`{interface}` is not mapped to {}, because the link does not include that interface; \
                      specify it with `--service` if consumers here shall call it",
-                    place(&description.directory)
+                    location(&description.directory)
                 );
                 self.shortfall.add(Shortfall::new(0, reason));
             }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 
-use orana_access::AccessPatterns;
+use orana_access::AccessScopes;
 use orana_api::site_offer::{OfferedDirectory, OfferedInstance};
 use orana_catalog::{check_copy_directory, make_site_copy, site_copy_name};
 use orana_state::site::{CopyWrite, SiteCopy};
@@ -18,7 +18,7 @@ const MAX_COPIES_OF_COMMAND: usize = 256;
 pub(super) struct CopyPlanner {
     pub(super) site: String,
     pub(super) lease: LeaseId,
-    pub(super) filter: AccessPatterns,
+    pub(super) filter: AccessScopes,
     pub(super) max_instances: usize,
     pub(super) hasher: RandomState,
 }
@@ -113,7 +113,7 @@ impl Shortfall {
 }
 
 /// A directory in a message.
-pub(super) fn place(directory: &ServiceDirectory) -> String {
+pub(super) fn location(directory: &ServiceDirectory) -> String {
     format!("`{}` in the namespace `{}`", directory.path, directory.namespace)
 }
 
@@ -144,12 +144,12 @@ impl CopyPlanner {
         let mut planned = HashSet::new();
         for offered in directories {
             let directory = ServiceDirectory::new(&offered.namespace, &offered.path);
-            check_copy_directory(&directory).map_err(|reason| format!("{}: {reason}", place(&directory)))?;
+            check_copy_directory(&directory).map_err(|reason| format!("{}: {reason}", location(&directory)))?;
             if !self.filter.permit_reading(&directory.namespace, &directory.path) {
-                return Err(format!("{}: the link does not include it", place(&directory)));
+                return Err(format!("{}: the link does not include it", location(&directory)));
             }
             if !planned.insert(directory.clone()) {
-                return Err(format!("{}: it appears twice", place(&directory)));
+                return Err(format!("{}: it appears twice", location(&directory)));
             }
             let mut changes = self.changes(&directory, offered.instances, &offered.removed, &mut plan.shortfall);
             for copy in self.stored(state, &directory) {
@@ -216,7 +216,7 @@ impl CopyPlanner {
                 copy
             });
             if let Err(reason) = accepted {
-                let reason = format!("an instance of {} is not copied: {reason}", place(directory));
+                let reason = format!("an instance of {} is not copied: {reason}", location(directory));
                 shortfall.add(Shortfall::new(1, reason));
             }
         }

@@ -106,7 +106,7 @@ pub(crate) fn is_copied(link: &SiteLink, directory: &ServiceDirectory) -> bool {
 
 /// Settings and errors can name services outside of the patterns of a caller.
 fn hide_details(link: &mut SiteLink, caller: &Caller) {
-    if caller.is_guest() || caller.patterns().is_some() {
+    if caller.is_guest() || caller.scopes().is_some() {
         link.urls.clear();
         link.namespaces.clear();
         link.services.clear();

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_access::{AccessPatterns, Caller, Role};
+use orana_access::{AccessScopes, Caller, Role};
 use orana_api::ProblemCode;
 use orana_api::site_offer::{OfferPage, OfferedDirectory, OfferedInstance, ReadOffer};
 use orana_catalog::{OfferedEntry, REVISION_KEY, offered_document};
@@ -37,7 +37,7 @@ pub(super) struct SiteOffer {
 /// What one follower sees.
 struct OfferView {
     caller: Caller,
-    filter: AccessPatterns,
+    filter: AccessScopes,
 }
 
 /// Collects the changes of one page by directory.
@@ -56,7 +56,7 @@ impl OfferView {
     }
 
     fn identity(&self) -> (&[String], Option<&[String]>) {
-        (self.filter.texts(), self.caller.patterns().map(AccessPatterns::texts))
+        (self.filter.texts(), self.caller.scopes().map(AccessScopes::texts))
     }
 }
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use http::Uri;
-use orana_access::{AccessPatterns, site_key_of_token};
+use orana_access::{AccessScopes, site_key_of_token};
 use orana_api::sites::{AddSite, SITE_NAME_RULE, is_site_name};
 use orana_catalog::LinkRecord;
 use orana_state::Zxid;
@@ -21,11 +21,11 @@ const MAX_URL_BYTES: usize = 512;
 const MAX_CA_BYTES: usize = 512 << 10;
 
 /// The places that a link copies. Both sites apply it.
-pub(super) fn link_filter(namespaces: &[String], services: &[String]) -> OperationResult<AccessPatterns> {
+pub(super) fn link_filter(namespaces: &[String], services: &[String]) -> OperationResult<AccessScopes> {
     let of_namespaces = namespaces.iter().map(|name| format!("namespace:{name}"));
     let of_services = services.iter().map(|pattern| format!("service:{pattern}"));
-    let patterns: Vec<String> = of_namespaces.chain(of_services).collect();
-    AccessPatterns::parse(&patterns).map_err(|reason| OperationError::field("services", reason))
+    let scopes: Vec<String> = of_namespaces.chain(of_services).collect();
+    AccessScopes::parse(&scopes).map_err(|reason| OperationError::field("services", reason))
 }
 
 /// The link that a request describes. `own_site` is the name of this site.

@@ -1,12 +1,12 @@
 //! The tree that ZooKeeper clients see: the children of a node, and one node with its owner and its watchers.
 
-pub(crate) mod rights;
+pub(crate) mod permissions;
 
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller};
 use orana_api::tree::{
-    AccessEntry, ChildNode, GetNode, ListNodes, Node, NodeEncoding, NodeList, NodeStat, NodeWatchers,
+    ChildNode, GetNode, ListNodes, Node, NodeAclEntry, NodeEncoding, NodeList, NodeStat, NodeWatchers,
 };
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ClientScope, Snapshot, read_tree_node, tree_data};
@@ -52,16 +52,16 @@ fn requested_path(path: Option<&str>) -> OperationResult<String> {
 }
 
 fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationResult<OpenNode<'s>> {
-    if !rights::is_visible(caller, shown) {
+    if !permissions::is_visible(caller, shown) {
         caller.check_reading(PUBLIC_NAMESPACE, shown)?;
     }
     let shown_path = || shorten(&shown);
-    let path = rights::stored_path(state, shown, caller).filter(|path| rights::is_visible(caller, path));
+    let path = permissions::stored_path(state, shown, caller).filter(|path| permissions::is_visible(caller, path));
     let Some((node, path)) = path.and_then(|path| Some((state.node(&path)?, path))) else {
         let cause = message!("unknown-node", "there is no node `{path}`", path = shown_path());
         return Err(OperationError::not_found(cause));
     };
-    if !rights::is_readable(caller, node) {
+    if !permissions::is_readable(caller, node) {
         let cause = message!(
             "protected-node",
             "the ACL of `{path}` denies you read access; ask an administrator",
@@ -73,7 +73,7 @@ fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationRes
     Ok(OpenNode { path, node })
 }
 
-fn describe_entry(entry: &AclEntry) -> AccessEntry {
+fn describe_entry(entry: &AclEntry) -> NodeAclEntry {
     let id = match &*entry.scheme {
         // The rest is the hash of a password.
         "digest" => entry.id.split(':').next().unwrap_or_default(),
@@ -82,7 +82,7 @@ fn describe_entry(entry: &AclEntry) -> AccessEntry {
     let granted = PERMISSION_LETTERS
         .into_iter()
         .filter(|(permission, _)| entry.permissions & *permission as i32 != 0);
-    AccessEntry {
+    NodeAclEntry {
         scheme: entry.scheme.to_string(),
         id: id.to_owned(),
         permissions: granted.map(|(_, letter)| letter).collect(),
@@ -111,7 +111,7 @@ impl<'s> OpenNode<'s> {
         let sees_all = caller.sees_all_below(PUBLIC_NAMESPACE, &self.path);
         let parent = self.path.trim_end_matches('/');
         let is_visible =
-            |child: &NodeRef<'_>| sees_all || rights::is_visible(caller, &format!("{parent}/{}", child.name()));
+            |child: &NodeRef<'_>| sees_all || permissions::is_visible(caller, &format!("{parent}/{}", child.name()));
         self.node.children().filter(is_visible).collect()
     }
 
@@ -122,7 +122,7 @@ impl<'s> OpenNode<'s> {
         };
         ChildNode {
             name: name.to_owned(),
-            children: rights::is_readable(caller, child).then(|| opened.child_count(caller)),
+            children: permissions::is_readable(caller, child).then(|| opened.child_count(caller)),
             ephemeral: lease_of(child).is_some(),
         }
     }
@@ -183,13 +183,13 @@ impl<'s> OpenNode<'s> {
 
     fn describe(&self, shown_path: String, table: ClientTable, snapshot: &Snapshot, caller: &Caller) -> Node {
         let stored_data = self.data(&snapshot.state);
-        let config = rights::config_at(&self.path);
+        let config = permissions::config_at(&self.path);
         let is_protected = config.as_ref().is_some_and(|id| id.is_protected(&snapshot.state));
-        let may_read = rights::is_granted(caller, &self.path) && (!is_protected || caller.overrides_access_lists());
+        let may_read = permissions::is_granted(caller, &self.path) && (!is_protected || caller.overrides_acls());
         let (data, encoding) = if may_read {
-            rights::shown_data(&stored_data, sees_secrets(caller))
+            permissions::shown_data(&stored_data, sees_secrets(caller))
         } else {
-            (String::new(), NodeEncoding::Withheld)
+            (String::new(), NodeEncoding::Redacted)
         };
         let owner = lease_of(self.node).and_then(|lease| table.clients.iter().find(|client| client.holds(lease)));
         let (service, instance) = self.service(snapshot, &stored_data, caller).unzip();
@@ -233,7 +233,7 @@ impl Operations {
             let mut children = Vec::new();
             for child in visible {
                 // The search must not find what the mask hides.
-                let name = rights::shown_name(&child.name(), sees_secrets(&caller)).into_owned();
+                let name = permissions::shown_name(&child.name(), sees_secrets(&caller)).into_owned();
                 if words.is_empty() || words.occur_in(&percent::decode(&name).unwrap_or(name.as_str().into())) {
                     children.push((name, child));
                 }

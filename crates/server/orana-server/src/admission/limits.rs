@@ -41,7 +41,7 @@ pub(crate) enum LimitReached {
     #[error("this address has {0} open requests; the limit follows from `max-connections-per-address`")]
     AddressRequests(usize),
     #[error("this address has {0} sessions that have not logged in; check the credentials of its clients")]
-    UnprovenSessions(usize),
+    UnauthenticatedSessions(usize),
 }
 
 /// The open connections, from the view of one address.

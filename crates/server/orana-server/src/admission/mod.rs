@@ -22,7 +22,7 @@ mod route;
 mod supervisor;
 #[cfg(test)]
 mod tests;
-mod unproven_sessions;
+mod unauthenticated_sessions;
 
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -45,8 +45,8 @@ pub(crate) use self::request_permit::RequestPermit;
 pub(crate) use self::route::ClientRoute;
 use self::route::{AddressGroup, TrustedProxies};
 pub(crate) use self::supervisor::{PlainRequestHandler, RpcSupervisor};
-pub(crate) use self::unproven_sessions::UnprovenSession;
-use self::unproven_sessions::UnprovenSessions;
+pub(crate) use self::unauthenticated_sessions::UnauthenticatedSession;
+use self::unauthenticated_sessions::UnauthenticatedSessions;
 use crate::config::ServerConfig;
 
 /// Interval at which the connections without a login are checked.
@@ -72,7 +72,7 @@ pub(crate) struct Admission {
     proxies: TrustedProxies,
     ledger: Mutex<ConnectionLedger>,
     requests: Mutex<RequestCounts>,
-    sessions: Mutex<UnprovenSessions>,
+    sessions: Mutex<UnauthenticatedSessions>,
     /// Requests that are incomplete or wait for their turn.
     received: ByteBudget,
     /// Responses that clients have not read. The ZooKeeper protocol adapter counts its own.

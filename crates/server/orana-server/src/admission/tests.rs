@@ -132,15 +132,15 @@ fn abandoned_sessions_count_until_they_expire() {
     let admission = admission(|_| {});
     let timeout = Duration::from_secs(40);
     let open = |host, is_new| connect(&admission, host).unwrap().0.admit_session(is_new, timeout);
-    for _ in 0..2 * unproven_sessions::MAX_PER_ADDRESS {
+    for _ in 0..2 * unauthenticated_sessions::MAX_PER_ADDRESS {
         let user = connect(&admission, 1).unwrap();
         let _session = user.0.admit_session(true, timeout).unwrap();
         user.0.note_login();
     }
-    for _ in 0..unproven_sessions::MAX_PER_ADDRESS {
+    for _ in 0..unauthenticated_sessions::MAX_PER_ADDRESS {
         open(1, true).unwrap();
     }
-    assert!(matches!(open(1, true), Err(LimitReached::UnprovenSessions(_))));
+    assert!(matches!(open(1, true), Err(LimitReached::UnauthenticatedSessions(_))));
     assert!(open(1, false).is_ok() && open(2, true).is_ok());
     admission.sweep(Instant::now() + timeout);
     assert!(open(1, true).is_ok());

@@ -99,8 +99,8 @@ pub(super) async fn admit(
             Err(_) => {}
         }
     } else if protocol == ProtocolKind::Http
-        && let Some(ticket) = session_cookie(headers, origin.is_encrypted)
-        && let Ok(known) = access.authenticate(origin, Credentials::Bearer(ticket)).await
+        && let Some(session_token) = session_cookie(headers, origin.is_encrypted)
+        && let Ok(known) = access.authenticate(origin, Credentials::Bearer(session_token)).await
     {
         if !is_read(method) && !is_from_own_page(headers) {
             let reason = "a change with a session cookie must come from a page of this server; scripts use a token";

@@ -40,7 +40,7 @@ pub(crate) use path_prefix::PathPrefix;
 pub(crate) use request_body::{read_body, read_limited_body};
 pub(crate) use request_guard::RequestGuard;
 pub(crate) use server::serve;
-pub(crate) use session_cookie::{session_ticket, set_session_cookie};
+pub(crate) use session_cookie::{session_token, set_session_cookie};
 
 /// What an HTTP port must know of a protocol adapter before a request reaches its routes.
 pub(crate) struct HttpProtocol {

@@ -14,7 +14,7 @@ pub(crate) fn session_cookie(headers: &HeaderMap, is_encrypted: bool) -> Option<
 }
 
 /// The session token in the header `Authorization`, or else in the cookie.
-pub(crate) fn session_ticket(headers: &HeaderMap, is_encrypted: bool) -> Option<String> {
+pub(crate) fn session_token(headers: &HeaderMap, is_encrypted: bool) -> Option<String> {
     let authorization = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer = authorization.and_then(|value| value.strip_prefix("Bearer "));
     bearer
@@ -23,13 +23,13 @@ pub(crate) fn session_ticket(headers: &HeaderMap, is_encrypted: bool) -> Option<
 }
 
 /// The part of a response that sets the cookie. An empty session token removes it.
-pub(crate) fn set_session_cookie(ticket: String, is_encrypted: bool) -> CookieJar {
-    let lifetime = if ticket.is_empty() {
+pub(crate) fn set_session_cookie(session_token: String, is_encrypted: bool) -> CookieJar {
+    let lifetime = if session_token.is_empty() {
         time::Duration::ZERO
     } else {
         LIFETIME
     };
-    let cookie = Cookie::build((session_cookie_name(is_encrypted), ticket))
+    let cookie = Cookie::build((session_cookie_name(is_encrypted), session_token))
         .path("/")
         .max_age(lifetime)
         .http_only(true)

@@ -11,7 +11,7 @@ use orana_member::{StoppedMember, read_backup};
 use orana_state::ensemble::CONFIG_PATH;
 use orana_state::{AclEntry, ClientProtocol, NodeImage, NodeOwner, State, drain};
 use orana_wire::zookeeper::Acl;
-use orana_wire::zookeeper::data::{AccessList, Database, NodeKind, PersistedStat, StoredNode, epoch_of};
+use orana_wire::zookeeper::data::{AclList, Database, NodeKind, PersistedStat, StoredNode, epoch_of};
 
 use super::files::write_database;
 use super::import::needs_login;
@@ -56,7 +56,7 @@ impl ZooKeeperExport {
     }
 
     fn convert(state: &State, kinds: ExportedKinds) -> ZooKeeperExport {
-        let mut lists: HashMap<&[AclEntry], AccessList> = HashMap::new();
+        let mut lists: HashMap<&[AclEntry], AclList> = HashMap::new();
         let mut nodes = BTreeMap::new();
         for image in state.node_images() {
             let acl = lists.entry(image.acl).or_insert_with(|| convert_list(image.acl));
@@ -99,7 +99,7 @@ fn sessions_of(state: &State) -> BTreeMap<i64, i32> {
     timeouts.collect()
 }
 
-fn convert_list(entries: &[AclEntry]) -> AccessList {
+fn convert_list(entries: &[AclEntry]) -> AclList {
     let convert = |entry: &AclEntry| Acl {
         perms: entry.permissions,
         scheme: Some(entry.scheme.to_string().into()),
@@ -108,7 +108,7 @@ fn convert_list(entries: &[AclEntry]) -> AccessList {
     entries.iter().map(convert).collect()
 }
 
-fn convert_node(image: &NodeImage<'_>, acl: AccessList, kinds: ExportedKinds) -> StoredNode {
+fn convert_node(image: &NodeImage<'_>, acl: AclList, kinds: ExportedKinds) -> StoredNode {
     let kind = match image.owner {
         NodeOwner::Lease(lease) => NodeKind::Ephemeral(lease.0),
         NodeOwner::Container if kinds.containers => NodeKind::Container,

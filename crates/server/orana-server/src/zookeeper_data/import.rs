@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use orana_access::places;
+use orana_access::resources;
 use orana_member::{create_data_directory, unix_ms};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeImage, NodeOwner, State, StateBuilder, Zxid};
@@ -121,7 +121,7 @@ fn find_differences(database: &Database) -> Vec<MoveWarning> {
 
 /// Whether the node is a configuration that a server with logins hides from anonymous ZooKeeper clients.
 pub(super) fn needs_login(path: &str) -> bool {
-    places::is_config_text(path) && !places::is_open_to_guests(PUBLIC_NAMESPACE, path)
+    resources::is_config_text(path) && !resources::is_open_to_guests(PUBLIC_NAMESPACE, path)
 }
 
 fn entries_of(node: &StoredNode) -> &[Acl<'static>] {

@@ -1,7 +1,7 @@
 //! The areas of the audit log with their limits. Each kind of entry has its own area, so that a client that can
 //! cause many entries of one kind cannot displace those of another.
 
-use super::{AuditNote, BACK_UP, CHANGE_PASSWORD, IMPORT_STATS, LOG_IN, SET_ACCESS_LIST, decode};
+use super::{AuditNote, BACK_UP, CHANGE_PASSWORD, IMPORT_STATS, LOG_IN, SET_ACL, decode};
 use crate::node::{NodeOwner, NodeSlot};
 use crate::state::State;
 
@@ -18,7 +18,7 @@ pub(super) const CLIENT_WRITES: AuditArea = AuditArea::new("client-writes", 100_
 const REFUSALS: AuditArea = AuditArea::new("refusals", 10_000, 4 << 20);
 /// Only administrators cause these entries.
 pub(super) const ADMINISTRATION: AuditArea = AuditArea::new("audit-administration", 100_000, 16 << 20);
-const ACCESS_LISTS: AuditArea = AuditArea::new("audit-access-lists", 20_000, 4 << 20);
+const ACLS: AuditArea = AuditArea::new("audit-access-lists", 20_000, 4 << 20);
 const LOGINS: AuditArea = AuditArea::new("audit-logins", 50_000, 8 << 20);
 const FAILED_LOGINS: AuditArea = AuditArea::new("audit-failed-logins", 10_000, 4 << 20);
 
@@ -27,7 +27,7 @@ pub(super) const AREAS: [AuditArea; 7] = [
     CLIENT_WRITES,
     REFUSALS,
     ADMINISTRATION,
-    ACCESS_LISTS,
+    ACLS,
     LOGINS,
     FAILED_LOGINS,
 ];
@@ -49,7 +49,7 @@ pub(super) fn area_of(note: &AuditNote, is_from_operator: bool) -> AuditArea {
         LOG_IN if note.is_refusal => FAILED_LOGINS,
         _ if note.is_refusal => REFUSALS,
         LOG_IN | CHANGE_PASSWORD => LOGINS,
-        SET_ACCESS_LIST => ACCESS_LISTS,
+        SET_ACL => ACLS,
         BACK_UP | IMPORT_STATS | "set up" | "add user" | "change user" | "remove user" | "add token"
         | "remove token" => ADMINISTRATION,
         _ if is_from_operator => CHANGES,
@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn ordinary_entries_displace_no_security_events() {
         let mut state = State::new();
-        let events = [LOG_IN, CHANGE_PASSWORD, SET_ACCESS_LIST, BACK_UP, "add user", "set up"];
+        let events = [LOG_IN, CHANGE_PASSWORD, SET_ACL, BACK_UP, "add user", "set up"];
         for action in events {
             record(&mut state, action, "kept", false);
         }

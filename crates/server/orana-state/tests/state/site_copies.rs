@@ -366,7 +366,7 @@ fn no_cache_is_empty_while_another_site_takes_over_or_hands_back() {
 }
 
 #[test]
-fn a_copy_needs_its_lease_a_directory_of_its_kind_and_the_access_list() {
+fn a_copy_needs_its_lease_a_directory_of_its_kind_and_the_acl() {
     let mut site = Site::default();
     let valid = Entry::new(Service::Application, "link", 0).copy_write(site.lease("link0"));
     let in_directory = |path: &str| CopyWrite {

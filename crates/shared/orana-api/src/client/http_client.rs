@@ -155,7 +155,7 @@ fn was_never_sent(error: &reqwest::Error) -> bool {
 fn build(builder: reqwest::ClientBuilder, settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
     let tls = match &settings.tls {
         Some(tls) => tls.clone(),
-        None => TlsClient::without_authorities().map_err(|error| HttpError::Invalid(error.to_string()))?,
+        None => TlsClient::without_ca_certificates().map_err(|error| HttpError::Invalid(error.to_string()))?,
     };
     let builder = builder
         .tls_backend_preconfigured(tls.to_config())

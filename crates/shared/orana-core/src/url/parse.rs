@@ -116,6 +116,6 @@ fn add_backup<'a>(parameters: &mut Vec<(&'a str, Cow<'a, str>)>, further: &'a st
                 *value = format!("{further},{value}").into();
             }
         }
-        Err(place) => parameters.insert(place, ("backup", further.into())),
+        Err(position) => parameters.insert(position, ("backup", further.into())),
     }
 }

@@ -32,7 +32,7 @@ impl MutualTls {
             .members
             .remove(0);
         let client = TlsClient::load(&TlsClientFiles {
-            authority: Some(files.join("ca.pem")),
+            ca: Some(files.join("ca.pem")),
             certificate: Some(files.join("certificate.pem")),
             key: Some(files.join("key.pem")),
         });

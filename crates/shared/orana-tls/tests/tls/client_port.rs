@@ -36,7 +36,7 @@ fn policy(created: &CreatedCertificates) -> TlsPolicy {
 fn client(directory: &Path, has_certificate: bool) -> TlsClient {
     let file = |name| Some(directory.join(name));
     let files = TlsClientFiles {
-        authority: file("ca.pem"),
+        ca: file("ca.pem"),
         certificate: file("certificate.pem").filter(|_| has_certificate),
         key: file("key.pem").filter(|_| has_certificate),
     };
@@ -125,7 +125,7 @@ async fn a_port_that_requires_tls_or_certificates_refuses_all_others() {
     let foreign = create(foreign.path());
     let certificate = |name| Some(foreign.clients[0].join(name));
     let files = TlsClientFiles {
-        authority: Some(created.clients[0].join("ca.pem")),
+        ca: Some(created.clients[0].join("ca.pem")),
         certificate: certificate("certificate.pem"),
         key: certificate("key.pem"),
     };
@@ -134,18 +134,18 @@ async fn a_port_that_requires_tls_or_certificates_refuses_all_others() {
 }
 
 #[tokio::test]
-async fn clients_can_have_an_authority_of_their_own() {
+async fn clients_can_have_a_ca_of_their_own() {
     let (directory, other) = (tempfile::tempdir(), tempfile::tempdir());
     let created = create(directory.expect("a directory").keep().as_path());
     let of_clients = create(other.expect("a directory").keep().as_path());
-    let authority = created.members[0].join("client-ca.pem");
-    std::fs::copy(of_clients.authority.join("ca.pem"), authority).expect("a file");
+    let ca = created.members[0].join("client-ca.pem");
+    std::fs::copy(of_clients.ca.join("ca.pem"), ca).expect("a file");
     let mut policy = policy(&created);
     policy.authentication = ClientAuthentication::Required;
     let load = |clients: &CreatedCertificates| {
         let certificate = |name| Some(clients.clients[0].join(name));
         let files = TlsClientFiles {
-            authority: Some(created.authority.join("ca.pem")),
+            ca: Some(created.ca.join("ca.pem")),
             certificate: certificate("certificate.pem"),
             key: certificate("key.pem"),
         };

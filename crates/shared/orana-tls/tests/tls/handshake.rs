@@ -31,7 +31,7 @@ async fn exchange(server: &TlsIdentity, client: &TlsIdentity) -> std::io::Result
 }
 
 #[tokio::test]
-async fn members_of_one_authority_trust_each_other() {
+async fn members_of_one_ca_trust_each_other() {
     let directory = tempfile::tempdir().expect("a directory");
     // The second one is added later.
     let create = |name| {
@@ -53,7 +53,7 @@ async fn members_of_one_authority_trust_each_other() {
 }
 
 #[tokio::test]
-async fn a_client_of_the_same_authority_is_no_member() {
+async fn a_client_of_the_same_ca_is_no_member() {
     let directory = tempfile::tempdir().expect("a directory");
     let request = CertificateRequest {
         members: vec!["a".to_owned()],
@@ -72,7 +72,7 @@ fn keys_are_private_and_never_replaced() {
     let directory = tempfile::tempdir().expect("a directory");
     let create = |name| create_members(directory.path(), &[name]);
     let first = create("a").expect("certificates");
-    for key in [first.members[0].join("key.pem"), first.authority.join("ca-key.pem")] {
+    for key in [first.members[0].join("key.pem"), first.ca.join("ca-key.pem")] {
         let mode = std::fs::metadata(&key).expect("a key").permissions().mode();
         assert_eq!(mode & 0o777, 0o600, "{}", key.display());
     }
@@ -95,7 +95,7 @@ fn an_invalid_file_is_named() {
 
     let foreign = tempfile::tempdir().expect("a directory");
     let foreign = create_members(foreign.path(), &["a"]).expect("certificates");
-    std::fs::copy(foreign.authority.join("ca.pem"), created.authority.join("ca.pem")).expect("a file");
+    std::fs::copy(foreign.ca.join("ca.pem"), created.ca.join("ca.pem")).expect("a file");
     let refused = create_members(directory.path(), &["b"]);
     assert!(matches!(refused, Err(TlsError::Invalid { .. })), "{refused:?}");
 }

@@ -138,12 +138,12 @@ pub fn start_frame(header: &FrameHeader, out: &mut BytesMut) -> OpenFrame {
 /// returned as the error.
 pub fn finish_frame(out: &mut BytesMut, frame: OpenFrame, limit: usize) -> Result<usize, usize> {
     let length = out.len().saturating_sub(frame.start + HEADER_BYTES);
-    let place = out
+    let position = out
         .get_mut(frame.start..)
         .and_then(|tail| tail.get_mut(HEADER_BYTES - 4..HEADER_BYTES));
-    match (place, i32::try_from(length)) {
-        (Some(place), Ok(value)) if length <= limit => {
-            place.copy_from_slice(&value.to_be_bytes());
+    match (position, i32::try_from(length)) {
+        (Some(position), Ok(value)) if length <= limit => {
+            position.copy_from_slice(&value.to_be_bytes());
             Ok(length)
         }
         _ => {

@@ -221,8 +221,8 @@ impl FromHessian for DecodedUrlList {
             if is_full {
                 return input.skip();
             }
-            let place = list.urls.len() + list.skipped;
-            is_full = place >= MAX_LIST_URLS || bytes > MAX_LIST_BYTES;
+            let position = list.urls.len() + list.skipped;
+            is_full = position >= MAX_LIST_URLS || bytes > MAX_LIST_BYTES;
             let found = if is_full {
                 input.skip()?;
                 Err(UrlObjectError::ListTooLong)
@@ -245,7 +245,7 @@ impl FromHessian for DecodedUrlList {
                 }
                 Err(error) => {
                     list.skipped += 1;
-                    list.first_skipped.get_or_insert((place, error));
+                    list.first_skipped.get_or_insert((position, error));
                 }
             }
             Ok(())

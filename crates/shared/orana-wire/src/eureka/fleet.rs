@@ -75,8 +75,8 @@ impl<T: Clone> ApplicationsCache<T> {
     }
 
     /// The cached state of an instance.
-    pub fn get(&self, place: &AppInstanceKey) -> Option<&CachedInstance<T>> {
-        self.members.get(place)
+    pub fn get(&self, position: &AppInstanceKey) -> Option<&CachedInstance<T>> {
+        self.members.get(position)
     }
 
     /// All instances, sorted by key.
@@ -94,8 +94,8 @@ impl<T: Clone> ApplicationsCache<T> {
             let known = before.remove(&turn.key).or(turn.before);
             turns.push(InstanceChange { before: known, ..turn });
         }
-        turns.extend(before.into_iter().map(|(place, member)| InstanceChange {
-            key: place,
+        turns.extend(before.into_iter().map(|(position, member)| InstanceChange {
+            key: position,
             before: Some(member),
             after: None,
         }));
@@ -109,10 +109,10 @@ impl<T: Clone> ApplicationsCache<T> {
             turns.push(match instance.action {
                 ActionType::Added | ActionType::Modified => self.insert(&instance, &mut read),
                 ActionType::Deleted => {
-                    let place = AppInstanceKey::of(&instance);
-                    let before = self.members.remove(&place);
+                    let position = AppInstanceKey::of(&instance);
+                    let before = self.members.remove(&position);
                     InstanceChange {
-                        key: place,
+                        key: position,
                         before,
                         after: None,
                     }
@@ -129,14 +129,14 @@ impl<T: Clone> ApplicationsCache<T> {
     }
 
     fn insert(&mut self, instance: &InstanceInfo, read: &mut impl FnMut(&InstanceInfo) -> T) -> InstanceChange<T> {
-        let place = AppInstanceKey::of(instance);
+        let position = AppInstanceKey::of(instance);
         let member = CachedInstance {
             status: instance.status,
             value: read(instance),
         };
-        let before = self.members.insert(place.clone(), member.clone());
+        let before = self.members.insert(position.clone(), member.clone());
         InstanceChange {
-            key: place,
+            key: position,
             before,
             after: Some(member),
         }

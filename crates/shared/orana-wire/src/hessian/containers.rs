@@ -197,7 +197,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn read_referenced(&mut self) -> Result<Value, DecodeError> {
-        let (number, place) = self.read_reference()?;
+        let (number, position) = self.read_reference()?;
         if let Some(node) = self.nodes.get(number).and_then(Option::as_ref) {
             return Ok(match node.content() {
                 Some(_) => Value::Node(node.clone()),
@@ -206,9 +206,9 @@ impl<'a> Decoder<'a> {
         }
         // The container was read as another type before, so it is decoded again.
         let after = self.at;
-        self.at = place;
+        self.at = position;
         let node = self.read_node()?;
-        self.return_to(after, place)?;
+        self.return_to(after, position)?;
         Ok(Value::Node(node))
     }
 
@@ -281,9 +281,9 @@ impl<'a> Decoder<'a> {
     ) -> Result<T, DecodeError> {
         let mut back = None;
         if self.peek()? == HessianKind::Reference {
-            let (_, place) = self.read_reference()?;
-            back = Some((self.at, place));
-            self.at = place;
+            let (_, position) = self.read_reference()?;
+            back = Some((self.at, position));
+            self.at = position;
         }
         self.enter_container()?;
         let outer = self.current_container;
@@ -291,14 +291,14 @@ impl<'a> Decoder<'a> {
         let result = read(self, shape)?;
         self.current_container = outer;
         self.depth -= 1;
-        if let Some((after, place)) = back {
-            self.return_to(after, place)?;
+        if let Some((after, position)) = back {
+            self.return_to(after, position)?;
         }
         Ok(result)
     }
 
-    fn return_to(&mut self, after: StreamPosition, place: StreamPosition) -> Result<(), DecodeError> {
-        self.charge_replay(place.byte)?;
+    fn return_to(&mut self, after: StreamPosition, position: StreamPosition) -> Result<(), DecodeError> {
+        self.charge_replay(position.byte)?;
         self.at = after;
         Ok(())
     }
@@ -325,8 +325,8 @@ impl<'a> Decoder<'a> {
         let number = usize::try_from(index)
             .ok()
             .filter(|number| *number < self.at.containers);
-        let place = number.and_then(|number| Some((number, *self.container_positions.get(number)?)));
-        place.ok_or(DecodeError::Reference(index))
+        let position = number.and_then(|number| Some((number, *self.container_positions.get(number)?)));
+        position.ok_or(DecodeError::Reference(index))
     }
 
     /// Consumes the end mark of a list or map, if it is next.
@@ -344,7 +344,7 @@ impl<'a> Decoder<'a> {
             self.start_value()?;
             self.class_definition()?;
         }
-        let place = self.at;
+        let position = self.at;
         match self.peek()? {
             HessianKind::List | HessianKind::Map | HessianKind::Object => {}
             found => return Err(DecodeError::unexpected("a list, map or object", found)),
@@ -354,7 +354,7 @@ impl<'a> Decoder<'a> {
             if self.container_positions.len() >= self.limits.containers {
                 return Err(DecodeError::Count);
             }
-            self.container_positions.push(place);
+            self.container_positions.push(position);
         }
         self.current_container = self.at.containers;
         self.at.containers += 1;

@@ -184,13 +184,13 @@ mod tests {
 
     #[test]
     fn a_request_has_the_json_format_of_nacos() {
-        let place = NacosServiceKey {
+        let position = NacosServiceKey {
             namespace: "public".into(),
             service_name: "providers:com.a.B::".into(),
             group_name: "DEFAULT_GROUP".into(),
         };
         let payload = encode_request(
-            &SubscribeServiceRequest::new(place, true, String::new()),
+            &SubscribeServiceRequest::new(position, true, String::new()),
             HashMap::new(),
         )
         .unwrap();

@@ -179,7 +179,7 @@ impl StrippedText {
     /// The original position of a character.
     fn original_offset(&self, offset: usize) -> usize {
         self.cuts.iter().rev().fold(offset, |offset, (length, places)| {
-            offset + length * places.iter().take_while(|place| **place <= offset).count()
+            offset + length * places.iter().take_while(|position| **position <= offset).count()
         })
     }
 }

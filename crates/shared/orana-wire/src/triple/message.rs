@@ -147,8 +147,8 @@ pub fn write_message<E>(
     }
     // A body of 4 GiB does not fit in memory limits; the receiver would reject it anyway.
     let length = u32::try_from(out.len() - start - PREFIX_BYTES).unwrap_or(u32::MAX);
-    if let Some(place) = out.get_mut(start + 1..start + PREFIX_BYTES) {
-        place.copy_from_slice(&length.to_be_bytes());
+    if let Some(position) = out.get_mut(start + 1..start + PREFIX_BYTES) {
+        position.copy_from_slice(&length.to_be_bytes());
     }
     Ok(())
 }

@@ -315,8 +315,8 @@ pub fn put_strings<S: AsRef<[u8]>>(out: &mut BytesMut, texts: impl IntoIterator<
 
 /// Overwrites four bytes that are already written, beginning at `start`.
 pub(crate) fn patch_i32(out: &mut BytesMut, start: usize, value: i32) {
-    if let Some(place) = out.get_mut(start..).and_then(|tail| tail.first_chunk_mut::<4>()) {
-        *place = value.to_be_bytes();
+    if let Some(position) = out.get_mut(start..).and_then(|tail| tail.first_chunk_mut::<4>()) {
+        *position = value.to_be_bytes();
     }
 }
 

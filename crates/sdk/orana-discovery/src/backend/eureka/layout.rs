@@ -128,7 +128,7 @@ impl EurekaSettings {
     pub(super) fn build_instance(
         &self,
         key: &InstanceKey,
-        place: &AppInstanceKey,
+        location: &AppInstanceKey,
         owner: &str,
         urls: &[ServiceUrl],
     ) -> Result<InstanceInfo, RegistryError> {
@@ -150,11 +150,13 @@ impl EurekaSettings {
                 "the instance has {} urls and {size} bytes of metadata; the limits are {MAX_URLS} urls and {MAX_METADATA} bytes",
                 urls.len()
             );
-            return Err(self.error(RegistryErrorKind::Unsupported, reason).with_path(&*place.id));
+            return Err(self
+                .error(RegistryErrorKind::Unsupported, reason)
+                .with_path(&*location.id));
         }
         Ok(InstanceInfo {
-            instance_id: place.id.to_string(),
-            app: place.app.to_string(),
+            instance_id: location.id.to_string(),
+            app: location.app.to_string(),
             host_name: key.host.to_string(),
             ip_addr: key.host.to_string(),
             port: InstancePort {
@@ -384,9 +386,9 @@ mod tests {
             host: "fe80::1%eth0".into(),
             port: 1,
         };
-        let place = key.instance_id("me", false);
+        let location = key.instance_id("me", false);
         assert_eq!(
-            (&*place.app, &*place.id),
+            (&*location.app, &*location.id),
             ("A SHOP \u{5546}", "fe80::1_eth0:a_shop__:1")
         );
         assert_eq!(&*key.instance_id("me", true).id, "fe80::1_eth0:a_shop__:1:me");

@@ -32,7 +32,7 @@ const MAX_PAGES: u32 = 1000;
 
 impl NacosSettings {
     /// The identification of a service in a request.
-    pub(crate) fn service_place(&self, service: &str) -> NacosServiceKey {
+    pub(crate) fn service_location(&self, service: &str) -> NacosServiceKey {
         NacosServiceKey {
             namespace: self.namespace.to_string(),
             service_name: service.to_owned(),
@@ -43,7 +43,7 @@ impl NacosSettings {
 
 /// Reads the instances of a service.
 pub(super) async fn query_service(client: &NacosGrpcClient, service: &str) -> Result<ServiceInfo, NacosRequestError> {
-    let request = ServiceQueryRequest::new(client.settings.service_place(service), String::new(), false, 0);
+    let request = ServiceQueryRequest::new(client.settings.service_location(service), String::new(), false, 0);
     complete_list(client.call(&request).await?.service_info)
 }
 
@@ -63,7 +63,7 @@ pub(super) async fn list_services(client: &NacosGrpcClient) -> Result<Vec<Servic
 pub(crate) async fn list_names(client: &NacosGrpcClient) -> Result<HashSet<String>, NacosRequestError> {
     let mut names = HashSet::new();
     for page in 1..=MAX_PAGES {
-        let request = ServiceListRequest::new(client.settings.service_place(""), page, PAGE_SIZE);
+        let request = ServiceListRequest::new(client.settings.service_location(""), page, PAGE_SIZE);
         let answer = client.call(&request).await?;
         let of_page = answer.service_names;
         let is_last = of_page.is_empty();
@@ -149,7 +149,7 @@ pub(super) async fn send_batch<W>(
     mut adds: Option<bool>,
 ) -> Result<Option<bool>, NacosRequestError> {
     let after = &batch.after;
-    let service_id = || client.settings.service_place(&batch.service);
+    let service_id = || client.settings.service_location(&batch.service);
     let single = async |op, url: &ServiceUrl| {
         let request = InstanceRequest::new(service_id(), op, Instance::from_url(url));
         client.call(&request).await.map(drop)
@@ -205,7 +205,7 @@ pub(super) async fn change_persistent(
     let settings = &client.settings;
     let instance = Instance::from_url(url);
     if client.grpc_persistence {
-        let request = PersistentInstanceRequest::new(settings.service_place(service), op, instance);
+        let request = PersistentInstanceRequest::new(settings.service_location(service), op, instance);
         return client.call(&request).await.map(drop);
     }
     let method = match op {

@@ -256,7 +256,7 @@ impl NacosNamingSession {
         let (client, service) = (self.connection.client.clone(), Arc::clone(service));
         self.tasks.push(Box::pin(async move {
             let request =
-                SubscribeServiceRequest::new(client.settings.service_place(&service), subscribes, String::new());
+                SubscribeServiceRequest::new(client.settings.service_location(&service), subscribes, String::new());
             let answer = client.call(&request).await;
             match subscribes {
                 true => {

@@ -181,7 +181,7 @@ mod tests {
         let files = settings("zookeeper://a?ssl-enabled=true&ssl-ca=/etc/ca.pem")
             .tls
             .unwrap();
-        assert_eq!(files.authority, Some(std::path::PathBuf::from("/etc/ca.pem")));
+        assert_eq!(files.ca, Some(std::path::PathBuf::from("/etc/ca.pem")));
         assert_eq!((files.certificate, files.key), (None, None));
     }
 

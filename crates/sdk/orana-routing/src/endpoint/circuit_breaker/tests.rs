@@ -15,8 +15,8 @@ fn settings() -> BreakerSettings {
 }
 
 fn call(breaker: &mut CircuitBreaker, verdict: HealthSignal, took: Duration, now: Instant) {
-    let ticket = breaker.try_acquire(now).unwrap();
-    breaker.record(ticket, verdict, took, now);
+    let session_token = breaker.try_acquire(now).unwrap();
+    breaker.record(session_token, verdict, took, now);
 }
 
 /// A breaker that has just opened.

@@ -55,7 +55,7 @@ fn posted_account(request: &PageRequest) -> ApiResult<User> {
     Ok(User {
         name: request.value("name").trim().to_owned(),
         role: request.term("role")?.unwrap_or_default(),
-        patterns: request.list("patterns").map(|list| list.0).unwrap_or_default(),
+        scopes: request.list("scopes").map(|list| list.0).unwrap_or_default(),
         digest_md5: request.flag("digest_md5"),
         by_certificate: request.flag("by_certificate"),
     })
@@ -102,7 +102,7 @@ pub(super) async fn add_user(request: &PageRequest) -> PageResult {
         name: account.name.clone(),
         password: request.value("password").to_owned(),
         role: Some(account.role),
-        patterns: request.list("patterns"),
+        scopes: request.list("scopes"),
         digest_md5: Some(account.digest_md5),
         by_certificate: Some(account.by_certificate),
         reason: request.text("reason"),
@@ -135,7 +135,7 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
         name: name.to_owned(),
         password: request.text("password"),
         role: Some(account.role),
-        patterns: Some(TextList(account.patterns.clone())),
+        scopes: Some(TextList(account.scopes.clone())),
         digest_md5: Some(account.digest_md5),
         by_certificate: Some(account.by_certificate),
         reason: request.text("reason"),
@@ -155,7 +155,7 @@ pub(super) async fn add_token(request: &PageRequest) -> PageResult {
     let token = AddToken {
         name: account.name.clone(),
         role: Some(account.role),
-        patterns: request.list("patterns"),
+        scopes: request.list("scopes"),
         duration: request.parsed("for")?,
         reason: request.text("reason"),
     };
@@ -228,7 +228,7 @@ impl AccountTemplate<'_> {
         LIFETIMES.map(option).into()
     }
 
-    fn patterns(&self) -> String {
-        self.account.patterns.join(", ")
+    fn scopes(&self) -> String {
+        self.account.scopes.join(", ")
     }
 }

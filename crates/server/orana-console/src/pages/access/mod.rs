@@ -83,11 +83,11 @@ fn head(request: &PageRequest, tab: AccessTab) -> Html {
 }
 
 /// The places where the role of an account applies.
-fn scope(request: &PageRequest, patterns: &[String]) -> Html {
-    if patterns.is_empty() {
+fn scope(request: &PageRequest, scopes: &[String]) -> Html {
+    if scopes.is_empty() {
         return request.say("access-everywhere").html();
     }
-    Html::join(patterns.iter().map(ui::code), " ")
+    Html::join(scopes.iter().map(ui::code), " ")
 }
 
 /// The subject of a finding is a word of the API, an address, or a protocol adapter with its address.
@@ -186,7 +186,7 @@ impl HeadTemplate<'_> {
         tabs
     }
 
-    fn own_rights(&self) -> Html {
+    fn own_permissions(&self) -> Html {
         let request = self.request;
         let session = &request.session;
         let sentence = match &session.name {
@@ -194,12 +194,12 @@ impl HeadTemplate<'_> {
             None => request.say("access-anonymous"),
         };
         let sentence = sentence.markup("role", request.label("role", session.role.unwrap_or_default()));
-        if session.patterns.is_empty() {
+        if session.scopes.is_empty() {
             return sentence.html();
         }
         let limits = request
             .say("access-your-limits")
-            .markup("patterns", scope(request, &session.patterns));
+            .markup("scopes", scope(request, &session.scopes));
         Html::join([sentence, limits], " ")
     }
 }

@@ -5,7 +5,7 @@ mod outline;
 use askama::Template;
 use orana_api::Problem;
 use orana_api::clients::{Client, ClientKind};
-use orana_api::tree::{AccessEntry, GetNode, Node, NodeEncoding};
+use orana_api::tree::{GetNode, Node, NodeAclEntry, NodeEncoding};
 use orana_core::ServiceUrl;
 
 use super::clients;
@@ -198,15 +198,15 @@ impl NodeTemplate<'_> {
             .collect()
     }
 
-    fn rights(&self, entry: &AccessEntry) -> Html {
+    fn permissions(&self, entry: &NodeAclEntry) -> Html {
         if entry.permissions == ALL_PERMISSIONS {
-            return self.request.say("tree-all-rights").html();
+            return self.request.say("tree-all-permissions").html();
         }
-        let rights = entry
+        let permissions = entry
             .permissions
             .chars()
             .map(|letter| self.request.label("tree-right", letter));
-        Html::join(rights, ", ")
+        Html::join(permissions, ", ")
     }
 
     fn unresponsive_members(&self) -> String {

@@ -187,7 +187,7 @@ impl Operations {
         }
         let heard: Vec<HeardFollower> = self.ask_members(&MemberQuery::Followers(None)).await;
         let now = unix_ms();
-        let sees_accounts = !caller.is_guest() && caller.patterns().is_none();
+        let sees_accounts = !caller.is_guest() && caller.scopes().is_none();
         let describe = |follower: FollowerRecord| {
             let id = follower.id();
             let own = heard.iter().filter(|one| one.id == id);

@@ -339,7 +339,7 @@ impl IntentPlanner<'_> {
                 ));
             }
         }
-        let is_access_list = |item: &RuleValue| {
+        let is_acl = |item: &RuleValue| {
             item.condition().is_some_and(|condition| {
                 let names_hosts = condition.when.starts_with("host=") || condition.when.starts_with("host!=");
                 condition.then.is_empty() && names_hosts && !condition.when.contains('&')
@@ -347,7 +347,7 @@ impl IntentPlanner<'_> {
         };
         self.edit_services(&ItemEdit {
             kind: RuleKind::Condition,
-            is_replaced: &is_access_list,
+            is_replaced: &is_acl,
             added,
         })
     }

@@ -39,8 +39,7 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
     };
     let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.key)).collect();
     let is_readable = |id: &ConfigId| {
-        id.is_visible(&snapshot.services, caller)
-            && (caller.overrides_access_lists() || !id.is_protected(&snapshot.state))
+        id.is_visible(&snapshot.services, caller) && (caller.overrides_acls() || !id.is_protected(&snapshot.state))
     };
     let deadline = Instant::now() + DIFF_TIME;
     let mut diff_bytes = 0;

@@ -7,7 +7,7 @@ use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, LeftOutFile, LeftOutReason, PlannedConfig, TransferStatus};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{
-    Access, Config, ConfigId, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, Snapshot, Version, check_rights,
+    Access, Config, ConfigId, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, Snapshot, Version, check_permissions,
 };
 use orana_state::Zxid;
 use orana_wire::nacos::archive::ArchivedConfig;
@@ -190,7 +190,7 @@ pub(super) fn plan_transfer(
     let mut arriving_bytes = 0;
     for incoming in input.configs {
         let id = incoming.id.clone();
-        check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Write)?;
+        check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Write)?;
         if !seen.insert(id.clone()) {
             return Err(OperationError::conflict(message!(
                 "transfer-duplicate",

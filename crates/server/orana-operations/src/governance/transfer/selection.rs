@@ -3,7 +3,7 @@
 use orana_access::Caller;
 use orana_api::message;
 use orana_api::transfers::{LeftOutFile, LeftOutReason};
-use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_rights};
+use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_permissions};
 use orana_state::Zxid;
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
@@ -71,11 +71,11 @@ impl Selection {
         let mut selection = Selection::default();
         let mut bytes = 0;
         for id in ids {
-            if names.is_empty() && id.is_protected(&snapshot.state) && !caller.overrides_access_lists() {
+            if names.is_empty() && id.is_protected(&snapshot.state) && !caller.overrides_acls() {
                 selection.left_out.push(left_out(&id, LeftOutReason::Protected));
                 continue;
             }
-            check_rights(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
+            check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
             let config = Config::read(&snapshot.state, &id)?;
             let Some(stored) = config.current else {
                 return Err(OperationError::not_found(message!(

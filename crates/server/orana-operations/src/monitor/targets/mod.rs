@@ -33,7 +33,7 @@ static LISTINGS: Semaphore = Semaphore::const_new(1);
 /// The services that a caller may read.
 struct ReadableServices {
     services: Vec<Arc<Service>>,
-    overrides_access_lists: bool,
+    overrides_acls: bool,
     /// Milliseconds since 1970.
     now: i64,
 }
@@ -53,7 +53,7 @@ impl ReadableServices {
     fn entries(&self) -> impl Iterator<Item = ServiceEntry<'_>> {
         let entries = self.services.iter().flat_map(|service| self.entries_of(service));
         entries.filter(|entry| {
-            let is_readable = self.overrides_access_lists || !entry.instance.is_protected();
+            let is_readable = self.overrides_acls || !entry.instance.is_protected();
             is_readable && !entry.instance.is_remote() && is_host(&entry.instance.address.host)
         })
     }
@@ -155,7 +155,7 @@ impl Operations {
             services.retain(|service| may_read_details(service, &caller));
             Ok(list(&ReadableServices {
                 services,
-                overrides_access_lists: caller.overrides_access_lists(),
+                overrides_acls: caller.overrides_acls(),
                 now: unix_ms(),
             }))
         })

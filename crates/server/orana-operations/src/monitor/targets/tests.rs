@@ -25,7 +25,7 @@ fn instance(application: &str, host: &str, port: u16, metadata: Value) -> Fixtur
 fn registry(nodes: impl IntoIterator<Item = FixtureNode>) -> ReadableServices {
     ReadableServices {
         services: snapshot_of_nodes(nodes).services.to_vec(),
-        overrides_access_lists: false,
+        overrides_acls: false,
         now: i64::MAX,
     }
 }

@@ -157,8 +157,8 @@ impl MetricsPage<'_> {
             let expiry = identity.expiry();
             let times = [
                 ("member", expiry.member),
-                ("authority", expiry.authority),
-                ("client_authority", expiry.client_authority),
+                ("ca", expiry.ca),
+                ("client_ca", expiry.client_ca),
             ];
             let known = times
                 .into_iter()

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use orana_access::places::DirectoryEntry;
+use orana_access::resources::DirectoryEntry;
 use orana_access::{Caller, Role};
 use orana_core::{RpcError, ServiceUrl};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -30,7 +30,7 @@ pub(super) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> 
 
 /// Checks the places that the URL of a call names.
 pub(super) fn check_url(caller: &Caller, method: &str, url: &ServiceUrl) -> Result<(), RpcError> {
-    if method == "unsubscribe" || (caller.patterns().is_none() && !caller.is_guest()) {
+    if method == "unsubscribe" || (caller.scopes().is_none() && !caller.is_guest()) {
         return Ok(());
     }
     let checked = if is_write(method) {

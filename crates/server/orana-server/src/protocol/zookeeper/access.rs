@@ -1,5 +1,5 @@
 //! The users of the server on the ZooKeeper port: logins with `digest`, SASL or a certificate, and the end of sessions
-//! with their accounts. `request_rights.rs` decides about each request.
+//! with their accounts. `request_permissions.rs` decides about each request.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -20,14 +20,14 @@ use tokio::sync::watch;
 use super::adapter::ZooKeeperAdapter;
 use super::auth;
 use super::client_connection::ClientConnection;
-use super::request_rights::{self, RequestRights};
+use super::request_permissions::{self, RequestPermissions};
 use super::response_queue::{CloseState, DeferredRequest};
 use crate::admission::ClientRoute;
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The rights of one connection.
-pub(super) struct ConnectionRights {
+pub(super) struct ConnectionPermissions {
     caller: Mutex<Caller>,
     /// Spares the usual client all checks.
     is_unrestricted: AtomicBool,
@@ -39,16 +39,20 @@ pub(super) struct ConnectionRights {
 }
 
 fn is_unrestricted(caller: &Caller) -> bool {
-    caller.role() >= Some(Role::Client) && caller.patterns().is_none() && !caller.is_guest()
+    caller.role() >= Some(Role::Client) && caller.scopes().is_none() && !caller.is_guest()
 }
 
-impl ConnectionRights {
+impl ConnectionPermissions {
     /// `certificate` is the name in the certificate of the client.
-    pub(super) fn new(adapter: &ZooKeeperAdapter, route: ClientRoute, certificate: Option<&str>) -> ConnectionRights {
+    pub(super) fn new(
+        adapter: &ZooKeeperAdapter,
+        route: ClientRoute,
+        certificate: Option<&str>,
+    ) -> ConnectionPermissions {
         let caller = adapter
             .access
             .identify(route.origin(ProtocolKind::ZooKeeper), certificate);
-        ConnectionRights {
+        ConnectionPermissions {
             is_unrestricted: is_unrestricted(&caller).into(),
             has_unbound_user: caller.account().is_some().into(),
             caller: Mutex::new(caller),
@@ -76,19 +80,19 @@ impl ConnectionRights {
 
     /// Whether the client gets events about this path.
     pub(super) fn may_see(&self, path: &str) -> bool {
-        self.is_unrestricted.load(Acquire) || request_rights::may_see(&self.caller.lock(), path)
+        self.is_unrestricted.load(Acquire) || request_permissions::may_see(&self.caller.lock(), path)
     }
 }
 
 impl ClientConnection {
     /// Whether the rights of the client allow a request. `None` is a malformed one.
     pub(super) fn permits(&self, request: Option<&ClientRequest<'_>>) -> bool {
-        if self.rights.has_unbound_user.load(Relaxed) {
-            self.rights.has_unbound_user.store(false, Relaxed);
+        if self.permissions.has_unbound_user.load(Relaxed) {
+            self.permissions.has_unbound_user.store(false, Relaxed);
             let identities = self.queue.lock().identities.clone();
-            self.accept(self.rights.caller(), &identities);
+            self.accept(self.permissions.caller(), &identities);
         }
-        let Some(caller) = self.rights.restricted_caller() else {
+        let Some(caller) = self.permissions.restricted_caller() else {
             return true;
         };
         let own = self.session.get().map(|session| session.lease.0);
@@ -99,16 +103,16 @@ impl ClientConnection {
                 .read(|state| Some(state.node(path)?.stat().ephemeral_owner));
             owner.is_some() && owner != own
         };
-        let rights = RequestRights {
+        let permissions = RequestPermissions {
             caller: &caller,
             is_foreign: &is_foreign,
         };
         let checked = match request {
             Some(ClientRequest::CloseSession) => match self.paths_of_imported_session() {
-                Some(paths) => rights.check_session_end(&paths),
+                Some(paths) => permissions.check_session_end(&paths),
                 None => Ok(()),
             },
-            _ => rights.check(request),
+            _ => permissions.check(request),
         };
         // The protocol has only a code for the client.
         checked
@@ -138,7 +142,7 @@ impl ClientConnection {
             return self.answer_login(xid, Err(AccessDenied::Forbidden(limit.to_string())));
         }
         let (caller, proof) = (
-            self.rights.caller(),
+            self.permissions.caller(),
             String::from_utf8_lossy(request.auth.unwrap_or_default()),
         );
         let (name, password) = proof.split_once(':').unwrap_or((&proof, ""));
@@ -151,7 +155,7 @@ impl ClientConnection {
             self.queue.lock().identities = identities;
             return self.answer_login(xid, Ok(()));
         }
-        self.rights.is_checking.store(true, Release);
+        self.permissions.is_checking.store(true, Release);
         let connection = self.clone();
         // Ends with the check of the password.
         tokio::spawn(async move {
@@ -161,7 +165,7 @@ impl ClientConnection {
                 .authenticate(caller.origin(), credentials)
                 .await;
             connection.answer_login(xid, checked.map(|caller| connection.accept(caller, &identities)));
-            connection.rights.is_checking.store(false, Release);
+            connection.permissions.is_checking.store(false, Release);
             connection.wakeup.notify();
         });
     }
@@ -172,14 +176,16 @@ impl ClientConnection {
             .iter()
             .filter(|identity| *identity.scheme == *USER_SCHEME);
         self.queue.lock().identities = identities.iter().chain(user).cloned().collect();
-        self.rights.is_unrestricted.store(is_unrestricted(&caller), Release);
+        self.permissions
+            .is_unrestricted
+            .store(is_unrestricted(&caller), Release);
         if let Some(session) = self.session.get().filter(|_| caller.account().is_some()) {
             self.adapter
                 .session_accounts
                 .lock()
                 .insert(session.lease, caller.clone());
         }
-        *self.rights.caller.lock() = caller;
+        *self.permissions.caller.lock() = caller;
     }
 
     /// A failure closes the connection.
@@ -203,20 +209,20 @@ impl ClientConnection {
 
     /// Otherwise the server answers like a ZooKeeper without SASL.
     pub(super) fn offers_sasl(&self) -> bool {
-        self.rights.caller().account().is_none() && self.adapter.access.users().iter().any(Account::has_digest_md5)
+        self.permissions.caller().account().is_none() && self.adapter.access.users().iter().any(Account::has_digest_md5)
     }
 
     pub(super) fn continue_sasl(&self, xid: i32, token: &[u8]) {
-        let sent = self.rights.challenge.lock().take();
+        let sent = self.permissions.challenge.lock().take();
         let reply = match sent {
             None => DigestChallenge::new()
-                .map(|challenge| self.rights.challenge.lock().insert(challenge).text())
+                .map(|challenge| self.permissions.challenge.lock().insert(challenge).text())
                 .map_err(|error| AccessDenied::Forbidden(error.to_string())),
             Some(challenge) => self
                 .adapter
                 .access
                 .authenticate_digest(
-                    self.rights.caller().origin(),
+                    self.permissions.caller().origin(),
                     &challenge,
                     &String::from_utf8_lossy(token),
                 )
@@ -260,7 +266,7 @@ impl ZooKeeperAdapter {
             for connection in self
                 .all_connections()
                 .iter()
-                .filter(|connection| !connection.rights.caller().is_current())
+                .filter(|connection| !connection.permissions.caller().is_current())
             {
                 connection.queue.lock().close(CloseState::Now);
                 connection.wakeup.notify();

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn the_super_digest_grants_superuser_rights() {
+    fn the_super_digest_grants_superuser_permissions() {
         let digest = Some("super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
         let who =
             authenticate(&Arc::from([]), Some("digest"), Some(b"super:test"), digest).expect("digest never fails");

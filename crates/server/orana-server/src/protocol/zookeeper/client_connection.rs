@@ -54,7 +54,7 @@ pub(super) struct ClientConnection {
     pub(super) is_caught_up: AtomicBool,
     /// Removed when the connection closes, which removes its watches.
     pub(super) watcher: Mutex<Option<WatchHandle>>,
-    pub(super) rights: super::access::ConnectionRights,
+    pub(super) permissions: super::access::ConnectionPermissions,
     pub(super) followed_lists: Mutex<super::subscribers::FollowedLists>,
     /// Watches on directories that the client could not list; see `missing_directory.rs`. Removed like
     /// `watcher`.
@@ -104,7 +104,7 @@ impl ClientConnection {
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
-            rights: super::access::ConnectionRights::new(&adapter, route, certificate),
+            permissions: super::access::ConnectionPermissions::new(&adapter, route, certificate),
             followed_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: std::time::SystemTime::now(),
@@ -357,7 +357,7 @@ impl ClientConnection {
             lease: session.lease,
             identities,
             share: &self.share,
-            rights: &self.rights,
+            permissions: &self.permissions,
             max_watches: self.adapter.config.max_watches_per_connection,
             max_data_bytes: self.adapter.config.max_request_bytes,
         };
@@ -482,7 +482,7 @@ impl WatchObserver for ClientConnection {
         let mut queue = self.queue.lock();
         // Since 3.8.4 and 3.9.2, ZooKeeper sends no events about nodes that the client may not read.
         if queue.close_state != CloseState::Open
-            || !self.rights.may_see(event.path)
+            || !self.permissions.may_see(event.path)
             || event
                 .acl
                 .is_some_and(|acl| !permits(acl, Permission::Read, &queue.identities))

@@ -35,7 +35,7 @@ pub(super) fn parse_word(bytes: &[u8]) -> Option<&'static str> {
 pub(super) fn answer(asking: &ClientConnection, word: &'static str) {
     let config = &asking.adapter.config;
     // The words have no credentials.
-    let caller = asking.rights.caller();
+    let caller = asking.permissions.caller();
     let is_trusted = caller.is_local() && caller.role().is_some();
     let is_enabled =
         config.four_letter_words.contains(word) && (is_trusted || config.remote_four_letter_words.contains(word));

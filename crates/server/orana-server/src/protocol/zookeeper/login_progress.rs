@@ -6,18 +6,18 @@ use orana_wire::zookeeper::ConnectRequest;
 use orana_wire::zookeeper::frame::next_frame;
 
 use super::client_connection::ClientConnection;
-use crate::admission::UnprovenSession;
+use crate::admission::UnauthenticatedSession;
 
 /// The state of one connection before its login.
 #[derive(Default)]
 pub(super) struct LoginProgress {
-    session: Option<UnprovenSession>,
+    session: Option<UnauthenticatedSession>,
 }
 
 impl LoginProgress {
     /// Checks the connect request at the start of `bytes`. Returns false if the connection must close.
     pub(super) fn admit_connect(&mut self, connection: &ClientConnection, bytes: &[u8]) -> bool {
-        if self.session.is_some() || connection.rights.has_role() {
+        if self.session.is_some() || connection.permissions.has_role() {
             return true;
         }
         let config = &connection.adapter.config;
@@ -49,7 +49,7 @@ impl LoginProgress {
             return;
         }
         admitted.note_request();
-        if connection.session.get().is_some() && connection.rights.has_role() {
+        if connection.session.get().is_some() && connection.permissions.has_role() {
             admitted.note_login();
             self.session = None;
         }

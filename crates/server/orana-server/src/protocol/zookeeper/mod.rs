@@ -14,7 +14,7 @@
 //! same event to many clients.
 
 mod access;
-mod access_lists;
+mod acls;
 mod adapter;
 mod auth;
 mod client_connection;
@@ -31,7 +31,7 @@ mod output_budget;
 mod read;
 mod reconfig;
 mod request;
-mod request_rights;
+mod request_permissions;
 mod response_cache;
 mod response_queue;
 mod session;

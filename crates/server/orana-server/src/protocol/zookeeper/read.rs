@@ -16,10 +16,10 @@ use orana_wire::zookeeper::response::{
 };
 use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, NullableString, multi};
 
-use super::access::ConnectionRights;
+use super::access::ConnectionPermissions;
 use super::auth::identity_parts;
 use super::command::{self, wire_stat};
-use super::request_rights::count_visible;
+use super::request_permissions::count_visible;
 use super::response_cache::{ResponseCache, ResponseKind};
 use super::response_queue::ResponseQueue;
 use super::watch;
@@ -36,7 +36,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) lease: LeaseId,
     pub(super) identities: &'a [ClientIdentity],
     pub(super) share: &'a ClientShare,
-    pub(super) rights: &'a ConnectionRights,
+    pub(super) permissions: &'a ConnectionPermissions,
     pub(super) max_watches: usize,
     /// Clients close their connection if a reply has more data.
     pub(super) max_data_bytes: usize,
@@ -315,7 +315,7 @@ impl ReadContext<'_> {
         };
         match self.readable(path) {
             Ok(node) => {
-                let count = match self.rights.restricted_caller() {
+                let count = match self.permissions.restricted_caller() {
                     Some(caller) => count_visible(&caller, path, node),
                     None => node.descendants(),
                 };

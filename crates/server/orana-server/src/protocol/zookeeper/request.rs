@@ -12,7 +12,7 @@ use orana_wire::zookeeper::record::RecordReader;
 use orana_wire::zookeeper::request::{RequestDecodeError, decode_request};
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ErrorCode, OpCode, RequestHeader};
 
-use super::access_lists;
+use super::acls;
 use super::client_connection::ClientConnection;
 use super::command::{self, ReplyKind};
 use super::response_queue::{CloseState, DeferredRequest, ResponseQueue};
@@ -63,7 +63,7 @@ impl ClientConnection {
     pub(super) fn request_capacity(&self, queue: &ResponseQueue) -> usize {
         if queue.close_state != CloseState::Open
             || queue.close_when_drained
-            || self.rights.is_checking()
+            || self.permissions.is_checking()
             || queue.is_backlogged()
             || queue.deferred_reads >= MAX_DEFERRED_READS
         {
@@ -428,15 +428,15 @@ impl ClientConnection {
             identities: self.queue.lock().identities.clone(),
             action,
         };
-        if access_lists::creates_protected_node(&mut command.action)
-            && let Some(before) = access_lists::keep_shared_nodes_open(&self.rights.caller(), &mut command.action)
+        if acls::creates_protected_node(&mut command.action)
+            && let Some(before) = acls::keep_shared_nodes_open(&self.permissions.caller(), &mut command.action)
         {
             self.adapter.member.submit_and_forget(before);
         }
         if let Some(limit) = limits::refuse_oversized_lists(&mut command.action, &command.identities) {
             self.log_client_error(format_args!("write rejected: {limit}"));
         }
-        command.action = access_lists::audited(command.action);
+        command.action = acls::audited(command.action);
         self.adapter.member.submit(command, bytes, self.clone(), tag);
     }
 

@@ -170,10 +170,10 @@ fn a_url_that_is_repeated_by_reference_counts_towards_the_list_limit() {
     let list = read_list(&Value::list(vec![to_value(&long, JavaPackage::Apache); 10_000]));
     assert!(list.urls.len() < 1000, "{}", list.urls.len());
     assert!(list.urls.iter().all(|url| *url == long));
-    let place = list.urls.len();
+    let position = list.urls.len();
     assert_eq!(
         (list.skipped, list.first_skipped),
-        (1, Some((place, UrlObjectError::ListTooLong)))
+        (1, Some((position, UrlObjectError::ListTooLong)))
     );
 }
 
@@ -203,8 +203,8 @@ fn a_damaged_list_is_an_error_or_has_as_many_items_as_before() {
     for _ in 0..20_000 {
         let mut bytes = whole.clone();
         for _ in 0..=next(3) {
-            let place = next(bytes.len());
-            bytes[place] = next(256) as u8;
+            let position = next(bytes.len());
+            bytes[position] = next(256) as u8;
         }
         let Ok(value) = from_bytes::<Value>(&bytes) else {
             continue;

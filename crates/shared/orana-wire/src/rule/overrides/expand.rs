@@ -140,10 +140,10 @@ struct AddressesByHost<'a> {
 impl<'a> AddressesByHost<'a> {
     fn new(all: &'a [Arc<str>]) -> AddressesByHost<'a> {
         let mut places: HashMap<&str, Vec<usize>> = HashMap::new();
-        for (place, address) in all.iter().enumerate() {
-            places.entry(host(address)).or_default().push(place);
+        for (position, address) in all.iter().enumerate() {
+            places.entry(host(address)).or_default().push(position);
             if host(address) != &**address {
-                places.entry(address).or_default().push(place);
+                places.entry(address).or_default().push(position);
             }
         }
         AddressesByHost { all, indexes: places }
@@ -167,7 +167,7 @@ impl<'a> AddressesByHost<'a> {
         places.dedup();
         places
             .into_iter()
-            .filter_map(|place| self.all.get(place))
+            .filter_map(|position| self.all.get(position))
             .map(|address| &**address)
             .collect()
     }

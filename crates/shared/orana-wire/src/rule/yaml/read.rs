@@ -223,7 +223,7 @@ impl YamlTreeBuilder {
                         ));
                     }
                 },
-                Some((at, key)) => match known.get(&key).and_then(|place| entries.get_mut(*place)) {
+                Some((at, key)) => match known.get(&key).and_then(|position| entries.get_mut(*position)) {
                     Some(earlier) => {
                         if self.repeated.len() < MAX_DUPLICATE_KEYS {
                             let key = key.to_text().unwrap_or_else(|| "a date".into());

@@ -13,7 +13,7 @@ const TTL_OWNER: i64 = -1 << 56;
 const TTL_MASK: i64 = (1 << 40) - 1;
 
 /// An access control list that many nodes share.
-pub type AccessList = Arc<[Acl<'static>]>;
+pub type AclList = Arc<[Acl<'static>]>;
 
 /// The content of a server after one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub struct StoredNode {
     /// The data; `None` is null.
     pub data: Option<Vec<u8>>,
     /// `None` if the list is newer than the table of lists in the snapshot. A transaction of the log supplies it.
-    pub acl: Option<AccessList>,
+    pub acl: Option<AclList>,
     /// The metadata.
     pub stat: PersistedStat,
 }
@@ -141,12 +141,12 @@ impl StoredNode {
 }
 
 /// All permissions for everyone.
-pub(super) fn open_list() -> AccessList {
+pub(super) fn open_list() -> AclList {
     Arc::from([Acl::open_unsafe()])
 }
 
 /// A copy of a list that borrows nothing. ZooKeeper lets everyone use a node with an empty list.
-pub(super) fn owned_list(entries: &[Acl<'_>]) -> AccessList {
+pub(super) fn owned_list(entries: &[Acl<'_>]) -> AclList {
     if entries.is_empty() {
         return open_list();
     }

@@ -14,7 +14,7 @@ mod snapshot;
 mod transaction;
 
 pub use compression::SnapshotCompression;
-pub use database::{AccessList, Database, NodeKind, PersistedStat, StoredNode, session_password};
+pub use database::{AclList, Database, NodeKind, PersistedStat, StoredNode, session_password};
 pub use log::LogReader;
 pub use replay::{DigestCheck, Replay};
 pub use snapshot::{DecodedSnapshot, decode_snapshot, encode_snapshot};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::database::{AccessList, Database, PersistedStat, StoredNode, owned_list};
+use super::database::{AclList, Database, PersistedStat, StoredNode, owned_list};
 use super::snapshot::DecodedSnapshot;
 use super::transaction::{Transaction, TransactionHeader, TreeEdit};
 use super::{DataError, counter_of, epoch_of};
@@ -23,7 +23,7 @@ pub struct Replay {
     has_snapshot: bool,
     /// The paths of the nodes that are not persistent, by their owner.
     owned_paths: HashMap<i64, BTreeSet<String>>,
-    lists: HashSet<AccessList>,
+    lists: HashSet<AclList>,
     /// Of the last applied transaction.
     digest: Option<i64>,
 }
@@ -224,7 +224,7 @@ impl Replay {
         self.database.nodes.get_mut(parent)
     }
 
-    fn share_list(&mut self, entries: &[Acl<'_>]) -> AccessList {
+    fn share_list(&mut self, entries: &[Acl<'_>]) -> AclList {
         let list = owned_list(entries);
         if let Some(known) = self.lists.get(&list) {
             return known.clone();

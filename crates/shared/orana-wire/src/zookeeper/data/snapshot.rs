@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use bytes::{BufMut, BytesMut};
 
-use super::database::{AccessList, Database, StoredNode, open_list, owned_list};
+use super::database::{AclList, Database, StoredNode, open_list, owned_list};
 use super::{DataError, FORMAT, FileHeader, checksum};
 use crate::zookeeper::Acl;
 use crate::zookeeper::record::{NullableBytes, Record, RecordReader, put_buffer, put_length, put_string, record};
@@ -93,7 +93,7 @@ pub fn decode_snapshot(file: &[u8], zxid: i64) -> Result<DecodedSnapshot, DataEr
 
 fn read_nodes(
     reader: &mut RecordReader<'_>,
-    lists: &HashMap<i64, AccessList>,
+    lists: &HashMap<i64, AclList>,
 ) -> Result<BTreeMap<String, StoredNode>, DataError> {
     let mut nodes = BTreeMap::new();
     loop {

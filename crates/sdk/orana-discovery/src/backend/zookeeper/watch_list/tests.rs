@@ -35,9 +35,9 @@ impl Harness {
     }
 
     /// Applies the list of a path and notifies subscribers.
-    fn read(&mut self, place: &WatchedPath, names: Option<&[&str]>) -> ZooKeeperWatchDelta {
+    fn read(&mut self, location: &WatchedPath, names: Option<&[&str]>) -> ZooKeeperWatchDelta {
         let names: Option<Vec<_>> = names.map(|names| names.iter().map(|name| (*name).to_owned()).collect());
-        let delta = self.list.apply_list(place, names.as_deref());
+        let delta = self.list.apply_list(location, names.as_deref());
         self.list.notify();
         delta
     }

@@ -108,7 +108,7 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .head(|written| AnswerHead {
             has_other_status: written.created,
             etag: Some(written.etag.clone()),
-            ticket: None,
+            session_token: None,
         });
     router
         .add(on, route(Viewer, Operations::list_rules).rows(|list| list.rules))
@@ -187,26 +187,26 @@ fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Admin, Operations::remove_token))
         .add(
             on,
-            route(Viewer, Operations::change_password).head(|login| cookie(Some(&login.ticket))),
+            route(Viewer, Operations::change_password).head(|login| cookie(Some(&login.session_token))),
         )
-        .add(on, set_up.head(|login| cookie(Some(&login.ticket))))
+        .add(on, set_up.head(|login| cookie(Some(&login.session_token))))
         .add(
             on,
-            route(Public, Operations::log_in).head(|login| cookie(Some(&login.ticket))),
-        )
-        .add(
-            on,
-            route(Public, Operations::session).head(|session| cookie(session.ticket.as_ref())),
+            route(Public, Operations::log_in).head(|login| cookie(Some(&login.session_token))),
         )
         .add(
             on,
-            route(Public, Operations::log_out).head(|ended| cookie(Some(&ended.ticket))),
+            route(Public, Operations::session).head(|session| cookie(session.session_token.as_ref())),
+        )
+        .add(
+            on,
+            route(Public, Operations::log_out).head(|ended| cookie(Some(&ended.session_token))),
         )
 }
 
-fn cookie(ticket: Option<&String>) -> AnswerHead {
+fn cookie(session_token: Option<&String>) -> AnswerHead {
     AnswerHead {
-        ticket: ticket.cloned(),
+        session_token: session_token.cloned(),
         ..AnswerHead::default()
     }
 }

@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 use super::document::TypeSchema;
 use super::fields::{FieldTable, SentFields};
 use super::{RequestScope, RouteAccess, caller_of, export, rule_path};
-use crate::http::{ApiError, read_limited_body, session_ticket, set_session_cookie};
+use crate::http::{ApiError, read_limited_body, session_token, set_session_cookie};
 
 /// The body limit for a client without any role.
 const MAX_LOGIN_BYTES: usize = 8 << 10;
@@ -98,7 +98,7 @@ pub(in crate::protocol::api) struct AnswerHead {
     pub(in crate::protocol::api) has_other_status: bool,
     pub(in crate::protocol::api) etag: Option<String>,
     /// The session token for the cookie. An empty token removes the cookie.
-    pub(in crate::protocol::api) ticket: Option<String>,
+    pub(in crate::protocol::api) session_token: Option<String>,
 }
 
 /// A route that is ready to serve requests.
@@ -174,9 +174,9 @@ impl RouteSpec {
         if rule_path::is_short_form(self.paths, head.uri.path()) {
             rule_namespace = fields.take_text(rule_path::NAMESPACE);
         }
-        if self.fields.has("ticket") && !fields.has("ticket") {
-            let ticket = session_ticket(&head.headers, caller.origin().is_encrypted);
-            fields.set_text("ticket", &ticket.unwrap_or_default());
+        if self.fields.has("session_token") && !fields.has("session_token") {
+            let session_token = session_token(&head.headers, caller.origin().is_encrypted);
+            fields.set_text("session_token", &session_token.unwrap_or_default());
         }
 
         let invalid = |detail| ApiError::new(StatusCode::BAD_REQUEST, detail);
@@ -214,8 +214,8 @@ impl RouteSpec {
             _ => self.status,
         };
         let cookie = head
-            .ticket
-            .map(|ticket| set_session_cookie(ticket, caller.origin().is_encrypted));
+            .session_token
+            .map(|session_token| set_session_cookie(session_token, caller.origin().is_encrypted));
         Ok((status, etag, cookie, encode()?).into_response())
     }
 }

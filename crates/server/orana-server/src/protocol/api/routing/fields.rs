@@ -88,7 +88,7 @@ impl FieldTable {
 
     /// Whether an empty value removes an attribute of a configuration, or the patterns of an account.
     fn can_be_cleared(&self, field: &str) -> bool {
-        matches!(field, "description" | "tags" | "patterns") || (field == "application" && self.has("tags"))
+        matches!(field, "description" | "tags" | "scopes") || (field == "application" && self.has("tags"))
     }
 
     /// The query overrules the body, and the body overrules the headers.

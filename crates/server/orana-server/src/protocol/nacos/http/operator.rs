@@ -143,11 +143,11 @@ pub(super) async fn server_state(request: NamingRequest) -> Answered {
 pub(super) async fn login(request: NamingRequest) -> Response {
     let origin = request.caller.origin();
     let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
-    let (caller, ticket) = match request.adapter.access.log_in(origin, name, password).await {
+    let (caller, session_token) = match request.adapter.access.log_in(origin, name, password).await {
         Ok(login) => login,
         Err(denial) => return (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
     };
-    let token = ticket.unwrap_or_else(|| TOKEN.to_owned());
+    let token = session_token.unwrap_or_else(|| TOKEN.to_owned());
     let is_admin = caller.account().is_none_or(|account| account.role == Role::Admin);
     let body = json!({"accessToken": token, "tokenTtl": TOKEN_TTL, "globalAdmin": is_admin, "username": name});
     ([(header::AUTHORIZATION, format!("Bearer {token}"))], axum::Json(body)).into_response()

@@ -22,7 +22,7 @@ impl TlsBridge {
     /// `certificates` is the directory of one client.
     pub(super) fn start(scenario: &TestScenario, server: ProtocolPorts, certificates: &Path) -> Result<TlsBridge> {
         let tls = TlsClient::load(&TlsClientFiles {
-            authority: Some(certificates.join("ca.pem")),
+            ca: Some(certificates.join("ca.pem")),
             certificate: Some(certificates.join("certificate.pem")),
             key: Some(certificates.join("key.pem")),
         })?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orana_access::places::{self, DirectoryEntry, MAX_DIRECTORY_BYTES};
+use orana_access::resources::{self, DirectoryEntry, MAX_DIRECTORY_BYTES};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_state::ensemble::CONFIG_PATH;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -19,7 +19,7 @@ const SEQUENTIAL: [i32; 3] = [2, 3, 6];
 const MAX_DIRECTORY_DATA_BYTES: usize = 64;
 
 /// The rights of a client for one request.
-pub(super) struct RequestRights<'a> {
+pub(super) struct RequestPermissions<'a> {
     pub(super) caller: &'a Caller,
     /// Whether a node exists that the session of the client does not own.
     pub(super) is_foreign: &'a dyn Fn(&str) -> bool,
@@ -28,8 +28,8 @@ pub(super) struct RequestRights<'a> {
 /// Clients need the directories above their nodes, and the list of members.
 pub(super) fn is_shared(caller: &Caller, path: &str) -> bool {
     path == CONFIG_PATH
-        || (caller.is_guest() && places::is_top_directory(path))
-        || caller.patterns().is_some_and(|patterns| patterns.lead_through(path))
+        || (caller.is_guest() && resources::is_top_directory(path))
+        || caller.scopes().is_some_and(|scopes| scopes.lead_through(path))
 }
 
 /// Whether the client may learn that the node exists.
@@ -56,7 +56,7 @@ fn is_open(node: &CreateRequest<'_>) -> bool {
     node.acl.as_deref() == Some(&[Acl::open_unsafe()])
 }
 
-/// Dubbo clients with credentials send the scheme `auth`. `access_lists.rs` replaces it in these nodes.
+/// Dubbo clients with credentials send the scheme `auth`. `acls.rs` replaces it in these nodes.
 fn will_be_open(node: &CreateRequest<'_>) -> bool {
     is_open(node) || matches!(node.acl.as_deref(), Some([only]) if only.scheme.as_deref() == Some("auth"))
 }
@@ -69,7 +69,7 @@ fn is_plain_directory(path: &str, node: &CreateRequest<'_>) -> bool {
         && node.data.unwrap_or_default().len() <= MAX_DIRECTORY_DATA_BYTES
 }
 
-impl RequestRights<'_> {
+impl RequestPermissions<'_> {
     /// `None` is a malformed request, which can cost a write.
     pub(super) fn check(&self, request: Option<&ClientRequest<'_>>) -> Result<(), AccessDenied> {
         use ClientRequest as R;
@@ -94,7 +94,7 @@ impl RequestRights<'_> {
             }
             Some(R::Delete(node)) => self.delete(node.path.as_deref()),
             Some(R::SetData(node)) => self.write(node.path.as_deref()),
-            Some(R::SetAcl(node)) => self.set_access_list(node.path.as_deref()),
+            Some(R::SetAcl(node)) => self.set_acl(node.path.as_deref()),
             Some(R::Multi(ops)) if !ops.is_empty() => ops.iter().try_for_each(|op| match op {
                 MultiOp::Create(node)
                 | MultiOp::Create2(node)
@@ -158,7 +158,8 @@ impl RequestRights<'_> {
         }
         if caller.is_guest() {
             caller.check_path(PUBLIC_NAMESPACE, path)?;
-            let locks_others_out = places::is_top_directory(path) || (places::is_config_text(path) && !is_open(node));
+            let locks_others_out =
+                resources::is_top_directory(path) || (resources::is_config_text(path) && !is_open(node));
             return if locks_others_out {
                 Err(self.refuse_lock(path))
             } else {
@@ -174,7 +175,7 @@ impl RequestRights<'_> {
     /// A consumer removes its own entry.
     fn delete(&self, path: Option<&str>) -> Result<(), AccessDenied> {
         match path {
-            Some(path) if self.caller.patterns().is_some() && !(self.is_foreign)(path) => {
+            Some(path) if self.caller.scopes().is_some() && !(self.is_foreign)(path) => {
                 self.caller.require(Role::Client, "write", path)?;
                 self.check_entry(path, 0)
             }
@@ -200,11 +201,11 @@ impl RequestRights<'_> {
         }
     }
 
-    fn set_access_list(&self, path: Option<&str>) -> Result<(), AccessDenied> {
+    fn set_acl(&self, path: Option<&str>) -> Result<(), AccessDenied> {
         self.write(path)?;
         match path {
             Some(path)
-                if self.caller.is_guest() && (places::is_top_directory(path) || places::is_config_text(path)) =>
+                if self.caller.is_guest() && (resources::is_top_directory(path) || resources::is_config_text(path)) =>
             {
                 Err(self.refuse_lock(path))
             }

@@ -5,17 +5,17 @@ use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::Value;
 
-use super::client::{RightsClient, create_node, set_list, stranger_only};
-use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
+use super::client::{PermissionsClient, create_node, set_list, stranger_only};
+use super::fixture::{PermissionsFixture, REMOTE, TIMEOUT};
 
 fn parse_entry(line: String) -> Option<Value> {
     serde_json::from_str(&line).ok()
 }
 
 #[tier(basic)]
-fn logins_backups_and_access_lists_are_audited_and_streamed() {
-    run_scenario("rights-audit", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+fn logins_backups_and_acls_are_audited_and_streamed() {
+    run_scenario("permissions-audit", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let ann = fixture.add_user("ann", "client", "")?;
         let mut stream = fixture.root.stream("/v1/audit/stream")?;
         ensure!(stream.next().context("a status")?.contains("200"));
@@ -26,7 +26,7 @@ fn logins_backups_and_access_lists_are_audited_and_streamed() {
         ann.api().get("services")?;
         let mut session = ann.zookeeper()?;
         ensure!(
-            RightsClient::with_password(fixture.ports, "ann", "a guess")
+            PermissionsClient::with_password(fixture.ports, "ann", "a guess")
                 .zookeeper()
                 .is_err()
         );

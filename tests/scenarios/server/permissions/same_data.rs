@@ -10,8 +10,8 @@ use orana_tests::{paths, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
 use serde_json::json;
 
-use super::client::RightsClient;
-use super::fixture::{LONG_SESSIONS, REMOTE, RightsFixture, TIMEOUT};
+use super::client::PermissionsClient;
+use super::fixture::{LONG_SESSIONS, PermissionsFixture, REMOTE, TIMEOUT};
 use super::routes::{READS, Route, RouteClient, WRITES, ZooKeeperCall};
 use super::subject::{Subject, SubjectKind};
 use super::tls_bridge::TlsBridge;
@@ -22,7 +22,7 @@ use crate::server::access_control::collect_paths;
 struct AccountRow {
     name: &'static str,
     role: &'static str,
-    patterns: &'static str,
+    scopes: &'static str,
     /// Whether the subjects have an ACL.
     is_protected: bool,
     may_read: bool,
@@ -32,7 +32,7 @@ struct AccountRow {
 const REFUSED: AccountRow = AccountRow {
     name: "",
     role: "operator",
-    patterns: "",
+    scopes: "",
     is_protected: false,
     may_read: false,
     may_write: false,
@@ -41,15 +41,15 @@ const REFUSED: AccountRow = AccountRow {
 /// The first row proves that each route works.
 #[rustfmt::skip]
 const ACCOUNTS: [AccountRow; 6] = [
-    AccountRow { name: "owner", patterns: "bank*", may_read: true, may_write: true, ..REFUSED },
-    AccountRow { name: "reader", patterns: "shop* read:bank*", may_read: true, ..REFUSED },
+    AccountRow { name: "owner", scopes: "bank*", may_read: true, may_write: true, ..REFUSED },
+    AccountRow { name: "reader", scopes: "shop* read:bank*", may_read: true, ..REFUSED },
     AccountRow { name: "viewer", role: "viewer", may_read: true, ..REFUSED },
-    AccountRow { name: "foreign", patterns: "shop*", ..REFUSED },
-    AccountRow { name: "elsewhere", patterns: "namespace:dev", ..REFUSED },
+    AccountRow { name: "foreign", scopes: "shop*", ..REFUSED },
+    AccountRow { name: "elsewhere", scopes: "namespace:dev", ..REFUSED },
     AccountRow { name: "unlisted", is_protected: true, ..REFUSED },
 ];
 
-fn passes_access_list(kind: SubjectKind, route: Route) -> bool {
+fn passes_acl(kind: SubjectKind, route: Route) -> bool {
     match route {
         // A drain changes no node, and an operator must be able to empty each host.
         Route::Http("POST /v1/drains", _) => true,
@@ -61,14 +61,14 @@ fn passes_access_list(kind: SubjectKind, route: Route) -> bool {
 
 /// Sends the routes, and collects what differs from the table.
 struct RouteWalk<'r> {
-    fixture: &'r RightsFixture,
+    fixture: &'r PermissionsFixture,
     session: RawClient,
     subjects: usize,
     faults: Vec<String>,
 }
 
 impl RouteWalk<'_> {
-    fn new(fixture: &RightsFixture) -> Result<RouteWalk<'_>> {
+    fn new(fixture: &PermissionsFixture) -> Result<RouteWalk<'_>> {
         Ok(RouteWalk {
             fixture,
             session: fixture.root.zookeeper()?,
@@ -89,7 +89,7 @@ impl RouteWalk<'_> {
     fn check(
         &mut self,
         row: AccountRow,
-        client: RightsClient,
+        client: PermissionsClient,
         applies: impl Fn(SubjectKind, Route) -> bool,
     ) -> Result<()> {
         let mut client = RouteClient::connect(client)?;
@@ -114,7 +114,7 @@ impl RouteWalk<'_> {
             let before = subject.fingerprint(&root)?;
             let answer = client.send(route, &subject)?;
             if (subject.fingerprint(&root)? != before)
-                != (row.may_write || (row.is_protected && passes_access_list(kind, route)))
+                != (row.may_write || (row.is_protected && passes_acl(kind, route)))
             {
                 self.faults
                     .push(format!("{} writes {kind:?} by {route:?}: {answer:.300}", row.name));
@@ -124,7 +124,7 @@ impl RouteWalk<'_> {
     }
 
     /// Also tries each `GET` that the server declares, so that a new route is covered before it has a row.
-    fn search_for_leaks(&mut self, row: AccountRow, client: RightsClient, kinds: &[SubjectKind]) -> Result<()> {
+    fn search_for_leaks(&mut self, row: AccountRow, client: PermissionsClient, kinds: &[SubjectKind]) -> Result<()> {
         let mut templates = BTreeSet::new();
         collect_paths(
             &paths::repository().join("crates/server/orana-server/src"),
@@ -193,12 +193,12 @@ impl RouteWalk<'_> {
 }
 
 #[tier(basic)]
-fn grants_and_access_lists_hold_on_every_route_with_a_password() {
-    run_scenario("rights-passwords", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+fn grants_and_acls_hold_on_every_route_with_a_password() {
+    run_scenario("permissions-passwords", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut walk = RouteWalk::new(&fixture)?;
         for row in ACCOUNTS {
-            let client = fixture.add_user(row.name, row.role, row.patterns)?;
+            let client = fixture.add_user(row.name, row.role, row.scopes)?;
             // The registry protocol of Dubbo has no passwords.
             walk.check(row, client, |_, route| !matches!(route, Route::Dubbo(_)))?;
         }
@@ -212,8 +212,8 @@ fn grants_and_access_lists_hold_on_every_route_with_a_password() {
 }
 
 #[tier(basic)]
-fn grants_and_access_lists_hold_on_every_route_with_a_certificate() {
-    run_scenario("rights-certificates", 0, |scenario| {
+fn grants_and_acls_hold_on_every_route_with_a_certificate() {
+    run_scenario("permissions-certificates", 0, |scenario| {
         let directory = scenario.dir().join("certificates");
         let names = ACCOUNTS.iter().map(|row| row.name).chain(["root"]);
         let request = CertificateRequest {
@@ -233,18 +233,18 @@ fn grants_and_access_lists_hold_on_every_route_with_a_certificate() {
         let server = cluster.ports[0];
         let bridge = |name| TlsBridge::start(scenario, server, &directory.join("clients").join(name));
         let of_root = bridge("root")?;
-        let fixture = RightsFixture::set_up(cluster, of_root.ports)?;
+        let fixture = PermissionsFixture::set_up(cluster, of_root.ports)?;
         // A certificate counts only for a user that has asked for it.
         fixture.anonymous().api().expect(401, "GET /v1/services", "")?;
 
         let mut walk = RouteWalk::new(&fixture)?;
         let mut bridges = Vec::new();
         for row in ACCOUNTS {
-            let patterns: Vec<_> = row.patterns.split_whitespace().collect();
-            let user = json!({"name": row.name, "role": row.role, "patterns": patterns, "by_certificate": true});
+            let scopes: Vec<_> = row.scopes.split_whitespace().collect();
+            let user = json!({"name": row.name, "role": row.role, "scopes": scopes, "by_certificate": true});
             fixture.root.api().expect(201, "POST /v1/users", user)?;
             let own = bridge(row.name)?;
-            walk.check(row, RightsClient::without_password(own.ports), |_, _| true)?;
+            walk.check(row, PermissionsClient::without_password(own.ports), |_, _| true)?;
             bridges.push(own);
         }
         walk.finish()
@@ -254,11 +254,11 @@ fn grants_and_access_lists_hold_on_every_route_with_a_certificate() {
 #[tier(basic)]
 fn no_declared_route_shows_data_that_the_client_may_not_read() {
     use SubjectKind::{Config, Instance, Metadata, Provider, Rule};
-    run_scenario("rights-leaks", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-leaks", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut walk = RouteWalk::new(&fixture)?;
         for row in ACCOUNTS.into_iter().filter(|row| !row.may_read) {
-            let client = fixture.add_user(row.name, row.role, row.patterns)?;
+            let client = fixture.add_user(row.name, row.role, row.scopes)?;
             walk.search_for_leaks(row, client, &[Config, Rule, Metadata, Instance, Provider])?;
         }
         walk.search_for_leaks(

@@ -22,36 +22,36 @@ use crate::account::{Account, AccountKind, sha256};
 /// The area with the sessions that a logout has ended. The data of a record are the time at which it may be
 /// removed, in milliseconds since 1970.
 pub const ENDED_SESSIONS: &str = "ended-sessions";
-pub(crate) const TICKET_PREFIX: &str = "session.";
+pub(crate) const SESSION_TOKEN_PREFIX: &str = "session.";
 const IDLE_MS: i64 = 12 * 3_600_000;
 const LIFETIME_MS: i64 = 7 * 86_400_000;
 
 /// The content of a session token. Times are milliseconds since 1970.
 #[derive(Serialize, Deserialize)]
-pub struct SessionTicket {
+pub struct SessionToken {
     kind: AccountKind,
     name: String,
     started_at: i64,
     expires_at: i64,
-    /// Signs kind, name and start with the [`TicketKey`].
+    /// Signs kind, name and start with the [`SessionKey`].
     proof: String,
 }
 
 /// The key with which an account signs its logins. It exists only in the memory of a member that has seen the
 /// password or the token.
 #[derive(Clone)]
-pub struct TicketKey(Arc<Ed25519KeyPair>);
+pub struct SessionKey(Arc<Ed25519KeyPair>);
 
-impl TicketKey {
-    pub(crate) fn of_seed(seed: &[u8]) -> io::Result<TicketKey> {
+impl SessionKey {
+    pub(crate) fn of_seed(seed: &[u8]) -> io::Result<SessionKey> {
         let pair = Ed25519KeyPair::from_seed_unchecked(seed);
         let pair = pair.map_err(|error| io::Error::other(format!("cannot create the session token key: {error}")))?;
-        Ok(TicketKey(Arc::new(pair)))
+        Ok(SessionKey(Arc::new(pair)))
     }
 
     /// A token is random, so a fast hash is enough. The prefix separates it from the stored hash.
-    pub(crate) fn of_token(token: &str) -> io::Result<TicketKey> {
-        TicketKey::of_seed(digest::digest(&digest::SHA256, format!("ticket key {token}").as_bytes()).as_ref())
+    pub(crate) fn of_token(token: &str) -> io::Result<SessionKey> {
+        SessionKey::of_seed(digest::digest(&digest::SHA256, format!("ticket key {token}").as_bytes()).as_ref())
     }
 
     pub(crate) fn public_half(&self) -> String {
@@ -64,22 +64,22 @@ impl TicketKey {
 
     /// Starts a session of the account at the time `now`, and returns its session token.
     pub fn issue(&self, account: &Account, now: i64) -> String {
-        let mut ticket = SessionTicket {
+        let mut session_token = SessionToken {
             kind: account.kind,
             name: account.name.clone(),
             started_at: now,
             expires_at: now,
             proof: String::new(),
         };
-        ticket.proof = self.sign(&ticket.login());
-        ticket.extend(account, now)
+        session_token.proof = self.sign(&session_token.login());
+        session_token.extend(account, now)
     }
 }
 
-/// Whether the [`TicketKey`] of the account has signed the text.
+/// Whether the [`SessionKey`] of the account has signed the text.
 pub(crate) fn is_signature(account: &Account, text: &str, signature: &str) -> bool {
     let key = account
-        .ticket_key
+        .session_key
         .as_ref()
         .and_then(|key| URL_SAFE_NO_PAD.decode(key).ok());
     let (Some(key), Ok(signature)) = (key, URL_SAFE_NO_PAD.decode(signature)) else {
@@ -94,42 +94,42 @@ fn key(account: &Account) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, account.hash.as_bytes())
 }
 
-impl SessionTicket {
+impl SessionToken {
     /// The text for the client: valid for 12 hours, but not beyond 7 days after the login.
     pub fn extend(mut self, account: &Account, now: i64) -> String {
         self.expires_at = (now + IDLE_MS).min(self.started_at + LIFETIME_MS);
         let content = serde_json::to_vec(&self).unwrap_or_default();
         let signature = hmac::sign(&key(account), &content);
         format!(
-            "{TICKET_PREFIX}{}.{}",
+            "{SESSION_TOKEN_PREFIX}{}.{}",
             URL_SAFE_NO_PAD.encode(content),
             URL_SAFE_NO_PAD.encode(signature)
         )
     }
 
     /// Returns the session token with its account, if it has not ended at the time `now`. The caller must also check
-    /// [`SessionTicket::is_signed_by`], which takes too long for the lock of the state.
-    pub(crate) fn open(text: &str, state: &State, now: i64) -> Option<(SessionTicket, Account)> {
-        let (content, signature) = text.strip_prefix(TICKET_PREFIX)?.split_once('.')?;
+    /// [`SessionToken::is_signed_by`], which takes too long for the lock of the state.
+    pub(crate) fn open(text: &str, state: &State, now: i64) -> Option<(SessionToken, Account)> {
+        let (content, signature) = text.strip_prefix(SESSION_TOKEN_PREFIX)?.split_once('.')?;
         let (content, signature) = (
             URL_SAFE_NO_PAD.decode(content).ok()?,
             URL_SAFE_NO_PAD.decode(signature).ok()?,
         );
-        let ticket: SessionTicket = serde_json::from_slice(&content).ok()?;
-        let account =
-            Account::read(state, ticket.kind, &ticket.name).filter(|account| account.is_current(state, now))?;
+        let session_token: SessionToken = serde_json::from_slice(&content).ok()?;
+        let account = Account::read(state, session_token.kind, &session_token.name)
+            .filter(|account| account.is_current(state, now))?;
         hmac::verify(&key(&account), &content, &signature).ok()?;
-        (now < ticket.expires_at && state.record(&[ENDED_SESSIONS, &ticket.id()]).is_none())
-            .then_some((ticket, account))
+        (now < session_token.expires_at && state.record(&[ENDED_SESSIONS, &session_token.id()]).is_none())
+            .then_some((session_token, account))
     }
 
     pub(crate) fn is_signed_by(&self, account: &Account) -> bool {
         is_signature(account, &self.login(), &self.proof)
     }
 
-    /// Stands for everything that [`SessionTicket::is_signed_by`] looks at.
+    /// Stands for everything that [`SessionToken::is_signed_by`] looks at.
     pub(crate) fn fingerprint(&self, account: &Account) -> String {
-        let key = account.ticket_key.as_deref().unwrap_or_default();
+        let key = account.session_key.as_deref().unwrap_or_default();
         sha256(&format!("{key} {} {}", self.login(), self.proof))
     }
 
@@ -164,42 +164,42 @@ mod tests {
     }
 
     fn is_valid(text: &str, state: &State) -> bool {
-        SessionTicket::open(text, state, 0).is_some_and(|(ticket, account)| ticket.is_signed_by(&account))
+        SessionToken::open(text, state, 0).is_some_and(|(session_token, account)| session_token.is_signed_by(&account))
     }
 
     #[test]
     fn a_session_ends_after_twelve_idle_hours_or_seven_days() {
         let mut account = Account::new(AccountKind::Token, "a");
-        let key = TicketKey::of_token(&account.draw_token().unwrap()).unwrap();
+        let key = SessionKey::of_token(&account.draw_token().unwrap()).unwrap();
         let state = store(&account);
         let mut text = key.issue(&account, 0);
         let mut now = 0;
-        assert!(SessionTicket::open(&text, &state, IDLE_MS).is_none());
-        while let Some((ticket, _)) = SessionTicket::open(&text, &state, now) {
-            assert!(ticket.is_signed_by(&account));
-            text = ticket.extend(&account, now);
+        assert!(SessionToken::open(&text, &state, IDLE_MS).is_none());
+        while let Some((session_token, _)) = SessionToken::open(&text, &state, now) {
+            assert!(session_token.is_signed_by(&account));
+            text = session_token.extend(&account, now);
             now += IDLE_MS / 2;
         }
         assert_eq!(now, LIFETIME_MS);
     }
 
     #[test]
-    fn the_stored_account_makes_no_ticket() {
+    fn the_stored_account_makes_no_session_token() {
         let mut user = Account::new(AccountKind::User, "ada");
         let user_key = user.set_password("correct-horse", false).unwrap();
         let mut token = Account::new(AccountKind::Token, "ada");
-        let token_key = TicketKey::of_token(&token.draw_token().unwrap()).unwrap();
+        let token_key = SessionKey::of_token(&token.draw_token().unwrap()).unwrap();
         for (account, key) in [(user, user_key), (token, token_key)] {
             let state = store(&account);
             let genuine = key.issue(&account, 0);
             assert!(is_valid(&genuine, &state));
 
-            for stored in [&account.hash, account.ticket_key.as_ref().unwrap()] {
-                let guess = TicketKey::of_seed(&URL_SAFE_NO_PAD.decode(stored).unwrap()).unwrap();
+            for stored in [&account.hash, account.session_key.as_ref().unwrap()] {
+                let guess = SessionKey::of_seed(&URL_SAFE_NO_PAD.decode(stored).unwrap()).unwrap();
                 assert!(!is_valid(&guess.issue(&account, 0), &state));
             }
             // An old session token and the stored hash together start no new session.
-            let (mut renewed, _) = SessionTicket::open(&genuine, &state, 0).unwrap();
+            let (mut renewed, _) = SessionToken::open(&genuine, &state, 0).unwrap();
             renewed.started_at += 1;
             assert!(!is_valid(&renewed.extend(&account, 0), &state));
         }

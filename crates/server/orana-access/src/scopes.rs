@@ -5,8 +5,8 @@ use orana_core::{Category, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use serde::{Deserialize, Serialize};
 
-const MAX_PATTERNS: usize = 100;
-const MAX_PATTERN_BYTES: usize = 256;
+const MAX_SCOPES: usize = 100;
+const MAX_SCOPE_BYTES: usize = 256;
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 
 /// The prefix of the patterns that allow only reading.
@@ -18,11 +18,11 @@ const READ_PREFIX: &str = "read:";
 /// Each of the two sets allows a place if it matches a `path`, or one pattern of each other kind that is present. A
 /// `namespace` also limits the paths. The set for reading has the namespaces of the other one unless it names its own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccessPatterns(Vec<String>);
+pub struct AccessScopes(Vec<String>);
 
 /// The patterns for writing, or those for reading only.
 #[derive(Clone, Copy)]
-struct PatternSet<'p> {
+struct ScopeSet<'p> {
     all: &'p [String],
     /// Empty, or [`READ_PREFIX`].
     prefix: &'static str,
@@ -86,22 +86,22 @@ fn normalise(text: &str) -> Result<String, String> {
     }
 }
 
-impl AccessPatterns {
+impl AccessScopes {
     /// Checks patterns. One without a kind is a `service`, which matches interfaces, applications and keys.
     ///
     /// # Errors
     /// The reason why a pattern is invalid.
-    pub fn parse(texts: &[String]) -> Result<AccessPatterns, String> {
-        if texts.len() > MAX_PATTERNS || texts.iter().any(|text| text.len() > MAX_PATTERN_BYTES) {
+    pub fn parse(texts: &[String]) -> Result<AccessScopes, String> {
+        if texts.len() > MAX_SCOPES || texts.iter().any(|text| text.len() > MAX_SCOPE_BYTES) {
             return Err(format!(
-                "expected at most {MAX_PATTERNS} scopes of at most {MAX_PATTERN_BYTES} bytes"
+                "expected at most {MAX_SCOPES} scopes of at most {MAX_SCOPE_BYTES} bytes"
             ));
         }
         texts
             .iter()
             .map(|text| normalise(text))
             .collect::<Result<_, _>>()
-            .map(AccessPatterns)
+            .map(AccessScopes)
     }
 
     /// The patterns, each with its kind.
@@ -135,7 +135,7 @@ impl AccessPatterns {
     }
 
     /// Whether a pattern of the kind `namespace` matches this one.
-    pub fn grant_namespace(&self, namespace: &str) -> bool {
+    pub fn scope_namespace(&self, namespace: &str) -> bool {
         self.sets()
             .any(|set| set.of_kind("namespace").next().is_some() && set.allows("namespace", namespace))
     }
@@ -147,20 +147,20 @@ impl AccessPatterns {
     }
 
     /// `None` if the account has no such pattern.
-    fn set(&self, prefix: &'static str) -> Option<PatternSet<'_>> {
+    fn set(&self, prefix: &'static str) -> Option<ScopeSet<'_>> {
         let is_member = |pattern: &String| pattern.starts_with(READ_PREFIX) == (prefix == READ_PREFIX);
         self.0
             .iter()
             .any(is_member)
-            .then_some(PatternSet { all: &self.0, prefix })
+            .then_some(ScopeSet { all: &self.0, prefix })
     }
 
-    fn sets(&self) -> impl Iterator<Item = PatternSet<'_>> {
+    fn sets(&self) -> impl Iterator<Item = ScopeSet<'_>> {
         ["", READ_PREFIX].into_iter().filter_map(|prefix| self.set(prefix))
     }
 }
 
-impl PatternSet<'_> {
+impl ScopeSet<'_> {
     fn of_kind(&self, kind: &str) -> impl Iterator<Item = &str> {
         self.all
             .iter()
@@ -180,7 +180,7 @@ impl PatternSet<'_> {
         let set = if has_own {
             *self
         } else {
-            PatternSet { prefix: "", ..*self }
+            ScopeSet { prefix: "", ..*self }
         };
         // Services of Nacos that have no place in the tree are in `NAMESPACE@nacos`.
         set.allows("namespace", namespace.trim_end_matches("@nacos"))
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn a_grant_for_reading_allows_no_write() {
-        for (patterns, namespace, service, may_read, may_write) in [
+        for (scopes, namespace, service, may_read, may_write) in [
             ("shop read:bank", "public", "shop", true, true),
             ("write:shop read:bank", "public", "bank", true, false),
             ("shop read:bank", "public", "mail", false, false),
@@ -260,7 +260,7 @@ mod tests {
             ("namespace:dev read:namespace:public", "dev", "bank", true, true),
             ("namespace:dev read:namespace:public", "test", "bank", false, false),
         ] {
-            let parsed = AccessPatterns::parse(&patterns.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap();
+            let parsed = AccessScopes::parse(&scopes.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap();
             let path = format!("/services/{service}");
             assert_eq!(
                 (
@@ -268,14 +268,14 @@ mod tests {
                     parsed.permit_writing(namespace, &path)
                 ),
                 (may_read, may_write),
-                "{patterns}: {namespace} {service}"
+                "{scopes}: {namespace} {service}"
             );
         }
     }
 
     #[test]
-    fn patterns_select_places() {
-        for (patterns, namespace, path, is_allowed) in [
+    fn scopes_select_resources() {
+        for (scopes, namespace, path, is_allowed) in [
             ("shop*", "public", "/services/SHOP-web/a1", true),
             ("shop*", "public", "/services/stock", false),
             ("s?op", "dev", "/dubbo/config/dubbo/shop.tag-router", true),
@@ -301,11 +301,11 @@ mod tests {
             ("path:/locks", "public", "/locksmith", false),
             ("path:/locks", "public", "/services/shop", false),
         ] {
-            let parsed = AccessPatterns::parse(&patterns.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap();
+            let parsed = AccessScopes::parse(&scopes.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap();
             assert_eq!(
                 parsed.permit_writing(namespace, path),
                 is_allowed,
-                "{patterns}: {namespace} {path}"
+                "{scopes}: {namespace} {path}"
             );
         }
     }

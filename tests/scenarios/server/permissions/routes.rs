@@ -18,7 +18,7 @@ use orana_wire::zookeeper::request::PathAndVersion;
 use orana_wire::zookeeper::{ClientRequest, MultiOp};
 
 use self::Route::{Dubbo, Events, Grpc, Http, ZooKeeper};
-use super::client::RightsClient;
+use super::client::PermissionsClient;
 use super::fixture::TIMEOUT;
 use super::subject::Subject;
 use super::subject::SubjectKind::{self, Config, Instance as App, Metadata, Provider, Rule};
@@ -174,14 +174,14 @@ pub(super) const WRITES: &[(SubjectKind, Route)] = &[
 
 /// The connections of one client. They stay open, so that its registrations stay.
 pub(super) struct RouteClient {
-    pub(super) client: RightsClient,
+    pub(super) client: PermissionsClient,
     session: RawClient,
     grpc: NacosConnection,
     dubbo: DubboRegistryClient,
 }
 
 impl RouteClient {
-    pub(super) fn connect(client: RightsClient) -> Result<RouteClient> {
+    pub(super) fn connect(client: PermissionsClient) -> Result<RouteClient> {
         Ok(RouteClient {
             session: client.zookeeper()?,
             grpc: client.grpc()?,

@@ -23,7 +23,7 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         caller.require(Role::Client, action, &directory.path)?;
         caller.check_path(&directory.namespace, &directory.path)?;
-        if *directory.namespace != *PUBLIC_NAMESPACE || caller.overrides_access_lists() {
+        if *directory.namespace != *PUBLIC_NAMESPACE || caller.overrides_acls() {
             return Ok(());
         }
         let is_open = self.member.read(|state| {

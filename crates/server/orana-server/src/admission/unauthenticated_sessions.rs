@@ -16,7 +16,7 @@ const CROWDED_TOTAL: usize = 20_000;
 
 /// The sessions without a login.
 #[derive(Default)]
-pub(super) struct UnprovenSessions {
+pub(super) struct UnauthenticatedSessions {
     total: usize,
     by_address: HashMap<AddressGroup, usize>,
     /// Those whose connection has ended, with the time of their expiry.
@@ -25,7 +25,7 @@ pub(super) struct UnprovenSessions {
 
 /// Counts one session until its client logs in. After it is dropped without a login, the session counts until it
 /// has expired.
-pub(crate) struct UnprovenSession {
+pub(crate) struct UnauthenticatedSession {
     client: Arc<AdmittedClient>,
     timeout: Duration,
 }
@@ -37,10 +37,10 @@ impl AdmittedClient {
         self: &Arc<Self>,
         is_new: bool,
         timeout: Duration,
-    ) -> Result<Option<UnprovenSession>, LimitReached> {
+    ) -> Result<Option<UnauthenticatedSession>, LimitReached> {
         let inserted = self.admission.sessions.lock().insert(self.group());
         match inserted {
-            Ok(()) => Ok(Some(UnprovenSession {
+            Ok(()) => Ok(Some(UnauthenticatedSession {
                 client: self.clone(),
                 timeout,
             })),
@@ -50,7 +50,7 @@ impl AdmittedClient {
     }
 }
 
-impl UnprovenSessions {
+impl UnauthenticatedSessions {
     fn insert(&mut self, group: AddressGroup) -> Result<(), LimitReached> {
         let of_address = self.by_address.get(&group).copied().unwrap_or(0);
         let limit = match self.total / CROWDED_TOTAL {
@@ -59,7 +59,7 @@ impl UnprovenSessions {
             _ => 0,
         };
         if of_address >= limit {
-            return Err(LimitReached::UnprovenSessions(of_address));
+            return Err(LimitReached::UnauthenticatedSessions(of_address));
         }
         self.total += 1;
         self.by_address.insert(group, of_address + 1);
@@ -81,7 +81,7 @@ impl UnprovenSessions {
     }
 }
 
-impl Drop for UnprovenSession {
+impl Drop for UnauthenticatedSession {
     fn drop(&mut self) {
         let group = self.client.group();
         let mut sessions = self.client.admission.sessions.lock();

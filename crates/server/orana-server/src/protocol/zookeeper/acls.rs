@@ -3,12 +3,12 @@
 
 use std::slice;
 
-use orana_access::{Caller, places};
-use orana_state::audit::{AuditNote, AuditedChange, SET_ACCESS_LIST};
+use orana_access::{Caller, resources};
+use orana_state::audit::{AuditNote, AuditedChange, SET_ACL};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
 
-use super::request_rights::is_shared;
+use super::request_permissions::is_shared;
 
 /// The entries of a list that the audit log names.
 const MAX_DESCRIBED_ENTRIES: usize = 8;
@@ -36,9 +36,9 @@ pub(super) fn creates_protected_node(action: &mut CommandAction) -> bool {
 /// that have other accounts. The grants of the accounts protect these nodes instead.
 fn stays_open(caller: &Caller, path: &str) -> bool {
     if caller.account().is_none() {
-        return caller.is_guest() && places::is_top_directory(path);
+        return caller.is_guest() && resources::is_top_directory(path);
     }
-    places::is_registry_node(path)
+    resources::is_registry_node(path)
         || is_shared(caller, path)
         || (!caller.may_write(PUBLIC_NAMESPACE, path) && caller.may_prepare_directory(PUBLIC_NAMESPACE, path))
 }
@@ -64,7 +64,7 @@ pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction
     else {
         return None;
     };
-    if is_open(acl) || (!caller.is_guest() && caller.patterns().is_none()) {
+    if is_open(acl) || (!caller.is_guest() && caller.scopes().is_none()) {
         return None;
     }
     match path.split('/').take(3).collect::<Vec<_>>()[..] {
@@ -97,7 +97,7 @@ pub(super) fn audited(action: CommandAction) -> CommandAction {
     let entries: Vec<_> = acl.iter().take(MAX_DESCRIBED_ENTRIES).map(describe).collect();
     CommandAction::Audited(Box::new(AuditedChange {
         note: AuditNote {
-            action: SET_ACCESS_LIST.to_owned(),
+            action: SET_ACL.to_owned(),
             subject: crate::http::shorten(&path),
             reason: entries.join(", "),
             is_refusal: false,

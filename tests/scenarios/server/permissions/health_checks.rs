@@ -8,7 +8,7 @@ use orana_core::percent;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 
-use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
+use super::fixture::{PermissionsFixture, REMOTE, TIMEOUT};
 
 fn listen() -> Result<(TcpListener, u16)> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
@@ -18,7 +18,7 @@ fn listen() -> Result<(TcpListener, u16)> {
 }
 
 /// Registers a persistent instance with an HTTP check.
-fn register(fixture: &RightsFixture, service: &str, host: &str, port: u16) -> Result<()> {
+fn register(fixture: &PermissionsFixture, service: &str, host: &str, port: u16) -> Result<()> {
     let nacos = fixture.root.http(fixture.ports.nacos);
     let checker = percent::encode(r#"{"type": "HTTP", "path": "/admin"}"#);
     let cluster = format!("clusterName=DEFAULT&checkPort=1&useInstancePort4Check=true&healthChecker={checker}");
@@ -36,7 +36,7 @@ fn register(fixture: &RightsFixture, service: &str, host: &str, port: u16) -> Re
     Ok(())
 }
 
-fn wait_for_reason(fixture: &RightsFixture, service: &str, expected: &str) -> Result<()> {
+fn wait_for_reason(fixture: &PermissionsFixture, service: &str, expected: &str) -> Result<()> {
     eventually(3 * TIMEOUT, || {
         let instances = fixture
             .root
@@ -50,8 +50,8 @@ fn wait_for_reason(fixture: &RightsFixture, service: &str, expected: &str) -> Re
 
 #[tier(basic)]
 fn no_check_of_a_remote_client_connects_to_loopback() {
-    run_scenario("rights-check-loopback", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-check-loopback", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let (target, port) = listen()?;
         let hosts = [
             "127.0.0.1",
@@ -73,9 +73,9 @@ fn no_check_of_a_remote_client_connects_to_loopback() {
 
 #[tier(basic)]
 fn a_check_reaches_the_named_networks_and_follows_no_redirect() {
-    run_scenario("rights-check-networks", 0, |scenario| {
+    run_scenario("permissions-check-networks", 0, |scenario| {
         let settings = [&REMOTE[..], &[("health-check-networks", "127.0.0.1/32")]].concat();
-        let fixture = RightsFixture::start(scenario, &settings)?;
+        let fixture = PermissionsFixture::start(scenario, &settings)?;
         let (instance, port) = listen()?;
         let (elsewhere, other_port) = listen()?;
         register(&fixture, "shop", "127.0.0.1", port)?;

@@ -17,13 +17,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 
-use super::client::RightsClient;
-use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
+use super::client::PermissionsClient;
+use super::fixture::{PermissionsFixture, REMOTE, TIMEOUT};
 
 #[tier(basic)]
 fn plain_logins_work_on_the_named_protocols_only() {
-    run_scenario("rights-plain", 0, |scenario| {
-        let mut fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
+    run_scenario("permissions-plain", 0, |scenario| {
+        let mut fixture = PermissionsFixture::start(scenario, &[("anonymous", "none")])?;
         let ports = fixture.ports;
         for allowed in ["none", "zookeeper", "nacos", "eureka", "http"] {
             let server = fixture.cluster.members.server(0);
@@ -57,8 +57,8 @@ fn plain_logins_work_on_the_named_protocols_only() {
 
 #[tier(basic)]
 fn the_sdk_logs_in_without_tls() {
-    run_scenario("rights-plain-sdk", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[REMOTE[0], REMOTE[2], ("anonymous", "none")])?;
+    run_scenario("permissions-plain-sdk", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[REMOTE[0], REMOTE[2], ("anonymous", "none")])?;
         fixture.add_user("shop", "client", "shop* read:bank*")?;
         let runtime = Runtime::new()?;
         let ports = fixture.ports;
@@ -86,9 +86,9 @@ fn the_sdk_logs_in_without_tls() {
 
 #[tier(basic)]
 fn the_anonymous_operator_ends_with_the_first_administrator() {
-    run_scenario("rights-set-up", 0, |scenario| {
+    run_scenario("permissions-set-up", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
-        let anonymous = RightsClient::without_password(cluster.ports[0]);
+        let anonymous = PermissionsClient::without_password(cluster.ports[0]);
         let api = anonymous.api().with("If-None-Match: *");
         api.expect(201, "PUT /v1/configs/public/G/before", "text")?;
         api.expect(200, "GET /v1/backup", "")?;
@@ -153,8 +153,8 @@ pub(super) fn read_files(directory: &Path) -> Result<String> {
 
 #[tier(basic)]
 fn no_secret_in_the_data_directory_logs_anyone_in() {
-    run_scenario("rights-stored", 0, |scenario| {
-        let mut fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
+    run_scenario("permissions-stored", 0, |scenario| {
+        let mut fixture = PermissionsFixture::start(scenario, &[("anonymous", "none")])?;
         let anonymous = AdminClient::new(fixture.ports.http);
         let login = anonymous.expect(200, "POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
         let token = fixture
@@ -165,7 +165,7 @@ fn no_secret_in_the_data_directory_logs_anyone_in() {
         server.terminate()?;
         let stored = read_files(&server.data())? + &server.log().text_from(0);
         server.restart()?;
-        for secret in [&login["ticket"], &token["token"]] {
+        for secret in [&login["session_token"], &token["token"]] {
             anonymous.with_bearer(secret).get("services")?;
             ensure!(!stored.contains(secret.as_str().context("a text")?));
         }
@@ -181,7 +181,7 @@ fn no_secret_in_the_data_directory_logs_anyone_in() {
             anonymous
                 .with_bearer(&hash.into())
                 .expect(401, "GET /v1/services", "")?;
-            let thief = RightsClient::with_password(fixture.ports, "root", hash);
+            let thief = PermissionsClient::with_password(fixture.ports, "root", hash);
             thief.api().expect(401, "GET /v1/services", "")?;
         }
         Ok(())
@@ -190,19 +190,19 @@ fn no_secret_in_the_data_directory_logs_anyone_in() {
 
 #[tier(basic)]
 fn a_user_changes_its_own_password() {
-    run_scenario("rights-password", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[("anonymous", "none")])?;
+    run_scenario("permissions-password", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[("anonymous", "none")])?;
         let ann = fixture.add_user("ann", "viewer", "shop*")?.api();
         let login = ann.expect(200, "POST /v1/session", json!({"name": "ann", "password": PASSWORD}))?;
-        let session = ann.with_bearer(&login["ticket"]);
+        let session = ann.with_bearer(&login["session_token"]);
         let change = |current| json!({"current": current, "password": "a new password"});
         ensure!(session.request("PUT /v1/session/password", change("a guess"))?.0 >= 400);
         let renewed = session.expect(200, "PUT /v1/session/password", change(PASSWORD))?;
 
         ann.expect(401, "GET /v1/services", "")?;
         session.expect(401, "GET /v1/services", "")?;
-        ann.with_bearer(&renewed["ticket"]).get("services")?;
-        RightsClient::with_password(fixture.ports, "ann", "a new password")
+        ann.with_bearer(&renewed["session_token"]).get("services")?;
+        PermissionsClient::with_password(fixture.ports, "ann", "a new password")
             .api()
             .get("services")?;
         Ok(())
@@ -211,11 +211,11 @@ fn a_user_changes_its_own_password() {
 
 #[tier(basic)]
 fn a_zookeeper_session_ends_with_its_account_or_its_password() {
-    run_scenario("rights-sessions", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-sessions", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut observer = fixture.root.zookeeper()?;
         for (name, method, body, ends) in [
-            ("limited", "PUT", r#"{"patterns": ["shop*"]}"#, false),
+            ("limited", "PUT", r#"{"scopes": ["shop*"]}"#, false),
             ("removed", "DELETE", "", true),
             ("renewed", "PUT", r#"{"password": "a new password"}"#, true),
         ] {
@@ -267,8 +267,8 @@ async fn log_in_from(address: Ipv4Addr, port: u16, name: &str, password: &str) -
 
 #[tier(basic)]
 fn guesses_from_many_addresses_are_delayed_but_not_the_owner() {
-    run_scenario("rights-guesses", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[])?;
+    run_scenario("permissions-guesses", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[])?;
         fixture.root.api().get("users")?;
         let port = fixture.ports.http;
         Runtime::new()?.block_on(async {

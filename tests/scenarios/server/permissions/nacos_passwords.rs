@@ -11,7 +11,7 @@ use orana_wire::nacos::config::{ConfigPublishRequest, NacosConfigKey};
 use serde_json::json;
 
 use super::accounts::read_files;
-use super::fixture::RightsFixture;
+use super::fixture::PermissionsFixture;
 
 const AUTH_ON: (&str, &str) = ("anonymous", "none");
 const PUBLISH: &str = "/nacos/v1/cs/configs?group=G&dataId=shop&tenant=";
@@ -41,7 +41,7 @@ const PLACEMENTS: [Placement; 6] = [
 
 impl Placement {
     /// Publishes the config `shop`. The error contains the server's response.
-    fn publish(self, fixture: &RightsFixture, user: &str, password: &str) -> Result<()> {
+    fn publish(self, fixture: &PermissionsFixture, user: &str, password: &str) -> Result<()> {
         let post = |query: &str, headers: &str, body: &str| {
             let (status, text) = http::request(
                 fixture.ports.nacos,
@@ -84,7 +84,7 @@ impl Placement {
         }
     }
 
-    fn expect_refusal(self, fixture: &RightsFixture, user: &str, password: &str, reason: &str) -> Result<()> {
+    fn expect_refusal(self, fixture: &PermissionsFixture, user: &str, password: &str, reason: &str) -> Result<()> {
         let Err(error) = self.publish(fixture, user, password) else {
             bail!("{self:?}: `{user}` was accepted, expected `{reason}`");
         };
@@ -97,7 +97,7 @@ impl Placement {
 #[tier(basic)]
 fn a_password_works_until_it_changes_and_is_never_recorded() {
     run_scenario("nacos-passwords", 0, |scenario| {
-        let mut fixture = RightsFixture::start(scenario, &[AUTH_ON])?;
+        let mut fixture = PermissionsFixture::start(scenario, &[AUTH_ON])?;
         let root = fixture.root.api();
         fixture.add_user("viewer", "viewer", "")?;
         fixture.add_user("bank", "client", "bank*")?;
@@ -143,7 +143,7 @@ fn a_password_works_until_it_changes_and_is_never_recorded() {
 #[tier(basic)]
 fn each_wrong_password_counts_as_one_guess() {
     run_scenario("nacos-guesses", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[AUTH_ON])?;
+        let fixture = PermissionsFixture::start(scenario, &[AUTH_ON])?;
         fixture.add_user("ann", "client", "")?;
         let nacos = AdminClient::new(fixture.ports.nacos);
         nacos.expect(403, "POST /nacos/v1/auth/login?username=ann&password=guess", "")?;
@@ -160,7 +160,7 @@ fn each_wrong_password_counts_as_one_guess() {
 #[tier(basic)]
 fn a_token_takes_precedence_and_works_in_a_form() {
     run_scenario("nacos-token-first", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[AUTH_ON])?;
+        let fixture = PermissionsFixture::start(scenario, &[AUTH_ON])?;
         let nacos = AdminClient::new(fixture.ports.nacos);
         let login = format!("username=root&password={PASSWORD}");
         let session = nacos.expect(200, "POST /nacos/v1/auth/login", &login)?;
@@ -179,7 +179,7 @@ fn a_token_takes_precedence_and_works_in_a_form() {
 #[tier(basic)]
 fn an_open_port_ignores_unknown_users() {
     run_scenario("nacos-open-passwords", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[])?;
+        let fixture = PermissionsFixture::start(scenario, &[])?;
         for placement in PLACEMENTS {
             placement.publish(&fixture, "nacos", "nacos")?;
             placement.publish(&fixture, "", "")?;
@@ -204,7 +204,7 @@ fn a_remote_password_needs_tls_or_plain_logins() {
             ("certificates", &certificates),
             ("http-tls", "optional"),
         ];
-        let fixture = RightsFixture::start(scenario, &settings)?;
+        let fixture = PermissionsFixture::start(scenario, &settings)?;
         for placement in PLACEMENTS {
             placement.expect_refusal(&fixture, "root", PASSWORD, "`plain-logins`")?;
         }

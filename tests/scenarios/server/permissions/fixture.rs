@@ -9,7 +9,7 @@ use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use serde_json::json;
 
-use super::client::RightsClient;
+use super::client::PermissionsClient;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -23,40 +23,40 @@ pub(super) const REMOTE: [(&str, &str); 3] = [
 /// The ZooKeeper clients of the scenarios send no pings.
 pub(super) const LONG_SESSIONS: (&str, &str) = ("max-session-timeout", "10m");
 
-pub(super) struct RightsFixture {
+pub(super) struct PermissionsFixture {
     pub(super) cluster: ProtocolCluster,
     pub(super) ports: ProtocolPorts,
     /// The administrator.
-    pub(super) root: RightsClient,
+    pub(super) root: PermissionsClient,
 }
 
-impl RightsFixture {
-    pub(super) fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<RightsFixture> {
+impl PermissionsFixture {
+    pub(super) fn start(scenario: &TestScenario, settings: &[(&str, &str)]) -> Result<PermissionsFixture> {
         let cluster = ProtocolCluster::start(scenario, 1, &[settings, &[LONG_SESSIONS]].concat())?;
         let ports = cluster.ports[0];
-        RightsFixture::set_up(cluster, ports)
+        PermissionsFixture::set_up(cluster, ports)
     }
 
     /// Creates the administrator through `ports`.
-    pub(super) fn set_up(mut cluster: ProtocolCluster, ports: ProtocolPorts) -> Result<RightsFixture> {
+    pub(super) fn set_up(mut cluster: ProtocolCluster, ports: ProtocolPorts) -> Result<PermissionsFixture> {
         let data = cluster.members.server(0).data();
         eventually(TIMEOUT, || AdminClient::new(ports.http).set_up(&data))?;
-        Ok(RightsFixture {
+        Ok(PermissionsFixture {
             cluster,
             ports,
-            root: RightsClient::user(ports, "root"),
+            root: PermissionsClient::user(ports, "root"),
         })
     }
 
-    /// `patterns` are separated by spaces.
-    pub(super) fn add_user(&self, name: &str, role: &str, patterns: &str) -> Result<RightsClient> {
-        let patterns: Vec<_> = patterns.split_whitespace().collect();
-        let user = json!({"name": name, "password": PASSWORD, "role": role, "patterns": patterns});
+    /// `scopes` are separated by spaces.
+    pub(super) fn add_user(&self, name: &str, role: &str, scopes: &str) -> Result<PermissionsClient> {
+        let scopes: Vec<_> = scopes.split_whitespace().collect();
+        let user = json!({"name": name, "password": PASSWORD, "role": role, "scopes": scopes});
         self.root.api().expect(201, "POST /v1/users", user)?;
-        Ok(RightsClient::user(self.ports, name))
+        Ok(PermissionsClient::user(self.ports, name))
     }
 
-    pub(super) fn anonymous(&self) -> RightsClient {
-        RightsClient::without_password(self.ports)
+    pub(super) fn anonymous(&self) -> PermissionsClient {
+        PermissionsClient::without_password(self.ports)
     }
 }

@@ -21,24 +21,24 @@ use super::fixture::TIMEOUT;
 pub(super) const ALL: i32 = 31;
 
 #[derive(Clone)]
-pub(super) struct RightsClient {
+pub(super) struct PermissionsClient {
     pub(super) ports: ProtocolPorts,
     /// Name and password.
     login: Option<(String, String)>,
 }
 
-impl RightsClient {
-    pub(super) fn without_password(ports: ProtocolPorts) -> RightsClient {
-        RightsClient { ports, login: None }
+impl PermissionsClient {
+    pub(super) fn without_password(ports: ProtocolPorts) -> PermissionsClient {
+        PermissionsClient { ports, login: None }
     }
 
     /// A user with the usual password of the scenarios.
-    pub(super) fn user(ports: ProtocolPorts, name: &str) -> RightsClient {
-        RightsClient::with_password(ports, name, PASSWORD)
+    pub(super) fn user(ports: ProtocolPorts, name: &str) -> PermissionsClient {
+        PermissionsClient::with_password(ports, name, PASSWORD)
     }
 
-    pub(super) fn with_password(ports: ProtocolPorts, name: &str, password: &str) -> RightsClient {
-        RightsClient {
+    pub(super) fn with_password(ports: ProtocolPorts, name: &str, password: &str) -> PermissionsClient {
+        PermissionsClient {
             ports,
             login: Some((name.to_owned(), password.to_owned())),
         }

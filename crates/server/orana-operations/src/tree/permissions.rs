@@ -18,13 +18,13 @@ pub(super) fn is_granted(caller: &Caller, path: &str) -> bool {
 
 /// Whether the caller may learn that the node exists. It needs the directories above its own nodes.
 pub(super) fn is_visible(caller: &Caller, path: &str) -> bool {
-    is_granted(caller, path) || path == "/" || caller.patterns().is_some_and(|patterns| patterns.lead_through(path))
+    is_granted(caller, path) || path == "/" || caller.scopes().is_some_and(|scopes| scopes.lead_through(path))
 }
 
 /// Whether its ACL lets the caller read a node. As on all other routes, only an administrator has more
 /// rights than a ZooKeeper client without a password.
 pub(super) fn is_readable(caller: &Caller, node: NodeRef<'_>) -> bool {
-    caller.overrides_access_lists() || node.permits(Permission::Read, &[])
+    caller.overrides_acls() || node.permits(Permission::Read, &[])
 }
 
 /// The configuration or the rule that a node would store.
@@ -70,7 +70,7 @@ pub(super) fn stored_path(state: &State, shown: &str, caller: &Caller) -> Option
 pub(super) fn shown_data(data: &[u8], sees_secrets: bool) -> (String, NodeEncoding) {
     match std::str::from_utf8(data) {
         Ok(text) => (mask_text(text, sees_secrets).into_owned(), NodeEncoding::Text),
-        Err(_) if !sees_secrets => (String::new(), NodeEncoding::Withheld),
+        Err(_) if !sees_secrets => (String::new(), NodeEncoding::Redacted),
         Err(_) => {
             let mut digits = String::with_capacity(2 * data.len());
             for byte in data {
@@ -93,7 +93,7 @@ mod tests {
         assert_eq!(shown_name(url, true), url);
         assert_eq!(shown_name("alice@shop", false), "alice@shop");
         assert!(!shown_data(b"password: hunter2", false).0.contains("hunter2"));
-        assert_eq!(shown_data(b"\xff\x01", false), (String::new(), NodeEncoding::Withheld));
+        assert_eq!(shown_data(b"\xff\x01", false), (String::new(), NodeEncoding::Redacted));
         assert_eq!(shown_data(b"\xff\x01", true), ("ff01".to_owned(), NodeEncoding::Hex));
     }
 }

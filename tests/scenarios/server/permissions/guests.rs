@@ -10,7 +10,7 @@ use orana_wire::zookeeper::{Acl, ClientRequest, OpCode, ServerReply};
 use serde_json::json;
 
 use super::client::{ALL, create_node, create_parents, create_with_list, set_list, stranger_only};
-use super::fixture::{REMOTE, RightsFixture};
+use super::fixture::{PermissionsFixture, REMOTE};
 
 const GLOBAL_PROPERTIES: &str = "/dubbo/config/dubbo/dubbo.properties";
 
@@ -20,8 +20,8 @@ fn succeeds(session: &mut RawClient, request: &ClientRequest<'_>) -> Result<bool
 
 #[tier(basic)]
 fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
-    run_scenario("rights-guests", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-guests", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut root = fixture.root.zookeeper()?;
         let mut guest = fixture.anonymous().zookeeper()?;
         for (path, is_open) in [
@@ -67,8 +67,8 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
 
 #[tier(basic)]
 fn an_anonymous_client_locks_no_other_out() {
-    run_scenario("rights-lock-out", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-lock-out", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut guest = fixture.anonymous().zookeeper()?;
         let shared =
             "/dubbo /dubbo/config /dubbo/config/dubbo /dubbo/config/G /dubbo/mapping /dubbo/metadata /services";
@@ -95,8 +95,8 @@ fn an_anonymous_client_locks_no_other_out() {
 
 #[tier(basic)]
 fn the_list_of_a_dubbo_client_with_a_password_locks_no_other_account_out() {
-    run_scenario("rights-auth-list", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-auth-list", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut bank = fixture.add_user("bank", "client", "bank*")?.zookeeper()?;
         let mut shop = fixture.add_user("shop", "client", "shop* read:bank*")?.zookeeper()?;
         let own = || Acl::new(ALL, "auth", "");
@@ -122,8 +122,8 @@ fn the_list_of_a_dubbo_client_with_a_password_locks_no_other_account_out() {
 
 #[tier(basic)]
 fn a_grant_for_reading_stores_only_the_small_entry_of_a_consumer() {
-    run_scenario("rights-consumer", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-consumer", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let shop = fixture.add_user("shop", "client", "shop* read:bank*")?;
         let mut session = shop.zookeeper()?;
         let consumer = registration_path("bank.Vault", "10.0.0.2", "");
@@ -163,11 +163,11 @@ fn a_grant_for_reading_stores_only_the_small_entry_of_a_consumer() {
 
 #[tier(basic)]
 fn the_global_properties_are_for_the_accounts_of_their_namespace() {
-    run_scenario("rights-properties", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-properties", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         create_node(&mut fixture.root.zookeeper()?, GLOBAL_PROPERTIES, "key=hidden")?;
-        for (name, patterns, may_read) in [("shop", "shop*", true), ("dev", "namespace:dev", false)] {
-            let client = fixture.add_user(name, "client", patterns)?;
+        for (name, scopes, may_read) in [("shop", "shop*", true), ("dev", "namespace:dev", false)] {
+            let client = fixture.add_user(name, "client", scopes)?;
             let mut session = client.zookeeper()?;
             ensure!(succeeds(&mut session, &requests::get_data(GLOBAL_PROPERTIES))? == may_read);
             ensure!(!succeeds(&mut session, &set_list(GLOBAL_PROPERTIES, stranger_only()))?);
@@ -187,8 +187,8 @@ fn the_global_properties_are_for_the_accounts_of_their_namespace() {
 
 #[tier(basic)]
 fn the_number_of_descendants_leaves_out_hidden_nodes() {
-    run_scenario("rights-descendants", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-descendants", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut root = fixture.root.zookeeper()?;
         create_node(&mut root, "/dubbo/config/G/shop", "")?;
         let count = |session: &mut RawClient| {
@@ -215,7 +215,7 @@ fn the_number_of_descendants_leaves_out_hidden_nodes() {
 fn remote_clients_get_only_the_four_letter_words_of_monitors() {
     for (settings, is_remote) in [(&REMOTE[..], true), (&[][..], false)] {
         run_scenario(&format!("rights-words-{is_remote}"), 0, |scenario| {
-            let mut fixture = RightsFixture::start(scenario, settings)?;
+            let mut fixture = PermissionsFixture::start(scenario, settings)?;
             let server = fixture.cluster.members.server(0);
             for word in "conf cons dirs dump envi stat wchc wchp wchs isro mntr ruok srvr".split(' ') {
                 let is_refused = server.four_letter_word(word)?.contains("is not executed");
@@ -230,9 +230,9 @@ fn remote_clients_get_only_the_four_letter_words_of_monitors() {
 }
 
 #[tier(basic)]
-fn an_access_list_can_name_a_sasl_user() {
-    run_scenario("rights-sasl-list", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &[])?;
+fn an_acl_can_name_a_sasl_user() {
+    run_scenario("permissions-sasl-list", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[])?;
         let mut session = fixture.anonymous().zookeeper()?;
         for (path, id, is_valid) in [
             ("/a", "ann", true),

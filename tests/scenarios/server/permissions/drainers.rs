@@ -14,8 +14,8 @@ use orana_wire::nacos::Instance;
 use orana_wire::nacos::naming::{InstanceRequest, NacosServiceKey, RegisterOp};
 use serde_json::{Value, json};
 
-use super::client::{RightsClient, create_node};
-use super::fixture::{REMOTE, RightsFixture, TIMEOUT};
+use super::client::{PermissionsClient, create_node};
+use super::fixture::{PermissionsFixture, REMOTE, TIMEOUT};
 use super::routes::{READS, Route, RouteClient, WRITES};
 use super::subject::Subject;
 
@@ -48,7 +48,7 @@ const KINDS: [RegistrationKind; 9] = [
 
 /// Registers instances. Its connections stay open, so that they stay.
 struct InstanceWriter {
-    root: RightsClient,
+    root: PermissionsClient,
     session: RawClient,
     dubbo: DubboRegistryClient,
     grpc: Vec<NacosConnection>,
@@ -136,11 +136,11 @@ impl InstanceWriter {
     }
 }
 
-fn add_drainer(fixture: &RightsFixture, patterns: &[&str]) -> Result<RightsClient> {
-    let request = json!({"name": format!("drain{}", patterns.len()), "role": "drainer", "patterns": patterns});
+fn add_drainer(fixture: &PermissionsFixture, scopes: &[&str]) -> Result<PermissionsClient> {
+    let request = json!({"name": format!("drain{}", scopes.len()), "role": "drainer", "scopes": scopes});
     let created = fixture.root.api().expect(201, "POST /v1/tokens", request)?;
     let token = created["token"].as_str().context("a token")?;
-    Ok(RightsClient::with_password(fixture.ports, "token", token))
+    Ok(PermissionsClient::with_password(fixture.ports, "token", token))
 }
 
 fn forced_drain(address: &str) -> Value {
@@ -171,9 +171,9 @@ fn check_drains(drainer: &AdminClient, root: &AdminClient, host: &str) -> Result
 
 #[tier(basic)]
 fn a_drainer_drains_only_its_own_application_in_each_protocol() {
-    run_scenario("rights-drainer", 0, |scenario| {
+    run_scenario("permissions-drainer", 0, |scenario| {
         let at_once = [("drain-apply-dubbo", "100ms"), ("drain-apply-other", "100ms")];
-        let fixture = RightsFixture::start(scenario, &[&REMOTE[..], &at_once].concat())?;
+        let fixture = PermissionsFixture::start(scenario, &[&REMOTE[..], &at_once].concat())?;
         let root = fixture.root.api();
         let drainer = add_drainer(&fixture, &["shop"])?.api();
         let mut writer = InstanceWriter {
@@ -203,9 +203,9 @@ fn a_drainer_drains_only_its_own_application_in_each_protocol() {
 }
 
 #[tier(basic)]
-fn a_drainer_has_no_other_right_even_within_its_patterns() {
-    run_scenario("rights-drainer-routes", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+fn a_drainer_has_no_other_right_even_within_its_scopes() {
+    run_scenario("permissions-drainer-routes", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let root = fixture.root.api();
         let drainer = add_drainer(&fixture, &["*"])?;
 
@@ -251,12 +251,12 @@ fn a_drainer_has_no_other_right_even_within_its_patterns() {
 
 #[tier(basic)]
 fn a_drainer_is_a_token_with_a_pattern() {
-    run_scenario("rights-drainer-accounts", 0, |scenario| {
-        let fixture = RightsFixture::start(scenario, &REMOTE)?;
+    run_scenario("permissions-drainer-accounts", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let root = fixture.root.api();
         let unlimited = root.expect(422, "POST /v1/tokens", json!({"name": "a", "role": "drainer"}))?;
-        ensure_fields(&unlimited, json!({"field": "patterns"}))?;
-        let user = json!({"name": "a", "password": PASSWORD, "role": "drainer", "patterns": ["shop"]});
+        ensure_fields(&unlimited, json!({"field": "scopes"}))?;
+        let user = json!({"name": "a", "password": PASSWORD, "role": "drainer", "scopes": ["shop"]});
         ensure_fields(&root.expect(422, "POST /v1/users", user)?, json!({"field": "role"}))
     });
 }
