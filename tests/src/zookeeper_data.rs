@@ -46,15 +46,15 @@ pub fn zookeeper_release(line: &str) -> Result<ServerSetup> {
 
 /// Runs `orana import` for the `dataDir` of a ZooKeeper. Returns its output.
 pub fn import_directory(zookeeper: &Path, orana: &Path, options: &[&str]) -> Result<String> {
-    run_move(["import", "--from"], zookeeper, orana, options)
+    run_migration(["import", "--from"], zookeeper, orana, options)
 }
 
 /// Runs `orana export` for the data directory of a stopped member. Returns its output.
 pub fn export_directory(orana: &Path, zookeeper: &Path, options: &[&str]) -> Result<String> {
-    run_move(["export", "--to"], zookeeper, orana, options)
+    run_migration(["export", "--to"], zookeeper, orana, options)
 }
 
-fn run_move(start: [&str; 2], zookeeper: &Path, orana: &Path, options: &[&str]) -> Result<String> {
+fn run_migration(start: [&str; 2], zookeeper: &Path, orana: &Path, options: &[&str]) -> Result<String> {
     let mut command = Command::new(paths::orana_binary()?);
     command
         .args(start)

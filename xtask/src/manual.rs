@@ -31,8 +31,8 @@ pub(crate) fn build() -> Result<()> {
 }
 
 fn check() -> Result<()> {
-    let findings = read_manual()?.findings();
-    ensure!(findings.is_empty(), "the manual has faults:\n{}", findings.join("\n"));
+    let problems = read_manual()?.problems();
+    ensure!(problems.is_empty(), "the manual has faults:\n{}", problems.join("\n"));
     Ok(())
 }
 

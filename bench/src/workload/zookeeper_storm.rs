@@ -46,7 +46,7 @@ struct ScheduledRegistrar {
 }
 
 /// One consumer that watches one service.
-struct ServiceFollower {
+struct ServiceSubscriber {
     session: Client,
     service: usize,
     tree: Arc<ProviderTree>,
@@ -83,13 +83,13 @@ impl Workload for RegistrationStorm {
 
 impl RegistrationStorm {
     /// Opens the sessions of the consumers, and sets a watch on each service in each of them.
-    async fn watch_all_services(&self) -> Result<Vec<ServiceFollower>> {
+    async fn watch_all_services(&self) -> Result<Vec<ServiceSubscriber>> {
         let mut followers = Vec::new();
         for session in self.servers.open_sessions(CONSUMERS).await? {
             for service in 0..SERVICES {
                 let (names, watcher) = session.list_and_watch_children(self.tree.directory(service)).await?;
                 ensure!(names.is_empty(), "service {service} has providers before the storm");
-                followers.push(ServiceFollower {
+                followers.push(ServiceSubscriber {
                     session: session.clone(),
                     service,
                     tree: Arc::clone(&self.tree),
@@ -101,7 +101,7 @@ impl RegistrationStorm {
     }
 
     /// Registers all providers, and returns the times to notify when all followers know them.
-    async fn run_storm(&self, providers: &[Client], followers: Vec<ServiceFollower>) -> Result<Vec<Duration>> {
+    async fn run_storm(&self, providers: &[Client], followers: Vec<ServiceSubscriber>) -> Result<Vec<Duration>> {
         let schedule = RegistrationSchedule { start: Instant::now() };
         let mut following = JoinSet::new();
         for follower in followers {
@@ -133,7 +133,7 @@ impl Caller for ScheduledRegistrar {
     }
 }
 
-impl ServiceFollower {
+impl ServiceSubscriber {
     /// Follows the service until it has all its providers. Returns the time to notify for each of them.
     async fn follow(mut self, schedule: RegistrationSchedule) -> Result<Vec<Duration>> {
         let directory = self.tree.directory(self.service);

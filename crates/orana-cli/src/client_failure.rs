@@ -11,7 +11,7 @@ impl From<ClientError> for CommandError {
         let ClientFailure::Http(cause) = &error.failure else {
             return foreign_failure(error);
         };
-        let advice = match cause {
+        let hint = match cause {
             HttpError::NotConnected(_) | HttpError::Closed(_) if error.url.starts_with("https://") => {
                 "; check the certificates, and that `orana server` is running there with TLS"
             }
@@ -22,7 +22,7 @@ impl From<ClientError> for CommandError {
                 return CommandError::new(FailureKind::Usage, message);
             }
         };
-        let message = format!("cannot reach the admin API at `{}`: {cause}{advice}", error.url);
+        let message = format!("cannot reach the admin API at `{}`: {cause}{hint}", error.url);
         CommandError::new(kind_of(cause), message)
     }
 }

@@ -11,7 +11,7 @@ use orana_core::escape_control;
 use crate::failure::{CommandError, FailureKind};
 
 /// The codes of the findings that need a confirmation.
-const RISKY_FINDINGS: &[&str] = &[
+const RISKY_WARNINGS: &[&str] = &[
     "unknown-method",
     "invalid-syntax",
     "invalid-text",
@@ -76,14 +76,14 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
             count => format!("this leaves {count} consumers without a provider: {names}"),
         });
     }
-    risks.extend(finding_risks(&plan.findings));
+    risks.extend(warning_risks(&plan.validation_warnings));
     risks
 }
 
 /// The texts of the findings that need a confirmation.
-pub(crate) fn finding_risks(findings: &[Message]) -> impl Iterator<Item = String> {
-    let risky = findings
+pub(crate) fn warning_risks(validation_warnings: &[Message]) -> impl Iterator<Item = String> {
+    let risky = validation_warnings
         .iter()
-        .filter(|finding| RISKY_FINDINGS.contains(&&*finding.code));
-    risky.map(|finding| finding.text.clone())
+        .filter(|warning| RISKY_WARNINGS.contains(&&*warning.code));
+    risky.map(|warning| warning.text.clone())
 }

@@ -50,7 +50,7 @@ mod suggestion;
 mod table_cell;
 mod tls_args;
 mod zookeeper_failure;
-mod zookeeper_move;
+mod zookeeper_migration;
 
 use std::process::ExitCode;
 

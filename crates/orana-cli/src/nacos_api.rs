@@ -142,9 +142,9 @@ impl NacosApi {
         }
         let paths = [NAMESPACES_V1, NAMESPACE_LIST_V3];
         let answered = api.ask_both(Method::GET, paths, &Fields::new()).await;
-        let advice = "needs a user with the role of an administrator; give it in the address, as in \
+        let hint = "needs a user with the role of an administrator; give it in the address, as in \
                       `nacos://USER:PASSWORD@HOST`";
-        let (version, _) = answered.map_err(|error| denied(error, advice))?;
+        let (version, _) = answered.map_err(|error| denied(error, hint))?;
         api.version = version;
         Ok(api)
     }

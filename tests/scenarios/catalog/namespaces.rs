@@ -77,7 +77,7 @@ fn an_unknown_namespace_is_an_error_for_operators_but_not_for_clients() {
     with_api("namespaces-unknown", |api| {
         let lines = [
             "GET /v1/services?namespace=dve",
-            "GET /v1/now?namespace=dve",
+            "GET /v1/overview?namespace=dve",
             "GET /v1/audit?namespace=dve",
             "GET /v1/rules?service=shop@DEFAULT_GROUP@dve",
             "GET /v1/services/shop@DEFAULT_GROUP@dve/instances",

@@ -123,7 +123,7 @@ fn an_import_reports_what_it_leaves_out_and_takes_rules_and_thousands_of_files()
         ];
         let expected = json!({
             "configs": [{"key": "broken.json", "error_line": 2, "written": true}, {"key": "shop.tag-router"}],
-            "left_out": [{"path": "../escape", "reason": "name"}, {"reason": "generated"}],
+            "skipped": [{"path": "../escape", "reason": "name"}, {"reason": "generated"}],
         });
         ensure_fields(&import(200, files)?, expected)?;
         ensure_fields(&api.get("rules/shop.tag-router")?, json!({"text": RULE}))?;
@@ -153,13 +153,13 @@ fn an_import_removes_a_wrapping_folder_and_takes_no_metadata_for_a_configuration
         };
         let wrapped = import(200, &["export/G/a", "__MACOSX/._export"])?;
         ensure!(
-            wrapped["configs"][1].is_null() && wrapped["left_out"][0].is_null(),
+            wrapped["configs"][1].is_null() && wrapped["skipped"][0].is_null(),
             "{wrapped}"
         );
         ensure_fields(&api.get("configs/dev/G/a")?, json!({"text": "{}", "format": "json"}))?;
 
-        let left_out = json!([{"path": "export/.metadata.yml", "reason": "name"}]);
-        ensure_fields(&import(200, &["G/b"])?["left_out"], left_out)?;
+        let skipped = json!([{"path": "export/.metadata.yml", "reason": "name"}]);
+        ensure_fields(&import(200, &["G/b"])?["skipped"], skipped)?;
         import(422, &["other/G/a"]).map(drop)
     });
 }

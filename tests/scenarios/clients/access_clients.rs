@@ -35,7 +35,7 @@ fn dubbo_logs_in_over_zookeeper_and_nacos() {
         let first = application(DubboRelease::Java33, &zookeeper).start_consumer("first")?;
         let second = application(DubboRelease::Java33, &nacos).start_consumer("second")?;
         let _consumers = (first.ready()?, second.ready()?);
-        ensure_fields(&root.get("journal")?, json!({"entries": [{"user": "ann"}]}))?;
+        ensure_fields(&root.get("instance-events")?, json!({"entries": [{"user": "ann"}]}))?;
         let without_login = format!("dubbo://127.0.0.1:{}", ports.dubbo);
         application(DubboRelease::Java27, &without_login)
             .argument("centres=off")

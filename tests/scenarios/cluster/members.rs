@@ -139,9 +139,9 @@ fn an_application_continues_at_a_member_that_it_was_not_told() {
         let mut cluster = start_cluster(scenario)?;
         let runtime = tokio::runtime::Runtime::new()?;
         let _context = runtime.enter();
-        let told = cluster.addresses()[0].clone();
+        let notified = cluster.addresses()[0].clone();
         let connect = |parameters: &str| -> Result<Registry> {
-            let url = format!("zookeeper://{told}?session=10000{parameters}");
+            let url = format!("zookeeper://{notified}?session=10000{parameters}");
             Ok(Registry::builder(&ServiceUrl::parse(&url)?).build()?)
         };
         let registry = connect("")?;

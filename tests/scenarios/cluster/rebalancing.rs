@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 const CLIENTS: u16 = 30;
 
 fn connections(cluster: &ProtocolCluster) -> Result<Vec<u64>> {
-    let report = AdminClient::new(cluster.ports[0].http).get("centre")?;
+    let report = AdminClient::new(cluster.ports[0].http).get("cluster/health")?;
     let members = report["members"].as_array().into_iter().flatten();
     Ok(members
         .map(|member| member["nacos_connections"].as_u64().unwrap_or(0))

@@ -45,7 +45,7 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
             api.get("drains/10.0.2.1:80?wait=1500ms")?;
             cluster.members.kill(&[leader])?;
             let other = AdminClient::new(cluster.ports[followers[0]].http);
-            wait_for(&other, "now", json!({"problems": [{"kind": "unreachable"}]}))?;
+            wait_for(&other, "overview", json!({"problems": [{"kind": "unreachable"}]}))?;
             ensure!(other.get("self-check")?.to_string().contains("is not responding"));
             cluster.members.restart(&[leader])?;
             command.join().expect("no panic")?;
@@ -55,7 +55,7 @@ fn a_drain_is_awaited_across_the_loss_of_the_leader() {
 }
 
 #[tier(basic)]
-fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
+fn rules_of_one_method_are_evaluated_and_writes_of_clients_are_found() {
     run_scenario("admin-api-methods", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let (ports, api) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
@@ -63,12 +63,11 @@ fn rules_of_one_method_are_judged_and_writes_of_clients_are_found() {
         let consumer = registration_path(STOCK, "10.0.1.1", "application=web&release=2.7.23");
         register_all(&mut owner, &[provider(1), provider(2), consumer])?;
         keep_alive(owner);
-        let route =
-            |then| json!({"intent": "route", "service": STOCK, "when": "method=reserve", "then": then, "force": true});
+        let route = |then| json!({"template": "route", "service": STOCK, "when": "method=reserve", "then": then, "force": true});
         let tried = api.expect(200, "POST /v1/changes?dry_run=true", route("region=r9"))?;
         ensure_fields(
             &tried["effect"]["consumers"],
-            json!({"judged": 1, "affected": 1, "without_provider": 1}),
+            json!({"evaluated": 1, "affected": 1, "without_provider": 1}),
         )?;
         api.expect(201, "POST /v1/changes", route("region=r2"))?;
         api.expect(409, "POST /v1/drains", json!({"address": "10.0.0.2"}))?;
@@ -150,7 +149,7 @@ fn operate(scenario: &TestScenario, members: usize) -> Result<()> {
     check_texts(&api, &tree)?;
     check_drain(&api, &tree, ports)?;
     check_drain_in_other_lists(&api, ports)?;
-    check_journal(&api, ports)?;
+    check_events(&api, ports)?;
 
     api.command("drain 10.0.0.1")?;
     let all: Vec<_> = (0..members).collect();
@@ -168,7 +167,7 @@ fn operate(scenario: &TestScenario, members: usize) -> Result<()> {
     )?;
     wait_for(
         &api,
-        "journal?subject=10.0.0.5",
+        "instance-events?subject=10.0.0.5",
         json!({"entries": [{"event": "expired"}]}),
     )?;
     wait_for(
@@ -200,7 +199,7 @@ fn check_lists(api: &AdminClient) -> Result<()> {
         "addresses/10.0.0.2:20880",
         json!({"registrations": [{"application": "stock"}]}),
     )?;
-    wait_for(api, "now", json!({"problems": [{"kind": "no_provider"}]}))?;
+    wait_for(api, "overview", json!({"problems": [{"kind": "no_provider"}]}))?;
     wait_for(
         api,
         "prometheus/targets?kind=dubbo3",
@@ -212,7 +211,7 @@ fn check_lists(api: &AdminClient) -> Result<()> {
         "rules",
         "configs",
         "drains",
-        "journal",
+        "instance-events",
         "audit",
         "instances/stock",
     ] {
@@ -235,7 +234,7 @@ fn check_lists(api: &AdminClient) -> Result<()> {
         ("applications", "2.7.23"),
         ("instance list --address 10.0.0.1", STOCK),
         ("cluster check", "zookeeper"),
-        ("api request GET /v1/centre", "members"),
+        ("api request GET /v1/cluster/health", "members"),
         ("api request GET /v1/services?format=csv", STOCK),
     ] {
         let output = api.command(command)?;
@@ -245,14 +244,14 @@ fn check_lists(api: &AdminClient) -> Result<()> {
 }
 
 fn check_changes(api: &AdminClient, tree: &TreeClient) -> Result<()> {
-    let route = |then| json!({"intent": "route", "service": STOCK, "then": then, "force": true, "dry_run": true});
+    let route = |then| json!({"template": "route", "service": STOCK, "then": then, "force": true, "dry_run": true});
     let effect = |then| {
         api.expect(200, "POST /v1/changes", route(then))
             .map(|mut tried| tried["effect"].take())
     };
     ensure_fields(&effect("region=r1")?, json!({"instances": {"of": 2, "remain": 1}}))?;
     ensure_fields(&effect("region=r9")?, json!({"consumers": {"without_provider": 1}}))?;
-    let timeout = json!({"intent": "timeout", "service": STOCK, "timeout": 250});
+    let timeout = json!({"template": "timeout", "service": STOCK, "timeout": 250});
     ensure!(
         api.request("POST /v1/changes?dryrun=true", &timeout)?.0 / 100 == 4,
         "a misspelt field is ignored"
@@ -281,7 +280,7 @@ fn check_changes(api: &AdminClient, tree: &TreeClient) -> Result<()> {
     api.expect(201, "POST /v1/changes?revert_after=3s", &timeout)?;
     has_rule(true)?;
     // This later item of the same document stays.
-    let disable = json!({"intent": "disable", "service": STOCK, "address": "10.0.0.1"});
+    let disable = json!({"template": "disable", "service": STOCK, "address": "10.0.0.1"});
     let change = api.expect(201, "POST /v1/changes", disable)?;
     has_rule(false)?;
     api.expect(409, "POST /v1/drains", json!({"address": "10.0.0.2"}))?;
@@ -317,13 +316,13 @@ fn check_drain(api: &AdminClient, tree: &TreeClient, ports: ProtocolPorts) -> Re
     let read = ClientRequest::GetChildren(requests::with_watch(PROVIDERS));
     subscriber.call(&read)?;
     let drain = api.expect(201, "POST /v1/drains", json!({"address": "10.0.0.1", "wait": "1s"}))?;
-    ensure_fields(&drain, json!({"safe": false, "consumers": {"total": 1, "told": 0}}))?;
+    ensure_fields(&drain, json!({"safe": false, "consumers": {"total": 1, "notified": 0}}))?;
     ensure!(drain["calls_last_minute"].is_null(), "{drain}");
     ensure!(subscriber.next_event(TIMEOUT)?.kind == EventKind::NodeChildrenChanged);
     subscriber.call(&read)?;
     ensure_fields(
         &api.get("drains/10.0.0.1?wait=8s")?,
-        json!({"safe": true, "consumers": {"told": 1}}),
+        json!({"safe": true, "consumers": {"notified": 1}}),
     )?;
     ensure!(tree.children(PROVIDERS)?.len() == 1 && tree.data(&provider(1))?.is_some());
 
@@ -362,7 +361,7 @@ fn check_drain_in_other_lists(api: &AdminClient, ports: ProtocolPorts) -> Result
     has_instances(2)
 }
 
-fn check_journal(api: &AdminClient, ports: ProtocolPorts) -> Result<()> {
+fn check_events(api: &AdminClient, ports: ProtocolPorts) -> Result<()> {
     let mut closing = RawClient::connect(ports.zookeeper, 20_000)?;
     register_all(&mut closing, &[provider(3), provider(4)])?;
     closing.call(&requests::delete(&provider(3)))?;
@@ -371,7 +370,7 @@ fn check_journal(api: &AdminClient, ports: ProtocolPorts) -> Result<()> {
     register_all(&mut silent, &[provider(5)])?;
     for (number, event) in [(3, "removed"), (4, "closed"), (5, "expired")] {
         let entries = json!({"total": 2, "entries": [{"event": event}, {"event": "registered"}]});
-        wait_for(api, &format!("journal?subject=10.0.0.{number}"), entries)?;
+        wait_for(api, &format!("instance-events?subject=10.0.0.{number}"), entries)?;
     }
     ensure!(api.command("event list 10.0.0.1")?.contains("drained"));
     Ok(())

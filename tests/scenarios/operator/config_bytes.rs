@@ -156,7 +156,7 @@ fn the_server_does_not_rewrite_a_rule_that_is_not_utf8() {
             ),
             (
                 "POST /v1/changes",
-                json!({"intent": "timeout", "service": "a.Stock", "timeout": 500}),
+                json!({"template": "timeout", "service": "a.Stock", "timeout": 500}),
             ),
         ] {
             let problem = operator.api.expect(409, request, body)?;

@@ -77,7 +77,7 @@ fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
         let started = release("addresses=10.1.0.1", "a: 2")?;
         ensure_fields(
             &started,
-            json!({"findings": [], "receivers": [{"reported_address": "10.1.0.1"}]}),
+            json!({"validation_warnings": [], "receivers": [{"reported_address": "10.1.0.1"}]}),
         )?;
         let counts = |expected| {
             let list = api.get("configs?details=true")?;
@@ -102,7 +102,7 @@ fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
             json!({"gray": {"label": "zone=east"}, "gray_text": "a: 4"}),
         )?;
         for selector in ["label=zone%3Dwest", "addresses=10.9.9.9"] {
-            let unmatched = json!({"findings": [{"code": "gray-unmatched"}], "receivers": []});
+            let unmatched = json!({"validation_warnings": [{"code": "gray-unmatched"}], "receivers": []});
             ensure_fields(&release(selector, "a: 5")?, unmatched)?;
         }
         for selector in ["", "label=zone", "label=a%3Db&addresses=10.1.0.1"] {

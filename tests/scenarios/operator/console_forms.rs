@@ -49,7 +49,7 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
         browser.submit("/addresses/undrain?address=10.0.0.1", "confirm", &[])?;
         browser.open(STOCK_PAGE)?.shows(&["2 of 2 are serving"])?;
 
-        check_intents(&mut browser)?;
+        check_rule_templates(&mut browser)?;
 
         check_accounts(&mut browser)?;
         browser.submit("/login", "log_out", &[])?;
@@ -95,8 +95,8 @@ fn check_accounts(browser: &mut Browser) -> Result<()> {
         .shows(&["Your password was changed"])
 }
 
-fn check_intents(browser: &mut Browser) -> Result<()> {
-    let timeout = format!("/change?intent=timeout&service={STOCK}");
+fn check_rule_templates(browser: &mut Browser) -> Result<()> {
+    let timeout = format!("/change?template=timeout&service={STOCK}");
     browser
         .open(&timeout)?
         .shows(&["Currently: <b>1 s</b>", "value=\"reserve\""])?;
@@ -116,7 +116,7 @@ fn check_intents(browser: &mut Browser) -> Result<()> {
         .submit(&timeout, "confirm", &[("remove", "true")])?
         .shows(&["No rules apply to this service"])?;
 
-    let route = format!("/change?intent=route&service={STOCK}");
+    let route = format!("/change?template=route&service={STOCK}");
     let fields = [("then", "region=nowhere"), ("force", "true"), ("accept", "true")];
     browser
         .submit(&route, "confirm", &fields[..2])?

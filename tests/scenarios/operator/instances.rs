@@ -126,8 +126,8 @@ fn a_drain_in_one_namespace_leaves_the_others_alone() {
             ("drains", "public", false),
             ("audit", "dev", true),
             ("audit", "public", false),
-            ("journal", "dev", true),
-            ("journal", "public", false),
+            ("instance-events", "dev", true),
+            ("instance-events", "public", false),
         ] {
             let answer = api.get(&format!("{list}?namespace={namespace}"))?.to_string();
             let mentions_drain = answer.contains("127.0.0.1:1@dev") || answer.contains("\"drained\"");
@@ -168,7 +168,7 @@ fn a_drain_in_one_namespace_leaves_the_others_alone() {
 }
 
 #[tier(basic)]
-fn several_addresses_are_judged_together() {
+fn several_addresses_are_evaluated_together() {
     with_shops("instances-bulk-drain", |shops| {
         let review = "/addresses/drain?address=127.0.0.1:1&address=127.0.0.1:2";
         shops.shows(review, &["Drain 2 addresses", "Consumers would have no provider"])?;
@@ -394,7 +394,7 @@ fn the_calls_of_equal_services_stay_in_their_namespaces() {
             Ok(())
         })?;
         for (namespace, has_jump) in [("dev", true), ("public", false)] {
-            let overview = shops.api.get(&format!("now?namespace={namespace}"))?.to_string();
+            let overview = shops.api.get(&format!("overview?namespace={namespace}"))?.to_string();
             ensure!(overview.contains("reserve") == has_jump, "{overview}");
         }
         Ok(())

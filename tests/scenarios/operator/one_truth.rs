@@ -139,7 +139,7 @@ fn the_state_of_a_service_includes_its_rules() {
         ))?;
         registry.wait_for(SERVICE, json!({"state": "ok", "serving": 3, "consumers": 9}))?;
 
-        let route = json!({"intent": "route", "service": STOCK, "then": "region=nowhere", "force": true});
+        let route = json!({"template": "route", "service": STOCK, "then": "region=nowhere", "force": true});
         let change = api.expect(201, "POST /v1/changes", route)?;
         let blocked = api.get(SERVICE)?;
         ensure_fields(
@@ -152,14 +152,17 @@ fn the_state_of_a_service_includes_its_rules() {
         );
         ensure_fields(&api.get("services?state=failing")?, json!({"total": 1}))?;
         let problems = json!([{"kind": "blocked", "count": 9}]);
-        ensure_fields(&api.get("now")?, json!({"failing_services": 1, "problems": problems}))?;
+        ensure_fields(
+            &api.get("overview")?,
+            json!({"failing_services": 1, "problems": problems}),
+        )?;
         api.expect(200, &format!("POST /v1/changes/{}/undo", change["revision"]), "")?;
         ensure_fields(&api.get(SERVICE)?, json!({"state": "ok", "blocked_by": null}))?;
 
         api.expect(
             201,
             "POST /v1/changes",
-            json!({"intent": "disable", "service": STOCK, "address": "10.0.0.3"}),
+            json!({"template": "disable", "service": STOCK, "address": "10.0.0.3"}),
         )?;
         let degraded = json!({"state": "degraded", "providers": 3, "serving": 2});
         ensure_fields(&api.get("services")?["services"][0], degraded)?;
@@ -210,7 +213,7 @@ fn all_pages_count_alike() {
             rows.filter_map(|row| row["instances"].as_u64()).sum()
         };
         ensure_fields(
-            &api.get("now")?,
+            &api.get("overview")?,
             json!({"services": 5, "applications": 6, "instances": 11}),
         )?;
         ensure!(total(&api.get("applications")?["applications"]) == 11);
@@ -224,7 +227,7 @@ fn all_pages_count_alike() {
             json!({"total": 1, "services": [named]}),
         )?;
         ensure_fields(
-            &api.get("journal?namespace=dev")?,
+            &api.get("instance-events?namespace=dev")?,
             json!({"total": 2, "entries": [{"namespace": "dev"}]}),
         )?;
         let weighted = json!({"instances": [{"weight": 2.5, "registrations": [{"protocol": "nacos"}]}]});
@@ -398,7 +401,7 @@ fn operators_see_the_weight_that_dubbo_consumers_use() {
 }
 
 #[tier(basic)]
-fn a_change_and_a_journal_keep_to_their_namespace() {
+fn a_change_and_the_events_keep_to_their_namespace() {
     run_scenario("truth-namespace", 0, |scenario| {
         let registry = Registry::start(scenario, &[])?;
         let api = &registry.api;
@@ -414,10 +417,10 @@ fn a_change_and_a_journal_keep_to_their_namespace() {
         )?;
 
         registry.register_in_nacos("ip=127.0.0.3&port=80")?;
-        let journal = api.get("journal?subject=shop@DEFAULT_GROUP@dev")?.to_string();
+        let events = api.get("instance-events?subject=shop@DEFAULT_GROUP@dev")?.to_string();
         ensure!(
-            journal.contains("127.0.0.2") && !journal.contains("127.0.0.3"),
-            "{journal}"
+            events.contains("127.0.0.2") && !events.contains("127.0.0.3"),
+            "{events}"
         );
         Ok(())
     });

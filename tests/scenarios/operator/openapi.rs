@@ -64,7 +64,7 @@ fn run_script(scenario: &TestScenario, script: &'static str) -> Result<()> {
     root.expect(
         201,
         "POST /v1/changes",
-        json!({"intent": "retries", "service": "a.Stock", "retries": 1}),
+        json!({"template": "retries", "service": "a.Stock", "retries": 1}),
     )?;
     root.with("If-None-Match: *")
         .expect(201, "PUT /v1/configs/public/G/shop.yaml?tags=a", "a: 1")?;

@@ -65,7 +65,7 @@ fn operators_see_what_is_provisional_until_the_quorum_returns() {
             {"origin": "provisional", "event": "registered"},
         ]);
         ensure_fields(
-            &api.get("journal?subject=127.0.0.1:3")?,
+            &api.get("instance-events?subject=127.0.0.1:3")?,
             json!({"total": 3, "entries": entries}),
         )
     });
@@ -83,7 +83,7 @@ fn the_suspects_of_a_minority_are_listed_and_cannot_be_released() {
         eventually(MAX_WAIT, || ensure_fields(&api.get("suspects")?, suspects.clone()))?;
         ensure_fields(&api.get("status")?, json!({"suspects": 1}))?;
         ensure!(metric(&api, "orana_suspect_leases")? == 1);
-        let problems = api.get("now")?["problems"].to_string();
+        let problems = api.get("overview")?["problems"].to_string();
         ensure!(
             !problems.contains("self_preservation"),
             "the clients are blamed: {problems}"
@@ -129,7 +129,7 @@ fn check_api(api: &AdminClient) -> Result<()> {
     ensure_fields(&api.get("status")?, changes.clone())?;
     ensure_fields(&api.get("cluster")?, changes)?;
     ensure_fields(
-        &api.get("now")?,
+        &api.get("overview")?,
         json!({"problems": [{"kind": "no_quorum", "count": 1}]}),
     )?;
     for name in ["", "_registrations", "_deregistrations"] {
@@ -148,7 +148,7 @@ fn check_api(api: &AdminClient) -> Result<()> {
         {"address": "127.0.0.1:2", "origin": "provisional"},
         {"address": "127.0.0.1:2", "origin": "cluster", "event": "registered"},
     ]);
-    ensure_fields(&api.get("journal")?, json!({"entries": entries}))
+    ensure_fields(&api.get("instance-events")?, json!({"entries": entries}))
 }
 
 fn check_console(api: &AdminClient) -> Result<()> {

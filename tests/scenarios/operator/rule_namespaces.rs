@@ -62,10 +62,10 @@ fn wait_for_call(api: &AdminClient, namespace: &str, consumer: &Reference, expec
     })
 }
 
-fn in_namespace(namespace: &str, mut intent: Value) -> Value {
-    intent["namespace"] = namespace.into();
-    intent["service"] = STOCK.into();
-    intent
+fn in_namespace(namespace: &str, mut template: Value) -> Value {
+    template["namespace"] = namespace.into();
+    template["service"] = STOCK.into();
+    template
 }
 
 #[tier(basic)]
@@ -100,7 +100,7 @@ fn a_rule_reaches_the_consumers_of_its_namespace_only() {
         api.expect(404, &format!("GET /v1/{path}"), "")?;
         wait_for_calls([(2, 1_000), (2, 1_000), (2, 700)])?;
 
-        let route = json!({"intent": "route", "when": "application=web", "then": "region=north", "force": true});
+        let route = json!({"template": "route", "when": "application=web", "then": "region=north", "force": true});
         let change = api.expect(201, "POST /v1/changes", in_namespace("staging", route))?;
         let row = json!({"application": "web", "before": {"providers": 2}, "after": {"providers": 0}});
         let effect = json!({"services": 1, "consumers": {"without_provider": 1}, "callers": [row]});
@@ -117,7 +117,7 @@ fn a_rule_reaches_the_consumers_of_its_namespace_only() {
 
 /// `change` has blocked the consumer in `staging`. A later change of the same document is not the cause.
 fn check_blocked(api: &AdminClient, change: &Value) -> Result<()> {
-    let harmless = json!({"intent": "route", "when": "method=reserve", "then": "region=east"});
+    let harmless = json!({"template": "route", "when": "method=reserve", "then": "region=east"});
     api.expect(201, "POST /v1/changes", in_namespace("staging", harmless))?;
     let cause = json!({
         "count": 1, "key": format!("{STOCK}::.condition-router"), "change": change["id"],
@@ -132,12 +132,12 @@ fn check_blocked(api: &AdminClient, change: &Value) -> Result<()> {
 
 #[tier(basic)]
 fn a_share_changes_the_effective_weights_and_an_unknown_method_is_found() {
-    run_scenario("rule-findings", 0, |scenario| {
+    run_scenario("rule-warnings", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         register_providers(cluster.ports[0], "dev")?;
 
-        let share = json!({"intent": "share", "where": "region=west", "percent": 25});
+        let share = json!({"template": "share", "where": "region=west", "percent": 25});
         let change = api.expect(201, "POST /v1/changes", in_namespace("dev", share))?;
         ensure_fields(&change["effect"], json!({"shares": [{"before": 0.5, "after": 0.75}]}))?;
         let shares = json!([
@@ -148,25 +148,28 @@ fn a_share_changes_the_effective_weights_and_an_unknown_method_is_found() {
 
         let added = json!({"clauses": {"added": [{"type": "weights"}], "removed": []}});
         ensure_fields(&api.get("changes?namespace=dev")?["changes"][0], added)?;
-        let removal = in_namespace("dev", json!({"intent": "share", "remove": true}));
-        let findings = json!({"findings": [{"code": "rule-weights-return"}]});
-        ensure_fields(&api.expect(200, "POST /v1/changes?dry_run", removal)?, findings)?;
+        let removal = in_namespace("dev", json!({"template": "share", "remove": true}));
+        let validation_warnings = json!({"validation_warnings": [{"code": "rule-weights-return"}]});
+        ensure_fields(
+            &api.expect(200, "POST /v1/changes?dry_run", removal)?,
+            validation_warnings,
+        )?;
 
-        for (intent, is_unknown) in [
-            (json!({"intent": "timeout", "timeout": 5, "method": "find"}), false),
-            (json!({"intent": "timeout", "timeout": 5, "method": "fnid"}), true),
+        for (template, is_unknown) in [
+            (json!({"template": "timeout", "timeout": 5, "method": "find"}), false),
+            (json!({"template": "timeout", "timeout": 5, "method": "fnid"}), true),
             (
-                json!({"intent": "route", "when": "method=fnid", "then": "region=east"}),
+                json!({"template": "route", "when": "method=fnid", "then": "region=east"}),
                 true,
             ),
             (
-                json!({"intent": "route", "when": "method=f*", "then": "region=east"}),
+                json!({"template": "route", "when": "method=f*", "then": "region=east"}),
                 false,
             ),
         ] {
-            let tried = api.expect(200, "POST /v1/changes?dry_run", in_namespace("dev", intent))?;
-            let findings = tried["findings"].to_string();
-            ensure!(findings.contains("unknown-method") == is_unknown, "{tried}");
+            let tried = api.expect(200, "POST /v1/changes?dry_run", in_namespace("dev", template))?;
+            let validation_warnings = tried["validation_warnings"].to_string();
+            ensure!(validation_warnings.contains("unknown-method") == is_unknown, "{tried}");
         }
         Ok(())
     });

@@ -76,11 +76,11 @@ fn registration_error(url: &str) -> Result<RegistryError> {
     })
 }
 
-fn expect_error(url: &str, kind: RegistryErrorKind, advice: &str) -> Result<()> {
+fn expect_error(url: &str, kind: RegistryErrorKind, hint: &str) -> Result<()> {
     let error = registration_error(url)?;
     eprintln!("    {error}");
     ensure!(error.kind() == kind, "{url}: {error:?}");
-    ensure!(error.to_string().contains(advice), "{url}: {error}");
+    ensure!(error.to_string().contains(hint), "{url}: {error}");
     Ok(())
 }
 

@@ -104,8 +104,8 @@ async fn ensure_config_center_works(address: &str) -> Result<()> {
     Ok(())
 }
 
-/// A lookup at this address fails. Its error names the server and contains `advice`.
-async fn ensure_advice(address: &str, advice: &str) -> Result<()> {
+/// A lookup at this address fails. Its error names the server and contains `hint`.
+async fn ensure_hint(address: &str, hint: &str) -> Result<()> {
     let backend = connect(address)?;
     let error = backend.lookup(&query()?).await.err();
     let error = error.with_context(|| format!("{address} works"))?;
@@ -113,7 +113,7 @@ async fn ensure_advice(address: &str, advice: &str) -> Result<()> {
     let text = error.to_string();
     eprintln!("    {text}");
     ensure!(error.kind() == RegistryErrorKind::Unreachable, "{address}: {text}");
-    ensure!(text.contains("127.0.0.") && text.contains(advice), "{address}: {text}");
+    ensure!(text.contains("127.0.0.") && text.contains(hint), "{address}: {text}");
     Ok(())
 }
 
@@ -132,10 +132,7 @@ fn clients_log_in_over_tls_and_learn_what_their_address_lacks() {
         ];
         let runtime = Runtime::new()?;
         for registry in &registries {
-            runtime.block_on(ensure_advice(
-                &format!("{registry}?{trust}"),
-                "remove `ssl-enabled=true`",
-            ))?;
+            runtime.block_on(ensure_hint(&format!("{registry}?{trust}"), "remove `ssl-enabled=true`"))?;
         }
 
         let server = cluster.members.server(0);
@@ -147,10 +144,10 @@ fn clients_log_in_over_tls_and_learn_what_their_address_lacks() {
         server.restart()?;
         runtime.block_on(async {
             for registry in &registries {
-                ensure_advice(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
-                ensure_advice(&format!("{registry}?{}", stranger.trust()), "set `ssl-ca`").await?;
+                ensure_hint(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
+                ensure_hint(&format!("{registry}?{}", stranger.trust()), "set `ssl-ca`").await?;
                 let without_file = format!("{registry}?ssl-enabled=true&ssl-ca=missing.pem");
-                ensure_advice(&without_file, "cannot read missing.pem").await?;
+                ensure_hint(&without_file, "cannot read missing.pem").await?;
             }
             let [_, nacos, eureka] = &registries;
             ensure_registry_works(&format!("{nacos}?{trust}")).await?;
@@ -174,7 +171,7 @@ fn a_dubbo_registry_pushes_its_lists_over_mutual_tls() {
         let registry = format!("dubbo://127.0.0.1:{}", cluster.ports[0].dubbo);
         Runtime::new()?.block_on(async {
             let anonymous = format!("{registry}?{}", certificates.trust());
-            ensure_advice(&anonymous, "may require a client certificate").await?;
+            ensure_hint(&anonymous, "may require a client certificate").await?;
             ensure_registry_works(&format!("{registry}?{}", certificates.identity())).await
         })
     });
@@ -200,7 +197,7 @@ fn clients_show_their_certificates_and_read_renewed_files() {
         Runtime::new()?.block_on(async {
             let mut outdated = Vec::new();
             for registry in &registries {
-                ensure_advice(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await?;
+                ensure_hint(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await?;
                 ensure_registry_works(&format!("{registry}?{}", certificates.identity())).await?;
                 let backend = connect(&format!("{registry}?{}", stranger.identity()))?;
                 ensure!(backend.lookup(&query()?).await.is_err(), "{registry}");
@@ -260,9 +257,9 @@ fn a_zookeeper_port_is_reached_with_tls_and_a_client_certificate() {
         let registry = format!("zookeeper://127.0.0.1:{port}");
         Runtime::new()?.block_on(async {
             ensure_registry_works(&format!("{registry}?{}", certificates.identity())).await?;
-            ensure_advice(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
-            ensure_advice(&format!("{registry}?{}", stranger.identity()), "set `ssl-ca`").await?;
-            ensure_advice(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await
+            ensure_hint(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
+            ensure_hint(&format!("{registry}?{}", stranger.identity()), "set `ssl-ca`").await?;
+            ensure_hint(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await
         })
     });
 }
@@ -289,8 +286,8 @@ fn the_eureka_server_of_spring_cloud_is_reached_with_tls() {
             let mut status = first.connection_status();
             timeout(TIMEOUT, status.wait_for(|status| status.is_connected())).await??;
             ensure_registry_works(&address).await?;
-            ensure_advice(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
-            ensure_advice(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await
+            ensure_hint(&format!("{registry}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
+            ensure_hint(&format!("{registry}?{}", certificates.trust()), "set `ssl-certificate`").await
         })
     });
 }
@@ -312,14 +309,14 @@ fn a_nacos_server_behind_haproxy_is_reached_with_tls() {
             ensure_registry_works(&address).await?;
             ensure_config_center_works(&address).await?;
             let anonymous = format!("nacos://127.0.0.1:{port}");
-            ensure_advice(&format!("{anonymous}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
-            ensure_advice(
+            ensure_hint(&format!("{anonymous}?ssl-enabled=false"), "add `ssl-enabled=true`").await?;
+            ensure_hint(
                 &format!("{anonymous}?{}", certificates.trust()),
                 "set `ssl-certificate`",
             )
             .await?;
             let plain_port = format!("nacos://{}?{}", server.address(), certificates.trust());
-            ensure_advice(&plain_port, "remove `ssl-enabled=true`").await
+            ensure_hint(&plain_port, "remove `ssl-enabled=true`").await
         })
     });
 }

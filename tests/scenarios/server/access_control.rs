@@ -316,7 +316,7 @@ fn scopes_limit_reads_and_writes_on_all_members() {
         }
 
         let limited = token(&root, "operator", &["shop*"])?;
-        let lists = "services applications addresses/10.0.0.1 journal configs audit now".split(' ');
+        let lists = "services applications addresses/10.0.0.1 instance-events configs audit overview".split(' ');
         for (port, path) in lists.map(|path| (ports.http, format!("/v1/{path}"))).chain([
             (ports.eureka, "/eureka/apps".to_owned()),
             (ports.nacos, "/nacos/v1/ns/service/list?pageNo=1&pageSize=50".to_owned()),

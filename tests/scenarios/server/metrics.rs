@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_api::cluster::{GetCentre, GetMetricHistory};
+use orana_api::cluster::{GetClusterHealth, GetMetricHistory};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind};
 use orana_tests::admin_client::AdminClient;
 use orana_tests::nacos_connection::NacosConnection;
@@ -195,7 +195,7 @@ fn certificates_backups_and_a_nearly_full_state_are_reported() {
         let clients = ProtocolClients::new(ports)?;
         let scrape = Scrape::of(ports)?;
         let expiry = scrape.get("orana_certificate_expiry_timestamp_seconds{certificate=\"member\"}")?;
-        let member = clients.operate(&GetCentre {})?.members.remove(0);
+        let member = clients.operate(&GetClusterHealth {})?.members.remove(0);
         ensure!(expiry > 2e9 && member.load.certificate_expires_at <= Some(expiry as i64 * 1_000));
         ensure!(
             scrape.get("orana_last_backup_age_seconds").is_err(),
@@ -238,7 +238,7 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
 
         // Only the second member gets these requests, and the first one shows them.
         let second = ProtocolClients::new(cluster.ports[1])?;
-        let centre = second.operate(&GetCentre {})?;
+        let centre = second.operate(&GetClusterHealth {})?;
         let query = GetMetricHistory {
             member: Some(centre.member.clone()),
         };

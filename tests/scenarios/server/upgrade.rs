@@ -49,7 +49,7 @@ fn a_directory_of_c540cde0_opens_with_everything_in_it() {
             };
             data.check_all().with_context(|| format!("the data `{name}`"))?;
         }
-        let problems = api.get("now")?["problems"].to_string();
+        let problems = api.get("overview")?["problems"].to_string();
         ensure!(!problems.contains("undecodable"), "{problems}");
         Ok(())
     });

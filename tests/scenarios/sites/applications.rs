@@ -127,7 +127,7 @@ impl<'a> SiteFixture<'a> {
             between_east_and_west,
             _links_of_north: links_of_north,
         };
-        proof.move_without_failure(&proof.remote_ports())?;
+        proof.migrate_without_failure(&proof.remote_ports())?;
         Ok(proof)
     }
 
@@ -139,7 +139,7 @@ impl<'a> SiteFixture<'a> {
                 .argument("eureka.instance.metadata-map.zone=east");
         }
         let local = local.start_provider("east")?.ready()?;
-        self.move_without_failure(&[local.port])?;
+        self.migrate_without_failure(&[local.port])?;
         Ok(local)
     }
 
@@ -148,15 +148,15 @@ impl<'a> SiteFixture<'a> {
         let drain = format!("drain 127.0.0.1:{}", local.port);
         self.east.command(&format!("{drain} --wait"))?;
         self.ensure_not_called(local.port)?;
-        self.move_without_failure(&self.remote_ports())?;
+        self.migrate_without_failure(&self.remote_ports())?;
         self.east.command(&format!("{drain} --end"))?;
-        self.move_without_failure(&[local.port])
+        self.migrate_without_failure(&[local.port])
     }
 
     fn list_both(&mut self, local: &ProviderProcess) -> Result<()> {
         let policy = format!("site policy update {}", self.applications.service());
         self.east.command(&format!("{policy} both"))?;
-        self.move_without_failure(&[local.port, self.in_west.port, self.in_north.port])?;
+        self.migrate_without_failure(&[local.port, self.in_west.port, self.in_north.port])?;
         if self.applications.framework == Framework::SpringCloud {
             // Only the local provider names its zone. The others get theirs from the link.
             for (zone, port) in [("east", local.port), ("west", self.in_west.port)] {
@@ -168,7 +168,7 @@ impl<'a> SiteFixture<'a> {
             }
         }
         self.east.command(&format!("{policy} fallback"))?;
-        self.move_without_failure(&[local.port])
+        self.migrate_without_failure(&[local.port])
     }
 
     /// Calls fail while the dead provider is listed. The list that drops it has the remote ones.
@@ -192,7 +192,7 @@ impl<'a> SiteFixture<'a> {
         self.west.command(&format!("{drain} --wait"))?;
         self.ensure_not_called(self.in_west.port)?;
         self.west.command(&format!("{drain} --end"))?;
-        self.move_without_failure(&self.remote_ports())
+        self.migrate_without_failure(&self.remote_ports())
     }
 
     /// `west` replaces its provider while `east` cannot hear of it.
@@ -204,7 +204,7 @@ impl<'a> SiteFixture<'a> {
         self.east
             .wait_for_link("west", |link| link.state == LinkState::NoAnswer)?;
         self.wait_listed(&self.east, &self.remote_ports())?;
-        self.move_without_failure(&self.remote_ports())?;
+        self.migrate_without_failure(&self.remote_ports())?;
 
         self.in_west.peer.process().kill()?;
         self.west.restart()?;
@@ -252,7 +252,7 @@ impl<'a> SiteFixture<'a> {
     }
 
     /// Waits until exactly these providers answer. Fails if a call has failed since the previous step.
-    fn move_without_failure(&mut self, ports: &[u16]) -> Result<()> {
+    fn migrate_without_failure(&mut self, ports: &[u16]) -> Result<()> {
         for consumer in &mut self.consumers {
             consumer.wait_answered_by(ports)?;
             let calls = consumer.ensure_no_failures()?;

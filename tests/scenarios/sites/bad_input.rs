@@ -129,7 +129,7 @@ fn nonsense_is_refused_and_the_lists_stay() {
 }
 
 #[tier(basic)]
-fn rules_foreign_texts_and_too_many_instances_are_left_out() {
+fn rules_foreign_texts_and_too_many_instances_are_skipped() {
     run_scenario("links-too-much", 0, |scenario| {
         let east = TestSite::start(scenario, "east")?;
         let west = FakeSite::start()?;

@@ -126,11 +126,11 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
 
         east.command(&format!("drain {IN_EAST}"))?;
         let status = wait_for_drain(&east, IN_EAST, |status| {
-            has_follower(status, "north", FollowerDrainState::Told) && !status.consumers.missing.is_empty()
+            has_follower(status, "north", FollowerDrainState::Notified) && !status.consumers.missing.is_empty()
         })?;
         // The consumer in `north` has never had the address.
         ensure!(
-            status.state == DrainState::Telling && status.consumers.total == 1,
+            status.state == DrainState::Notifying && status.consumers.total == 1,
             "{status:?}"
         );
         ensure!(status.consumers.missing[0].site.as_deref() == Some("west"));
@@ -150,7 +150,7 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
         for ports in &east.cluster.ports {
             let member = AdminClient::new(ports.http).with_bearer(&json!(east.admin_token));
             let status = member.get(&format!("drains/{IN_EAST}?wait=30s"))?;
-            ensure_fields(&status, json!({"safe": true, "consumers": {"total": 1, "told": 1}}))?;
+            ensure_fields(&status, json!({"safe": true, "consumers": {"total": 1, "notified": 1}}))?;
         }
 
         // No site takes over, and `west` has relied on the last one.
@@ -190,8 +190,8 @@ fn an_unresponsive_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
 
         // Another reader confirms the drain under the same name, and then leaves.
         let reader = add_token(&east, json!({"name": "reader", "role": "viewer"}))?;
-        let consumers = json!({"total": 0, "told": 0, "missing": []});
-        let reports = json!([{"revision": status.drain.revision, "is_told": true, "consumers": consumers}]);
+        let consumers = json!({"total": 0, "notified": 0, "missing": []});
+        let reports = json!([{"revision": status.drain.revision, "is_notified": true, "consumers": consumers}]);
         east.command("drain 10.1.0.2:80")?;
         let mut forged = json!({"follower": "west", "site": "east", "keep": "1s", "reports": reports});
         reader.expect(200, "POST /v1/site-drains", &forged)?;
@@ -301,7 +301,7 @@ fn check_rules(east: &TestSite, west: &TestSite) -> Result<()> {
     let taken_over = json!({"services": [{"remaining": 1, "needs_force": false, "taken_over_by": ["west"]}]});
     ensure_fields(&preview()?, taken_over.clone())?;
 
-    let route = json!({"intent": "route", "service": STOCK, "when": "", "then": "region=r1", "force": true});
+    let route = json!({"template": "route", "service": STOCK, "when": "", "then": "region=r1", "force": true});
     east.admin().expect(201, "POST /v1/changes", route)?;
     ensure_fields(&preview()?, json!({"services": [{"needs_force": true}]}))?;
     ensure_refused(east, "drain 10.1.0.7", "is the last instance")?;

@@ -261,7 +261,7 @@ fn a_remote_instance_is_no_process_of_this_site_and_its_service_goes_after_it() 
         sites.register_remote(&shop, Channel::Http)?;
         sites.register_remote(&mail, Channel::Http)?;
         let admin = sites.east.admin();
-        ensure!(admin.get("now")?["instances"] == 0, "the overview counts them");
+        ensure!(admin.get("overview")?["instances"] == 0, "the overview counts them");
         ensure!(admin.get("prometheus/targets")? == json!([]), "Prometheus scrapes them");
         ensure!(
             sites.west.admin().get("prometheus/targets")? != json!([]),

@@ -105,7 +105,7 @@ impl ScriptStep {
     }
 
     /// Whether a session ends. That removes several nodes in an undefined order.
-    pub fn ends_session(&self) -> bool {
+    pub fn closes_session(&self) -> bool {
         match self {
             ScriptStep::Expire { .. } => true,
             ScriptStep::Send { asks, .. } => asks.iter().any(|ask| ask.op() == Some(OpCode::CloseSession)),
@@ -144,7 +144,7 @@ impl ScriptRequest {
     }
 
     /// Whether the server closes the connection after the request, whatever it replies.
-    pub fn ends_connection(&self) -> bool {
+    pub fn closes_connection(&self) -> bool {
         match &self.form {
             RequestForm::UnknownOperation(..) | RequestForm::Malformed(_) => true,
             _ => self.op() == Some(OpCode::CloseSession),

@@ -119,7 +119,7 @@ impl ScriptRunner {
             .or_default()
             .splice(0..0, observations);
         self.drain_events(&mut all_observations)?;
-        if step.ends_session() {
+        if step.closes_session() {
             all_observations
                 .values_mut()
                 .for_each(|observations| sort_events(observations));
@@ -200,7 +200,7 @@ impl ScriptRunner {
                 return Ok(());
             }
             let refused = |observations: &[Observation]| matches!(observations.last(), Some(Observation::Reply { op: "auth", code, .. }) if code != "OK");
-            if ask.ends_connection() || refused(observations) {
+            if ask.closes_connection() || refused(observations) {
                 while self.receive_reply(slot, None, observations) {}
                 return Ok(());
             }

@@ -10,7 +10,7 @@ const CHINESE_FOLDER: &str = "docs/zh-CN";
 const MAX_README_LINES: usize = 150;
 
 /// The English pages whose paths begin like this must also exist in Chinese.
-const TRANSLATED: [&str; 3] = ["README.md", "docs/start/", "docs/guides/move-from-"];
+const TRANSLATED: [&str; 3] = ["README.md", "docs/start/", "docs/guides/migrate-from-"];
 
 /// The pages of the repository. All paths are relative to its root.
 #[derive(Default)]
@@ -23,8 +23,8 @@ pub(super) struct Manual {
 
 impl Manual {
     /// One line for each broken rule.
-    pub(super) fn findings(&self) -> Vec<String> {
-        let mut findings = Vec::new();
+    pub(super) fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::new();
         for (path, page) in &self.pages {
             let mut faults: Vec<String> = Vec::new();
             faults.extend(page.links.iter().filter_map(|link| self.check_link(path, link)));
@@ -34,9 +34,9 @@ impl Manual {
             if path == Path::new("README.md") {
                 faults.extend(self.check_readme(page));
             }
-            findings.extend(faults.iter().map(|fault| format!("{}: {fault}", path.display())));
+            problems.extend(faults.iter().map(|fault| format!("{}: {fault}", path.display())));
         }
-        findings
+        problems
     }
 
     fn check_link(&self, from: &Path, link: &str) -> Option<String> {
@@ -147,7 +147,7 @@ mod tests {
     const ENGLISH: &str = "docs/start/a.md";
     const CHINESE: &str = "docs/zh-CN/start/a.md";
 
-    fn findings(pages: &[(&str, &str)]) -> String {
+    fn problems(pages: &[(&str, &str)]) -> String {
         let mut manual = Manual::default();
         manual.scenario_names.insert("dubbo_swap".to_owned());
         let sound = [
@@ -159,12 +159,12 @@ mod tests {
             manual.files.insert(PathBuf::from(path));
             manual.pages.insert(PathBuf::from(path), MarkdownPage::parse(text));
         }
-        manual.findings().join("\n")
+        manual.problems().join("\n")
     }
 
     #[test]
     fn a_translation_may_change_comments() {
-        assert_eq!(findings(&[]), "");
+        assert_eq!(problems(&[]), "");
     }
 
     #[test]
@@ -178,7 +178,7 @@ mod tests {
             (CHINESE, "```sh\norana server\n```", "differs in"),
             (CHINESE, "", "another number of code blocks"),
             ("docs/operate/b.md", "", "is missing in docs/SUMMARY.md"),
-            ("docs/guides/move-from-b.md", "", "has no translation"),
+            ("docs/guides/migrate-from-b.md", "", "has no translation"),
             (
                 "README.md",
                 "```console\na$ orana init\n```",
@@ -186,7 +186,7 @@ mod tests {
             ),
             ("README.md", long.as_str(), "the limit is 150"),
         ] {
-            let found = findings(&[(path, text)]);
+            let found = problems(&[(path, text)]);
             assert!(found.contains(expected), "{path}: {found}");
         }
     }

@@ -162,11 +162,11 @@ impl DataDirectory {
     ) -> Result<String, CommandError> {
         let secret = SetupSecret::of_directory(&self.find(server)?);
         action(&secret).map_err(|error| {
-            let advice = "run this on the host of a member, as root, and name another data directory with `--data`; \
+            let hint = "run this on the host of a member, as root, and name another data directory with `--data`; \
                           `orana user reset` replaces a used secret";
             CommandError::new(
                 FailureKind::Failed,
-                format_args!("cannot use `{}`: {error}; {advice}", secret.path.display()),
+                format_args!("cannot use `{}`: {error}; {hint}", secret.path.display()),
             )
         })
     }

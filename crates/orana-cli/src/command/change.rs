@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use clap::Args;
-use orana_api::changes::{ApplyIntent, ChangeResult, IntentKind, UndoChange};
+use orana_api::changes::{ApplyRuleTemplate, ChangeResult, RuleTemplateKind, UndoChange};
 use orana_api::{TextList, TimeSpan, parse_term};
 
 use super::operations::one_of;
@@ -14,7 +14,7 @@ use crate::namespace_args::{NamespaceArgs, describe_namespaces};
 use crate::operator_args::OperatorArgs;
 use crate::print;
 
-const INTENTS: &[&str] = &[
+const RULE_TEMPLATES: &[&str] = &[
     "timeout", "retries", "balance", "weight", "share", "disable", "access", "tag", "route",
 ];
 
@@ -27,21 +27,21 @@ Examples:
   orana rule set route region=east --when application=web --service org.example.Greeter --dry-run
 
 Rules apply only to Dubbo. To change the weight of any other instance, use `orana instance update`.")]
-pub(super) struct IntentCommand {
+pub(super) struct RuleTemplateCommand {
     /// Rule template
-    #[arg(value_name = "TEMPLATE", value_parser = one_of::<IntentKind>(INTENTS))]
-    intent: IntentKind,
+    #[arg(value_name = "TEMPLATE", value_parser = one_of::<RuleTemplateKind>(RULE_TEMPLATES))]
+    template: RuleTemplateKind,
     /// Value for the template: a duration, retry count, load balancer, weight, percentage, host list, tag or provider
     /// condition
     value: Option<String>,
     #[command(flatten)]
-    fields: IntentFields,
+    fields: RuleTemplateFields,
     #[command(flatten)]
     confirmation: ConfirmationArgs,
 }
 
 #[derive(Args)]
-struct IntentFields {
+struct RuleTemplateFields {
     /// Service ID or interface; can be repeated
     #[arg(long, required_unless_present = "application")]
     service: Vec<String>,
@@ -96,16 +96,16 @@ pub(crate) struct UndoCommand {
     client: OperatorArgs,
 }
 
-impl IntentCommand {
+impl RuleTemplateCommand {
     pub(super) fn run(self, client: &OperatorArgs, namespace: &NamespaceArgs) -> Result<(), CommandError> {
         let namespace = namespace.of_subject(client, self.fields.service.first().map(String::as_str))?;
-        let mut request = self.fields.into_request(self.intent);
+        let mut request = self.fields.into_request(self.template);
         request.namespace = Some(namespace);
         if let Some(value) = &self.value {
             set_value(&mut request, value)?;
         }
         if !request.dry_run {
-            let dry_run = ApplyIntent {
+            let dry_run = ApplyRuleTemplate {
                 dry_run: true,
                 ..request.clone()
             };
@@ -115,10 +115,10 @@ impl IntentCommand {
     }
 }
 
-impl IntentFields {
-    fn into_request(self, intent: IntentKind) -> ApplyIntent {
+impl RuleTemplateFields {
+    fn into_request(self, template: RuleTemplateKind) -> ApplyRuleTemplate {
         let list = |items: Vec<String>| (!items.is_empty()).then_some(TextList(items));
-        ApplyIntent {
+        ApplyRuleTemplate {
             service: list(self.service),
             application: self.application,
             address: list(self.address),
@@ -131,7 +131,7 @@ impl IntentFields {
             dry_run: self.dry_run,
             revert_after: self.revert_after,
             reason: self.reason,
-            ..ApplyIntent::new(intent)
+            ..ApplyRuleTemplate::new(template)
         }
     }
 }
@@ -155,21 +155,21 @@ impl UndoCommand {
 }
 
 /// Puts the value of the command line into the field that the intent reads.
-fn set_value(request: &mut ApplyIntent, value: &str) -> Result<(), CommandError> {
-    let intent = request.intent;
+fn set_value(request: &mut ApplyRuleTemplate, value: &str) -> Result<(), CommandError> {
+    let template = request.template;
     let invalid =
-        |reason: &dyn Display| CommandError::new(FailureKind::Usage, format!("invalid {intent} `{value}`: {reason}"));
+        |reason: &dyn Display| CommandError::new(FailureKind::Usage, format!("invalid {template} `{value}`: {reason}"));
     let number = || value.parse().map_err(|_| invalid(&"expected a whole number"));
-    match intent {
-        IntentKind::Timeout => request.timeout = Some(value.parse().map_err(|error| invalid(&error))?),
-        IntentKind::Retries => request.retries = Some(number()?),
-        IntentKind::Balance => request.balance = Some(parse_term(value).map_err(|error| invalid(&error))?),
-        IntentKind::Weight => request.weight = Some(number()?),
-        IntentKind::Share => request.percent = Some(number()?),
-        IntentKind::Disable => request.addresses = Some(TextList::split(value)),
-        IntentKind::Access => request.allow = Some(TextList::split(value)),
-        IntentKind::Tag => request.tag = Some(value.to_owned()),
-        IntentKind::Route => request.then = Some(value.to_owned()),
+    match template {
+        RuleTemplateKind::Timeout => request.timeout = Some(value.parse().map_err(|error| invalid(&error))?),
+        RuleTemplateKind::Retries => request.retries = Some(number()?),
+        RuleTemplateKind::Balance => request.balance = Some(parse_term(value).map_err(|error| invalid(&error))?),
+        RuleTemplateKind::Weight => request.weight = Some(number()?),
+        RuleTemplateKind::Share => request.percent = Some(number()?),
+        RuleTemplateKind::Disable => request.addresses = Some(TextList::split(value)),
+        RuleTemplateKind::Access => request.allow = Some(TextList::split(value)),
+        RuleTemplateKind::Tag => request.tag = Some(value.to_owned()),
+        RuleTemplateKind::Route => request.then = Some(value.to_owned()),
     }
     Ok(())
 }
@@ -199,7 +199,7 @@ fn describe(change: &ChangeResult, outcome: &str) -> String {
         let consumers = &effect.consumers;
         lines.push(format!(
             "of {} instances {} remain; {} of {} consumers are affected",
-            effect.instances.of, effect.instances.remain, consumers.affected, consumers.judged
+            effect.instances.of, effect.instances.remain, consumers.affected, consumers.evaluated
         ));
         if consumers.without_provider > 0 {
             let names = consumers.names.join(",");
@@ -208,7 +208,7 @@ fn describe(change: &ChangeResult, outcome: &str) -> String {
                 consumers.without_provider
             ));
         }
-        for part in &effect.not_judged {
+        for part in &effect.not_evaluated {
             lines.push(format!("not evaluated: {} ({})", part.count, part.why));
         }
     }
@@ -227,8 +227,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_value_goes_into_the_field_of_its_intent() {
-        for (intent, value, expected) in [
+    fn the_value_goes_into_the_field_of_its_rule_template() {
+        for (template, value, expected) in [
             ("timeout", "2000", r#""timeout":2000"#),
             ("timeout", "2s", r#""timeout":"2s""#),
             ("retries", "0", r#""retries":0"#),
@@ -241,7 +241,7 @@ mod tests {
             ("route", "region=east", r#""then":"region=east""#),
             ("share", "ten", "invalid share `ten`: expected a whole number"),
         ] {
-            let mut request = ApplyIntent::new(parse_term(intent).unwrap());
+            let mut request = ApplyRuleTemplate::new(parse_term(template).unwrap());
             let outcome = match set_value(&mut request, value) {
                 Ok(()) => serde_json::to_string(&request).unwrap(),
                 Err(error) => error.message().to_owned(),

@@ -100,10 +100,10 @@ impl ClusterCommand {
                     member: old.id.clone(),
                     replacement: new.id.clone(),
                 };
-                let advice = "stop the process of the latter if it is still running";
+                let hint = "stop the process of the latter if it is still running";
                 self.apply(
                     &request,
-                    &format!("{} has replaced {}; {advice}", describe(new), describe(old)),
+                    &format!("{} has replaced {}; {hint}", describe(new), describe(old)),
                 )
             }
             ClusterAction::TransferLeader { member } => {

@@ -14,7 +14,7 @@ use std::pin::pin;
 
 use clap::Args;
 use orana_api::TextList;
-use orana_api::changes::{ApplyIntent, IntentKind};
+use orana_api::changes::{ApplyRuleTemplate, RuleTemplateKind};
 use orana_api::client::ApiClient;
 use orana_server::config::{ConfigSources, LogFormat, ServerConfig};
 use serde::Serialize;
@@ -66,7 +66,7 @@ impl DemoCommand {
         let mut directory = None;
         block_on(async {
             // First, so that no signal can leave the directory behind.
-            let ending = ending_signal().map_err(failure)?;
+            let ending = exit_signal().map_err(failure)?;
             let created = tempfile::Builder::new().prefix("orana-demo-").tempdir();
             let data = directory.insert(created.map_err(failure)?).path().join("data");
             Box::pin(self.serve(&data, ending)).await
@@ -175,13 +175,13 @@ async fn with_restarts<T, E, F: Future<Output = Result<T, E>>>(start: impl Fn() 
 
 /// The problem to find: no provider is in this region.
 async fn misroute_cart(api: &ApiClient) -> Result<(), CommandError> {
-    let route = ApplyIntent {
+    let route = ApplyRuleTemplate {
         service: Some(TextList::split("com.shop.StockService::")),
         when: Some("application=cart-service".to_owned()),
         then: Some("region=east-2".to_owned()),
         force: Some(true),
         reason: Some("Move the cart to the new region".to_owned()),
-        ..ApplyIntent::new(IntentKind::Route)
+        ..ApplyRuleTemplate::new(RuleTemplateKind::Route)
     };
     api.send(&route).await?;
     Ok(())
@@ -212,7 +212,7 @@ fn free_nacos_port() -> Result<u16, CommandError> {
 }
 
 /// Completes at Ctrl-C, at SIGTERM, and when the terminal closes. Further signals do not interrupt the cleanup.
-fn ending_signal() -> std::io::Result<impl Future<Output = ()>> {
+fn exit_signal() -> std::io::Result<impl Future<Output = ()>> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;

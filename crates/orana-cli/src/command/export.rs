@@ -9,7 +9,7 @@ use orana_core::mask_credentials;
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::parse_registry;
 use crate::server_args::ServerArgs;
-use crate::zookeeper_move;
+use crate::zookeeper_migration;
 
 /// The arguments of `orana export`.
 #[derive(Args)]
@@ -31,7 +31,7 @@ pub(crate) struct ExportCommand {
 
 impl ExportCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        if let Some(directory) = zookeeper_move::directory_of(&self.to)? {
+        if let Some(directory) = zookeeper_migration::directory_of(&self.to)? {
             self.nacos.expect_none()?;
             return self.zookeeper_data.run(directory, &self.server, self.dry_run);
         }

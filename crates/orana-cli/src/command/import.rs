@@ -1,11 +1,11 @@
 //! `orana import`: copies nodes, configurations and live registrations from another registry to a running
-//! server, so that applications can move one after the other. The pages `docs/guides/move-from-*.md`
+//! server, so that applications can move one after the other. The pages `docs/guides/migrate-from-*.md`
 //! describe the move.
 
 mod archive;
+mod checkpoint;
 mod destination;
 mod eureka;
-mod journal;
 mod live_copies;
 mod nacos;
 mod old_clients;
@@ -25,7 +25,7 @@ use crate::failure::{CommandError, FailureKind};
 use crate::nacos_api::check_address;
 use crate::registry::{block_on, parse_registry};
 use crate::server_args::ServerArgs;
-use crate::zookeeper_move;
+use crate::zookeeper_migration;
 
 /// The arguments of `orana import`.
 #[derive(Args)]
@@ -66,7 +66,7 @@ impl ImportCommand {
             return archive::run(self);
         }
         self.archive.expect_none()?;
-        if let Some(directory) = zookeeper_move::directory_of(&self.from)? {
+        if let Some(directory) = zookeeper_migration::directory_of(&self.from)? {
             return zookeeper_data::run(&self, directory);
         }
         self.zookeeper_data.expect_none()?;

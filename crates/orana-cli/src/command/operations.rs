@@ -4,9 +4,9 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigSummary, ListRules};
-use orana_api::journal::{EventOrigin, ListJournal};
+use orana_api::events::{EventOrigin, ListEvents};
 use orana_api::monitor::{Grouping, ListTop};
-use orana_api::overview::{FindingLevel, GetOverview, GetSelfCheck, Search};
+use orana_api::overview::{DiagnosticLevel, GetOverview, GetSelfCheck, Search};
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 use serde_json::value::RawValue;
 
@@ -257,15 +257,15 @@ pub(super) fn rules(
 fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), CommandError> {
     let namespace = scope.namespace(subject.as_deref())?;
     let client = scope.client;
-    let journal = client.send(&ListJournal {
+    let events = client.send(&ListEvents {
         subject,
         namespace: namespace.clone(),
         from: period.since,
         size: Some(period.limit),
-        ..ListJournal::default()
+        ..ListEvents::default()
     })?;
-    note_if_empty(journal.page.total, namespace.as_deref());
-    let rows = journal.entries.iter().map(|entry| {
+    note_if_empty(events.page.total, namespace.as_deref());
+    let rows = events.entries.iter().map(|entry| {
         let event = match entry.origin {
             EventOrigin::Cluster => entry.event.to_string(),
             EventOrigin::Provisional => format!("{} (provisional)", entry.event),
@@ -294,7 +294,7 @@ fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), Command
         "CLIENT",
         "NAMESPACE",
     ];
-    client.print_rows(&journal, headings, rows, Some(journal.page.total))
+    client.print_rows(&events, headings, rows, Some(events.page.total))
 }
 
 fn watch_audit(arguments: &AuditWatchArgs) -> Result<(), CommandError> {
@@ -398,14 +398,14 @@ pub(super) fn monitor(arguments: MonitorArgs) -> Result<(), CommandError> {
 pub(super) fn self_check(client: &OperatorArgs) -> Result<(), CommandError> {
     let report = client.send(&GetSelfCheck {})?;
     let rows = report
-        .findings
+        .diagnostics
         .iter()
-        .map(|one| row([&one.level.to_string(), &one.subject, &one.finding, &one.advice]));
+        .map(|one| row([&one.level.to_string(), &one.subject, &one.summary, &one.hint]));
     client.print_rows(&report, ["LEVEL", "SUBJECT", "MESSAGE", "ADVICE"], rows, None)?;
     if report
-        .findings
+        .diagnostics
         .iter()
-        .any(|finding| finding.level == FindingLevel::Danger)
+        .any(|diagnostic| diagnostic.level == DiagnosticLevel::Danger)
     {
         let message = "clients of other hosts can write rules without a user";
         return Err(CommandError::new(FailureKind::Failed, message));

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::change::IntentCommand;
+use super::change::RuleTemplateCommand;
 use super::config::{TextAction, TextScope};
 use super::operations::rules;
 use crate::failure::CommandError;
@@ -29,7 +29,7 @@ enum RuleAction {
         all: AllNamespacesArgs,
     },
     /// Set a timeout, weight, route or other rule from a template, without writing YAML
-    Set(Box<IntentCommand>),
+    Set(Box<RuleTemplateCommand>),
     #[command(flatten)]
     Text(Box<TextAction>),
 }

@@ -193,8 +193,8 @@ fn the_members_of_a_cluster_agree_on_the_administrator_of_a_password_file() {
         let asked = ["cluster", "check", "--server", member.address("http")];
         // Failed logins are limited, so the test waits without one.
         eventually("the administrator", || {
-            let (code, findings, _) = orana(&asked);
-            code == 0 && !findings.contains("no administrator")
+            let (code, diagnostics, _) = orana(&asked);
+            code == 0 && !diagnostics.contains("no administrator")
         });
         let (code, _, error) = orana_with(&AS_ADMINISTRATOR, &["users", "--server", member.address("http")]);
         assert_eq!(code, 0, "{error}");

@@ -6,7 +6,7 @@ mod default_ports;
 mod demo;
 mod deployment;
 mod encrypted;
-mod ending;
+mod exit;
 mod frame;
 mod governance;
 mod grammar;

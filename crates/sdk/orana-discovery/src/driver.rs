@@ -14,7 +14,7 @@ use crate::error::{RegistryError, RegistryErrorKind};
 use crate::item_table::{ItemProgress, ItemTable};
 use crate::outage_log::OutageLog;
 use crate::policy_state::{PolicyState, ProductPolicy};
-use crate::reconciler::{ReconcileAction, ReconcileStep, StepOutcome, StepVerdict};
+use crate::reconciler::{ReconcileAction, ReconcileStep, StepDecision, StepOutcome};
 
 /// Timeout for pending unregistrations at shutdown, and for closing the backend.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -35,7 +35,7 @@ type RunningSteps = HashMap<tokio::task::Id, ReconcileStep>;
 
 impl TaskOutput {
     /// The end of a watch that began at `start`.
-    pub(crate) fn stream_ended(start: Instant) -> TaskOutput {
+    pub(crate) fn stream_closed(start: Instant) -> TaskOutput {
         TaskOutput::Stream {
             lasted: start.elapsed() >= MIN_STREAM_LIFETIME,
         }
@@ -209,7 +209,7 @@ fn task_finished<P: ProductPolicy>(
         TaskOutput::Stream { lasted } => {
             let mut state = shared.state.lock();
             let now = Instant::now();
-            state.reconciler.stream_ended(step, lasted, now, fastrand::f64());
+            state.reconciler.stream_closed(step, lasted, now, fastrand::f64());
             if let Some(watch) = state.watches.get(step.item) {
                 P::watch_ended(&watch.value, now);
                 watch.progress.send_replace(ItemProgress::Pending);
@@ -250,22 +250,22 @@ pub(crate) fn step_finished<P: ProductPolicy>(
         Err(error) if error.retryable() || error.kind() == RegistryErrorKind::Refused => StepOutcome::Failed,
         Err(_) => StepOutcome::Impossible,
     };
-    let (verdict, item, error, repeated) = {
+    let (decision, item, error, repeated) = {
         let mut state = shared.state.lock();
-        let verdict = state
+        let decision = state
             .reconciler
             .step_finished(step, step_outcome, Instant::now(), fastrand::f64());
-        let progress = match (verdict, &outcome) {
-            (StepVerdict::Stale, _) => return,
-            (StepVerdict::Removed, _) => {
+        let progress = match (decision, &outcome) {
+            (StepDecision::Stale, _) => return,
+            (StepDecision::Removed, _) => {
                 state.remove(step.item);
                 return;
             }
-            (StepVerdict::Settled, Ok(())) => ItemProgress::Settled,
+            (StepDecision::Settled, Ok(())) => ItemProgress::Settled,
             (_, Ok(())) => ItemProgress::Pending,
             (_, Err(error)) => ItemProgress::Failed {
                 error: error.clone(),
-                will_retry: verdict != StepVerdict::GivenUp,
+                will_retry: decision != StepDecision::GivenUp,
             },
         };
         let Some((item, known)) = state.progress(step.item) else {
@@ -275,7 +275,7 @@ pub(crate) fn step_finished<P: ProductPolicy>(
         known.send_replace(progress);
         match outcome {
             Ok(()) => return,
-            Err(error) => (verdict, item.to_string(), error, repeated),
+            Err(error) => (decision, item.to_string(), error, repeated),
         }
     };
     let action = match step.action {
@@ -283,8 +283,8 @@ pub(crate) fn step_finished<P: ProductPolicy>(
         ReconcileAction::Unregister => "unregistration",
         ReconcileAction::Watch => "subscription",
     };
-    let next = match verdict {
-        StepVerdict::GivenUp => "next attempt in the next session",
+    let next = match decision {
+        StepDecision::GivenUp => "next attempt in the next session",
         _ => "retrying",
     };
     if repeated {

@@ -29,7 +29,7 @@ pub trait MemoryContent: Default + Send + 'static {
     fn is_closed(watch: &Self::Watch) -> bool;
 
     /// Removes what belongs to sessions that have ended.
-    fn sessions_ended(_state: &mut MemoryState<Self>) {}
+    fn sessions_closed(_state: &mut MemoryState<Self>) {}
 }
 
 /// The servers of one kind by name.
@@ -255,7 +255,7 @@ impl<D: MemoryContent> MemoryClient<D> {
         let mut state = self.server.state.lock();
         if let Some(ended) = state.sessions.remove(&self.session) {
             ended.status.send_replace(closed_status());
-            D::sessions_ended(&mut state);
+            D::sessions_closed(&mut state);
         }
     }
 }
@@ -288,7 +288,7 @@ impl<D: MemoryContent> MemoryState<D> {
             session.lost = true;
             session.watches.clear();
         }
-        D::sessions_ended(self);
+        D::sessions_closed(self);
         self.accept_sessions();
     }
 

@@ -84,7 +84,7 @@ pub(crate) enum StepOutcome {
 
 /// The consequence of a finished step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StepVerdict {
+pub(crate) enum StepDecision {
     /// The item has its desired state.
     Settled,
     /// The item was released and is gone.
@@ -297,13 +297,13 @@ impl Reconciler {
         outcome: StepOutcome,
         now: Instant,
         chance: f64,
-    ) -> StepVerdict {
+    ) -> StepDecision {
         let epoch = self.epoch;
         let Some(item) = self.items.get_mut(&step.item) else {
-            return StepVerdict::Stale;
+            return StepDecision::Stale;
         };
         if item.running.is_none_or(|running| running.attempt != step.attempt) {
-            return StepVerdict::Stale;
+            return StepDecision::Stale;
         }
         item.running = None;
         self.running -= 1;
@@ -314,14 +314,14 @@ impl Reconciler {
                 ReconcileAction::Unregister => ActualState::Absent,
             };
             return match item.decide(epoch.unwrap_or(step.epoch)) {
-                ReconcileDecision::Nothing => StepVerdict::Settled,
+                ReconcileDecision::Nothing => StepDecision::Settled,
                 ReconcileDecision::Remove => {
                     self.remove(step.item);
-                    StepVerdict::Removed
+                    StepDecision::Removed
                 }
                 ReconcileDecision::Run(_) => {
                     schedule(&mut self.due, step.item, item, now);
-                    StepVerdict::RetryAt { at: now }
+                    StepDecision::RetryAt { at: now }
                 }
             };
         }
@@ -335,30 +335,36 @@ impl Reconciler {
         if !same || epoch.is_some_and(|epoch| epoch != step.epoch) {
             if item.actual == ActualState::Absent && !item.wanted {
                 self.remove(step.item);
-                return StepVerdict::Removed;
+                return StepDecision::Removed;
             }
             schedule(&mut self.due, step.item, item, now);
-            return StepVerdict::RetryAt { at: now };
+            return StepDecision::RetryAt { at: now };
         }
         item.failures += 1;
         let pause = item.retry.delay(item.failures, chance);
         let Some(pause) = pause.filter(|_| outcome != StepOutcome::Impossible) else {
             item.given_up = true;
-            return StepVerdict::GivenUp;
+            return StepDecision::GivenUp;
         };
         let at = now + pause;
         schedule(&mut self.due, step.item, item, at);
-        StepVerdict::RetryAt { at }
+        StepDecision::RetryAt { at }
     }
 
     /// The stream of a watch has ended. `lasted` is false if it ended too early to be useful; a retry is
     /// then delayed, so that it cannot become a busy loop.
-    pub(crate) fn stream_ended(&mut self, step: ReconcileStep, lasted: bool, now: Instant, chance: f64) -> StepVerdict {
+    pub(crate) fn stream_closed(
+        &mut self,
+        step: ReconcileStep,
+        lasted: bool,
+        now: Instant,
+        chance: f64,
+    ) -> StepDecision {
         let Some(item) = self.items.get_mut(&step.item) else {
-            return StepVerdict::Stale;
+            return StepDecision::Stale;
         };
         if item.reading != Some(step.attempt) || item.running.is_some() {
-            return StepVerdict::Stale;
+            return StepDecision::Stale;
         }
         item.reading = None;
         item.actual = ActualState::Absent;
@@ -369,7 +375,7 @@ impl Reconciler {
             now + with_jitter(item.retry.period, chance)
         };
         schedule(&mut self.due, step.item, item, at);
-        StepVerdict::RetryAt { at }
+        StepDecision::RetryAt { at }
     }
 
     /// The registry lacks the URL that `step` has registered. Returns the time until it is registered again; `None`

@@ -86,7 +86,7 @@ impl ProductPolicy for RegistryPolicy {
             let changed = tokio::select! {
                 snapshot = receiver.recv(), if open => match snapshot {
                     Some(snapshot) => apply_snapshots(&shared, subscription, &mut receiver, Some(snapshot), step, &mut skipped),
-                    None => return TaskOutput::stream_ended(began),
+                    None => return TaskOutput::stream_closed(began),
                 },
                 () = sleep_until(open_at), if !open => false,
                 () = sleep_until(deadline.unwrap_or(began)), if deadline.is_some() => subscription.cache.lock().expire(Instant::now()),

@@ -120,8 +120,8 @@ impl Catalog {
     /// its use. Runs until the server stops.
     pub async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
         tokio::select! {
-            () = self.follow_directories() => {}
-            () = self.follow_configs() => {}
+            () = self.watch_directories() => {}
+            () = self.watch_configs() => {}
             () = self.update_index() => {}
             () = self.check_instances() => {}
             () = self.maintain() => {}
@@ -130,7 +130,7 @@ impl Catalog {
         }
     }
 
-    async fn follow_directories(&self) {
+    async fn watch_directories(&self) {
         let mut replacements = 0;
         loop {
             self.feed.has_marks.notified().await;

@@ -51,9 +51,10 @@ pub use service::{
 pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;
 pub use subscriber::clients::{
-    ClientCollector, ClientReport, ClientScope, CollectedClient, FollowedEntry, FollowedSubject, MemberClients,
-    ReportedClient,
+    ClientCollector, ClientReport, ClientScope, CollectedClient, MemberClients, ReportedClient, SubscriptionEntry,
+    SubscriptionTarget,
 };
 pub use subscriber::{
-    ClientLabel, ConfigListener, Following, ListRead, ListReads, Subscriber, SubscriberReport, SubscriberSource,
+    ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberReport,
+    SubscriberSource,
 };

@@ -23,7 +23,7 @@ impl Catalog {
         loop {
             tokio::time::sleep(interval).await;
             self.list_reads.prune(Instant::now());
-            self.index.review_followed();
+            self.index.review_watched();
             if !self.member.is_leader() || !self.member.has_quorum() {
                 empty_services = EmptyServices::default();
             } else if let Err(error) = self.remove_unused(&mut empty_services).await {

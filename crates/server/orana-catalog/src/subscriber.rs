@@ -57,7 +57,7 @@ pub struct Subscriber {
 
 /// A subscriber with the directories that it follows.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Following {
+pub struct ClientSubscriptions {
     /// The client.
     pub subscriber: Subscriber,
     /// Positions in the list of the question.
@@ -94,7 +94,7 @@ pub trait SubscriberSource: Send + Sync {
     fn collect_clients(&self, collector: &mut ClientCollector<'_>);
 
     /// Its clients that follow any of these directories.
-    fn subscribers(&self, _directories: &[ServiceDirectory]) -> Vec<Following> {
+    fn subscribers(&self, _directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         Vec::new()
     }
 
@@ -137,7 +137,7 @@ impl Subscriber {
     }
 
     /// Whether a subscriber of the directory of `service` follows this service.
-    pub fn follows(&self, service: &ServiceId) -> bool {
+    pub fn subscribes_to(&self, service: &ServiceId) -> bool {
         self.service.as_ref().is_none_or(|name| *name == service.name)
     }
 }
@@ -307,7 +307,7 @@ impl ListReads {
     }
 
     /// `applications` are the positions of the directories that are in the list of all applications.
-    fn subscribers(&self, directories: &[ServiceDirectory], applications: &[usize]) -> Vec<Following> {
+    fn subscribers(&self, directories: &[ServiceDirectory], applications: &[usize]) -> Vec<ClientSubscriptions> {
         let hashes = directories
             .iter()
             .map(|directory| self.hasher.hash_one(Some(directory)));
@@ -333,7 +333,7 @@ impl ListReads {
             found.extend(
                 by_revision
                     .into_iter()
-                    .map(|((revision, service), directories)| Following {
+                    .map(|((revision, service), directories)| ClientSubscriptions {
                         subscriber: Subscriber {
                             protocol: *protocol,
                             address: *address,
@@ -363,7 +363,7 @@ impl Catalog {
             directories: directories.to_vec(),
             revision,
         };
-        let (answers, unresponsive_members) = self.ask_members::<Following>(&question).await;
+        let (answers, unresponsive_members) = self.ask_members::<ClientSubscriptions>(&question).await;
         SubscriberReport {
             by_directory: by_directory(answers, directories.len()),
             unresponsive_members,
@@ -408,7 +408,7 @@ impl Catalog {
         self.sources.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
-    fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+    fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let is_in_eureka_list = |directory: &ServiceDirectory| {
             *directory.namespace == *PUBLIC_NAMESPACE && tree::is_application_directory(&directory.path) && {
                 let listing = self.index.listing(directory);
@@ -430,7 +430,7 @@ impl Catalog {
 }
 
 /// A client that polls may have asked several members. Its newest list counts.
-fn by_directory(answers: Vec<Following>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
+fn by_directory(answers: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
     let mut lists: Vec<Vec<Arc<Subscriber>>> = vec![Vec::new(); directories];
     for following in answers {
         let subscriber = Arc::new(following.subscriber);
@@ -472,7 +472,7 @@ mod tests {
 
     #[test]
     fn a_client_that_polls_several_members_counts_once_with_its_newest_list() {
-        let following = |revision| Following {
+        let following = |revision| ClientSubscriptions {
             subscriber: Subscriber {
                 protocol: ProtocolKind::Eureka,
                 address: ([10, 0, 0, 1], 0).into(),

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_escaped_and_the_default_namespace_is_left_out() {
+    fn names_are_escaped_and_the_default_namespace_is_skipped() {
         let link = Link::service("a/b").with("q", "x").with("q", "y&z");
         assert_eq!(
             link.clone().in_namespace("public").to_string(),

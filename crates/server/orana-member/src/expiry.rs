@@ -105,7 +105,7 @@ impl LeaseExpiry {
             let state = member.replica.state.read().clone();
             let mut held = self.detector.select(&state, expired, &late, clock_ms);
             let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
-            held.retain(|lease| instance_counter.judge(*lease).is_needed);
+            held.retain(|lease| instance_counter.evaluate(*lease).is_needed);
             held
         })
     }
@@ -116,8 +116,8 @@ impl LeaseExpiry {
         let state = member.replica.state.read().clone();
         let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
         for (lease, suspicion) in state.suspicions() {
-            let verdict = instance_counter.judge(lease);
-            let hold = if verdict.is_needed { self.hold } else { Duration::ZERO };
+            let decision = instance_counter.evaluate(lease);
+            let hold = if decision.is_needed { self.hold } else { Duration::ZERO };
             if suspicion.cause == SuspicionCause::MissedHeartbeats
                 && deadlines.start_suspect_revocation(lease, hold, now)
             {
@@ -126,8 +126,8 @@ impl LeaseExpiry {
                     CommandAction::Expire { lease, term },
                     RevocationRetry::new(member, lease),
                 );
-            } else if !verdict.removable.is_empty() {
-                let directories = verdict.removable;
+            } else if !decision.removable.is_empty() {
+                let directories = decision.removable;
                 submit(
                     member,
                     CommandAction::Hide { lease, directories },

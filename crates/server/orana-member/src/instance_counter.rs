@@ -38,7 +38,7 @@ pub(crate) struct InstanceCounter<'c> {
 }
 
 /// The lists that contain the providers of one lease.
-pub(crate) struct RemovalVerdict {
+pub(crate) struct RemovalDecision {
     /// Those with enough other instances.
     pub(crate) removable: Vec<ServiceDirectory>,
     /// Whether there is any other.
@@ -123,8 +123,8 @@ impl ServiceLossWindows {
 }
 
 impl InstanceCounter<'_> {
-    pub(crate) fn judge(&mut self, lease: LeaseId) -> RemovalVerdict {
-        let mut verdict = RemovalVerdict {
+    pub(crate) fn evaluate(&mut self, lease: LeaseId) -> RemovalDecision {
+        let mut decision = RemovalDecision {
             removable: Vec::new(),
             is_needed: false,
         };
@@ -134,12 +134,12 @@ impl InstanceCounter<'_> {
                 self.needed.insert(directory.clone(), needed);
             }
             if self.needed[&directory].contains(&lease) {
-                verdict.is_needed = true;
+                decision.is_needed = true;
             } else {
-                verdict.removable.push(directory);
+                decision.removable.push(directory);
             }
         }
-        verdict
+        decision
     }
 
     /// Returns the leases of the services with too few instances. Nothing says which of them work, so all stay.
@@ -243,10 +243,10 @@ mod tests {
             }
         }
 
-        fn judge(&mut self, lease: LeaseId) -> RemovalVerdict {
+        fn evaluate(&mut self, lease: LeaseId) -> RemovalDecision {
             self.loss_windows
                 .instance_counter(&self.state, &[], 0, self.now)
-                .judge(lease)
+                .evaluate(lease)
         }
     }
 
@@ -267,7 +267,7 @@ mod tests {
             registry.disconnect(&leases[..lost]);
             registry.register(&["shop"], 100..100 + new);
             assert_eq!(
-                registry.judge(leases[0]).is_needed,
+                registry.evaluate(leases[0]).is_needed,
                 is_needed,
                 "{lost} of {instances}, {new} new"
             );
@@ -280,9 +280,9 @@ mod tests {
         registry.register(&["shop"], 0..3);
         let lost = registry.register(&["shop", "cart"], 3..4);
         registry.disconnect(&lost);
-        let verdict = registry.judge(lost[0]);
-        assert!(verdict.is_needed);
-        assert_eq!(verdict.removable, [ServiceDirectory::new("public", "/services/shop")]);
+        let decision = registry.evaluate(lost[0]);
+        assert!(decision.is_needed);
+        assert_eq!(decision.removable, [ServiceDirectory::new("public", "/services/shop")]);
     }
 
     #[test]
@@ -290,13 +290,13 @@ mod tests {
         let mut registry = Registry::new();
         let leases = registry.register(&["shop"], 0..8);
         registry.disconnect(&leases[..4]);
-        assert!(!registry.judge(leases[0]).is_needed);
+        assert!(!registry.evaluate(leases[0]).is_needed);
         for lease in &leases[..4] {
             registry.apply(None, CommandAction::Revoke(*lease));
         }
         registry.disconnect(&leases[4..5]);
-        assert!(registry.judge(leases[4]).is_needed);
+        assert!(registry.evaluate(leases[4]).is_needed);
         registry.now += LOSS_WINDOW_GAP_MS;
-        assert!(!registry.judge(leases[4]).is_needed);
+        assert!(!registry.evaluate(leases[4]).is_needed);
     }
 }

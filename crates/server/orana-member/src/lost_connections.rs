@@ -27,12 +27,15 @@ struct LossTable {
 
 struct ConnectionLoss {
     at: Instant,
-    is_judged: bool,
+    is_evaluated: bool,
 }
 
 impl LostConnections {
     pub(crate) fn report(&self, lease: LeaseId, at: Instant) {
-        let loss = ConnectionLoss { at, is_judged: false };
+        let loss = ConnectionLoss {
+            at,
+            is_evaluated: false,
+        };
         self.0.lock().losses.insert(lease, loss);
     }
 
@@ -48,12 +51,12 @@ impl LostConnections {
         // A loss counts for those that follow it within the grace.
         table
             .losses
-            .retain(|_, loss| !loss.is_judged || now < loss.at + 2 * grace);
+            .retain(|_, loss| !loss.is_evaluated || now < loss.at + 2 * grace);
         let mut abandoned = Vec::new();
         let mut returned = 0;
         for (lease, loss) in &mut table.losses {
-            let is_due = !loss.is_judged && now >= loss.at + grace;
-            loss.is_judged |= is_due;
+            let is_due = !loss.is_evaluated && now >= loss.at + grace;
+            loss.is_evaluated |= is_due;
             let Some(deadline) = deadlines.get(*lease) else {
                 continue;
             };

@@ -76,7 +76,7 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
             } else {
                 present.end..end
             };
-            first.add_finding(format_args!(
+            first.add_detail(format_args!(
                 "{} cannot replace it, because log entries {} to {} are missing",
                 if meta.is_some() {
                     "the previous snapshot"

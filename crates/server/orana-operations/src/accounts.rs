@@ -8,8 +8,8 @@ use orana_access::{
 };
 use orana_api::TextList;
 use orana_api::accounts::{
-    self as api, AddToken, AddUser, ChangePassword, ChangeUser, EndedSession, GetSession, ListTokens, ListUsers, LogIn,
-    LogOut, Login, NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
+    self as api, AddToken, AddUser, ChangePassword, ChangeUser, ClosedSession, GetSession, ListTokens, ListUsers,
+    LogIn, LogOut, Login, NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
 };
 use orana_api::message;
 use orana_member::unix_ms;
@@ -294,12 +294,12 @@ impl Operations {
     }
 
     /// Ends a session on all members.
-    pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<EndedSession> {
+    pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<ClosedSession> {
         if let Some((session_token, _)) = self.verify_session_token(caller, request.session_token.as_deref()) {
             let command = caller.command(CommandAction::WriteRecord(session_token.end()));
             self.member.propose(command).await?.result?;
         }
-        Ok(EndedSession::default())
+        Ok(ClosedSession::default())
     }
 
     /// Creates an administrator in the name of the server itself; no route leads here. If another member has just

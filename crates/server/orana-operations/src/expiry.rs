@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_access::ENDED_SESSIONS;
+use orana_access::CLOSED_SESSIONS;
 use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
 use orana_member::unix_ms;
@@ -88,7 +88,7 @@ impl Operations {
 
     fn remove_old_records(&self, now: i64) {
         let mut removals = self.member.read(|state| drafts::old_drafts(state, now));
-        for area in [REQUESTS, ENDED_SESSIONS] {
+        for area in [REQUESTS, CLOSED_SESSIONS] {
             removals.extend(self.due_timers(area, now).into_iter().map(|timer| timer.removal));
         }
         for removal in removals {

@@ -17,12 +17,12 @@ mod audit;
 mod clients;
 mod drains;
 mod error;
+mod events;
 mod expiry;
 #[cfg(test)]
 mod fixture;
 mod governance;
 mod inventory;
-mod journal;
 mod masking;
 mod members;
 mod metric_history;

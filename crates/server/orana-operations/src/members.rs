@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_access::{Caller, ProtocolKind};
-use orana_api::cluster::{self as api, Centre, CentreMember, GetCentre, MemberLoad, MemberState};
+use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
 use orana_member::{MemberQueryHandler, MemberSummary, unix_ms};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::journal::JournalQuery;
+use crate::events::EventQuery;
 use crate::monitor::SeriesQuery;
 use crate::{OperationResult, Operations};
 
@@ -21,7 +21,7 @@ pub(crate) const TOPIC: &str = "operations";
 /// A question to each member. The answer is a JSON array.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum MemberQuery {
-    Journal(JournalQuery),
+    Events(EventQuery),
     Series(SeriesQuery),
     Load,
     /// Only the leader answers with a row.
@@ -42,7 +42,7 @@ struct LoadReport {
 impl MemberQueryHandler for Operations {
     fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
         let rows = match serde_json::from_slice(question).map_err(|error| error.to_string())? {
-            MemberQuery::Journal(query) => serde_json::to_vec(&self.journal.search(&query)),
+            MemberQuery::Events(query) => serde_json::to_vec(&self.event_log.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
             MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
             MemberQuery::Followers(drain) => serde_json::to_vec(&self.followers.heard(drain, unix_ms())),
@@ -83,12 +83,12 @@ fn resident_bytes() -> Option<u64> {
 
 impl Operations {
     /// Lists the members with their load.
-    pub async fn centre(self: &Arc<Self>, _: &Caller, _: GetCentre) -> OperationResult<Centre> {
+    pub async fn cluster_health(self: &Arc<Self>, _: &Caller, _: GetClusterHealth) -> OperationResult<ClusterHealth> {
         let members = self.describe_members().await;
         let last_backup_at = self
             .blocking(|operations| Ok(operations.member.clone_state().last_backup_at()))
             .await?;
-        Ok(Centre {
+        Ok(ClusterHealth {
             revision: self.revision(),
             quorum: self.member.has_quorum(),
             member: self.member.status().member.to_string(),
@@ -98,7 +98,7 @@ impl Operations {
         })
     }
 
-    pub(crate) async fn describe_members(&self) -> Vec<CentreMember> {
+    pub(crate) async fn describe_members(&self) -> Vec<MemberHealth> {
         let (report, loads) = tokio::join!(
             self.member.cluster_report(),
             self.ask_members::<LoadReport>(&MemberQuery::Load)
@@ -106,7 +106,7 @@ impl Operations {
         let describe = |member: &MemberSummary| {
             let id = member.member.to_string();
             let reported = loads.iter().find(|reported| reported.id == id);
-            CentreMember {
+            MemberHealth {
                 id,
                 state: state_of(member),
                 role: describe_member_role(member.role),

@@ -15,8 +15,8 @@ use orana_state::{CommandAction, RecordWrite, RefusalReason, Zxid};
 use tokio::sync::watch;
 
 use crate::drains::{DrainObservations, FollowerContacts, ShownCopies};
-use crate::inventory::VerdictCache;
-use crate::journal::InstanceJournal;
+use crate::events::EventLog;
+use crate::inventory::EvaluationCache;
 use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::monitor::SeriesStore;
 use crate::paging::PageSelector;
@@ -25,7 +25,7 @@ use crate::sites::SiteLinks;
 use crate::{OperationError, OperationResult, members, shorten};
 
 /// How often the event log is asked whether it has enough to write.
-const JOURNAL_INTERVAL: Duration = Duration::from_millis(50);
+const EVENTS_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The settings of the operations.
 pub struct OperationsConfig {
@@ -71,12 +71,12 @@ pub struct Operations {
     pub(crate) samples: SampleRing,
     pub(crate) problem_starts: ProblemStarts,
     pub(crate) sites: SiteLinks,
-    pub(crate) journal: Arc<InstanceJournal>,
+    pub(crate) event_log: Arc<EventLog>,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
     pub(crate) followers: FollowerContacts,
     pub(crate) shown_copies: Arc<ShownCopies>,
-    pub(crate) verdicts: VerdictCache,
+    pub(crate) evaluations: EvaluationCache,
     pub(crate) stopping: watch::Receiver<bool>,
 }
 
@@ -89,18 +89,18 @@ impl Operations {
         protocol_load: ProtocolLoad,
         stopping: watch::Receiver<bool>,
     ) -> Arc<Operations> {
-        let journal = InstanceJournal::new(config.directory.join("instance-journal"), config.journal_bytes);
+        let event_log = EventLog::new(config.directory.join("instance-journal"), config.journal_bytes);
         let operations = Arc::new(Operations {
             member: catalog.member().clone(),
             samples: SampleRing::default(),
             problem_starts: ProblemStarts::default(),
             sites: SiteLinks::default(),
-            journal: Arc::new(journal),
+            event_log: Arc::new(event_log),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
             followers: FollowerContacts::default(),
             shown_copies: Arc::new(ShownCopies::new(unix_ms())),
-            verdicts: VerdictCache::default(),
+            evaluations: EvaluationCache::default(),
             catalog,
             access,
             config,
@@ -109,7 +109,7 @@ impl Operations {
         });
         let handler = Arc::downgrade(&operations) as Weak<dyn MemberQueryHandler>;
         operations.member.set_query_handler(members::TOPIC, handler);
-        operations.member.add_instance_observer(operations.journal.clone());
+        operations.member.add_instance_observer(operations.event_log.clone());
         operations.member.add_instance_observer(operations.shown_copies.clone());
         operations.offer_setup();
         operations
@@ -118,7 +118,7 @@ impl Operations {
     /// Writes journal and statistics, and ends drains and temporary changes. Runs until the server stops.
     pub async fn run(self: Arc<Self>) {
         tokio::select! {
-            () = self.write_journal() => {}
+            () = self.write_events() => {}
             () = self.expire() => {}
             () = self.follow_sites() => {}
             () = self.report_to_sites() => {}
@@ -127,7 +127,7 @@ impl Operations {
             () = self.stopped() => {}
         }
         let saved = self.blocking(|operations| {
-            operations.journal.flush();
+            operations.event_log.flush();
             operations.statistics.save();
             Ok(())
         });
@@ -161,14 +161,14 @@ impl Operations {
         Ok(())
     }
 
-    async fn write_journal(self: &Arc<Self>) {
+    async fn write_events(self: &Arc<Self>) {
         loop {
-            tokio::time::sleep(JOURNAL_INTERVAL).await;
-            if !self.journal.is_due(unix_ms()) {
+            tokio::time::sleep(EVENTS_INTERVAL).await;
+            if !self.event_log.is_due(unix_ms()) {
                 continue;
             }
-            let journal = self.journal.clone();
-            if let Err(error) = spawn_blocking(move || journal.flush()).await {
+            let event_log = self.event_log.clone();
+            if let Err(error) = spawn_blocking(move || event_log.flush()).await {
                 tracing::warn!(%error, "cannot write the event log");
             }
         }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::{AccessPolicy, Account, AccountKind, Caller, ProtocolKind};
-use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, OpenProblem, OpenProblemKind, SelfCheck};
+use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck, OpenProblem, OpenProblemKind, SelfCheck};
 use orana_api::{Message, message};
 use orana_catalog::Snapshot;
 use orana_member::unix_ms;
@@ -21,19 +21,19 @@ const RECENT_MS: i64 = 30 * 86_400_000;
 const MAX_SEARCHED_WRITES: usize = 1_000;
 const MAX_LISTED_CLIENTS: usize = 20;
 
-fn finding(level: FindingLevel, subject: &str, message: Message, advice: Option<Message>) -> Finding {
-    Finding {
+fn diagnostic(level: DiagnosticLevel, subject: &str, message: Message, hint: Option<Message>) -> Diagnostic {
+    Diagnostic {
         level,
         subject: subject.to_owned(),
-        finding: message.text.clone(),
-        advice: advice.as_ref().map(Message::to_string).unwrap_or_default(),
+        summary: message.text.clone(),
+        hint: hint.as_ref().map(Message::to_string).unwrap_or_default(),
         message,
-        advice_message: advice,
+        hint_message: hint,
     }
 }
 
-fn warning(subject: &str, message: Message, advice: Message) -> Finding {
-    finding(FindingLevel::Warning, subject, message, Some(advice))
+fn warning(subject: &str, message: Message, hint: Message) -> Diagnostic {
+    diagnostic(DiagnosticLevel::Warning, subject, message, Some(hint))
 }
 
 fn is_loopback(address: SocketAddr) -> bool {
@@ -41,10 +41,10 @@ fn is_loopback(address: SocketAddr) -> bool {
 }
 
 /// What the anonymous clients of a port that other hosts reach may do.
-fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configurations: bool) -> Finding {
+fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configurations: bool) -> Diagnostic {
     let (level, text) = match (protocol, protects_configurations) {
         (ProtocolKind::ZooKeeper, true) => (
-            FindingLevel::Danger,
+            DiagnosticLevel::Danger,
             message!(
                 "check-open-tree",
                 "Every client that can connect may read and write the tree, with its instances and Dubbo's rules, \
@@ -53,7 +53,7 @@ fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configuration
             ),
         ),
         (ProtocolKind::ZooKeeper, false) => (
-            FindingLevel::Danger,
+            DiagnosticLevel::Danger,
             message!(
                 "check-open-whole-tree",
                 "Every client that can connect may read and write the whole tree, with the instances, rules and \
@@ -61,7 +61,7 @@ fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configuration
             ),
         ),
         (ProtocolKind::Nacos, _) => (
-            FindingLevel::Danger,
+            DiagnosticLevel::Danger,
             message!(
                 "check-open-nacos",
                 "Every client that can connect may read and write the instances, rules and configurations of all \
@@ -69,21 +69,21 @@ fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configuration
             ),
         ),
         (ProtocolKind::Dubbo, _) => (
-            FindingLevel::Danger,
+            DiagnosticLevel::Danger,
             message!(
                 "check-open-dubbo",
                 "Every client that can connect may read and write the providers, consumers and rules below `/dubbo`."
             ),
         ),
         (ProtocolKind::Eureka, _) => (
-            FindingLevel::Warning,
+            DiagnosticLevel::Warning,
             message!(
                 "check-open-eureka",
                 "Every client that can connect may read, register and remove the instances of applications."
             ),
         ),
         (ProtocolKind::Http, true) => (
-            FindingLevel::Warning,
+            DiagnosticLevel::Warning,
             message!(
                 "check-open-api",
                 "Every client that can connect may read, register and remove instances, write mappings and metadata, \
@@ -92,7 +92,7 @@ fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configuration
             ),
         ),
         (ProtocolKind::Http, false) => (
-            FindingLevel::Warning,
+            DiagnosticLevel::Warning,
             message!(
                 "check-open-whole-api",
                 "Every client that can connect may read everything but accounts, register and remove instances, and \
@@ -100,14 +100,14 @@ fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configuration
             ),
         ),
     };
-    let advice = message!(
-        "advice-close-port",
+    let hint = message!(
+        "hint-close-port",
         "Create users with the role `client`, then remove this protocol from `anonymous`."
     );
-    finding(level, subject, text, Some(advice))
+    diagnostic(level, subject, text, Some(hint))
 }
 
-fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool) -> Finding {
+fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool) -> Diagnostic {
     let subject = &format!("{} {}", port.protocol.name(), port.address);
     let is_remote = !is_loopback(port.address) || policy.has_only_remote_clients;
     if port.anonymous.is_some() && is_remote {
@@ -125,7 +125,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
                 "Loopback only. Every process on this host is an operator."
             )
         };
-        finding(FindingLevel::Ok, subject, text, None)
+        diagnostic(DiagnosticLevel::Ok, subject, text, None)
     } else if port.protocol == ProtocolKind::Dubbo && !port.has_tls {
         warning(
             subject,
@@ -134,7 +134,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
                 "All clients are rejected, because this protocol has no passwords."
             ),
             message!(
-                "advice-dubbo-certificates",
+                "hint-dubbo-certificates",
                 "Require client certificates, or add `dubbo` to `anonymous`."
             ),
         )
@@ -146,7 +146,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
                 "Clients need a user, but cannot send a password without TLS."
             ),
             message!(
-                "advice-allow-logins",
+                "hint-allow-logins",
                 "Enable TLS for this port, or add it to `plain-logins` or `anonymous`."
             ),
         )
@@ -155,14 +155,14 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
             "check-accounts-needed",
             "Clients need an account. They read and write what its role and scopes allow."
         );
-        finding(FindingLevel::Ok, subject, text, None)
+        diagnostic(DiagnosticLevel::Ok, subject, text, None)
     }
 }
 
 /// The self-check has its own findings on the state and on the administrator.
-fn check_member(problem: &OpenProblem) -> Option<Finding> {
-    let show_members = || message!("advice-show-members", "`orana cluster` shows the members.");
-    let (text, advice) = match problem.kind {
+fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
+    let show_members = || message!("hint-show-members", "`orana cluster` shows the members.");
+    let (text, hint) = match problem.kind {
         OpenProblemKind::Unreachable | OpenProblemKind::ReadOnly => (
             message!(
                 "check-failing-member",
@@ -176,10 +176,7 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
                 "The disk of this member takes {count} ms to flush.",
                 count = problem.count?
             ),
-            message!(
-                "advice-slow-disk",
-                "Give the data directory a dedicated or faster disk."
-            ),
+            message!("hint-slow-disk", "Give the data directory a dedicated or faster disk."),
         ),
         OpenProblemKind::CertificateExpiry => (
             message!(
@@ -187,7 +184,7 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
                 "A certificate of this member expires within 30 days, or has expired."
             ),
             message!(
-                "advice-certificate",
+                "hint-certificate",
                 "Replace its files. The member uses the new ones without a restart."
             ),
         ),
@@ -198,7 +195,7 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
                 reason = problem.reason.as_ref()?
             ),
             message!(
-                "advice-site-link",
+                "hint-site-link",
                 "`orana sites` shows how long its instances stay. `orana site update` changes the link."
             ),
         ),
@@ -209,18 +206,18 @@ fn check_member(problem: &OpenProblem) -> Option<Finding> {
                 reason = problem.reason.as_ref()?
             ),
             message!(
-                "advice-backup-failed",
+                "hint-backup-failed",
                 "Make `backup-directory` writable, or free space there."
             ),
         ),
         _ => return None,
     };
-    Some(warning(&problem.subject, text, advice))
+    Some(warning(&problem.subject, text, hint))
 }
 
 /// Judges a protocol adapter in `plain-logins`. Where applications have the choice of TLS, their logins decide: the
 /// audit log has those of all members. Without TLS they have no choice, and `http` has the passwords of operators.
-fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &State, now: i64) -> Finding {
+fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &State, now: i64) -> Diagnostic {
     let subject = protocol.name();
     let offers_tls = ports.iter().any(|port| port.protocol == protocol && port.has_tls);
     if !offers_tls || protocol == ProtocolKind::Http {
@@ -231,7 +228,7 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
                 "Passwords and tokens are accepted without TLS. Any host on the network path can read them."
             ),
             message!(
-                "advice-plain-logins",
+                "hint-plain-logins",
                 "Enable TLS, then remove this protocol from `plain-logins`."
             ),
         );
@@ -245,7 +242,7 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
             "check-plain-logins-unused",
             "Applications may send passwords without TLS. The audit log has no such login."
         );
-        return finding(FindingLevel::Ok, subject, text, None);
+        return diagnostic(DiagnosticLevel::Ok, subject, text, None);
     }
     warning(
         subject,
@@ -255,33 +252,33 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
             count = accounts.len()
         ),
         message!(
-            "advice-plain-logins-used",
+            "hint-plain-logins-used",
             "`orana audit` shows these logins. Give the applications TLS, then remove this protocol from \
              `plain-logins`."
         ),
     )
 }
 
-fn check_certificate_users(policy: &AccessPolicy, users: &[Account]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+fn check_certificate_users(policy: &AccessPolicy, users: &[Account]) -> Vec<Diagnostic> {
+    let mut diagnostics = Vec::new();
     if users.iter().any(|user| user.by_certificate) && !policy.anonymous.elsewhere.is_empty() {
-        findings.push(warning(
+        diagnostics.push(warning(
             "certificates",
             message!(
                 "check-anonymous-certificates",
                 "A certificate without a user is an anonymous client, even after its user was removed."
             ),
             message!(
-                "advice-anonymous-certificates",
+                "hint-anonymous-certificates",
                 "Set `anonymous = \"none\"`, so that each certificate needs a user."
             ),
         ));
     }
-    findings
+    diagnostics
 }
 
-fn check_secrets(state: &State) -> Vec<Finding> {
-    let mut findings = Vec::new();
+fn check_secrets(state: &State) -> Vec<Diagnostic> {
+    let mut diagnostics = Vec::new();
     let users = Account::all(state, AccountKind::User);
     let weak = users.iter().filter(|user| user.has_digest_md5()).count();
     if weak > 0 {
@@ -290,10 +287,10 @@ fn check_secrets(state: &State) -> Vec<Finding> {
             "Users with a DIGEST-MD5 secret, which is equivalent to the password: {count}.",
             count = weak
         );
-        findings.push(warning(
+        diagnostics.push(warning(
             "users",
             text,
-            message!("advice-digest-md5", "Protect data directories and backups."),
+            message!("hint-digest-md5", "Protect data directories and backups."),
         ));
     }
     let tokens = Account::all(state, AccountKind::Token);
@@ -304,17 +301,17 @@ fn check_secrets(state: &State) -> Vec<Finding> {
             "Tokens that never expire: {count}.",
             count = endless
         );
-        findings.push(warning(
+        diagnostics.push(warning(
             "tokens",
             text,
-            message!("advice-endless-tokens", "Create tokens with `--for`."),
+            message!("hint-endless-tokens", "Create tokens with `--for`."),
         ));
     }
-    findings
+    diagnostics
 }
 
 /// The passwords of these sessions follow from their ids, and the protocol cannot give a client a new one.
-fn check_imported_sessions(state: &State) -> Option<Finding> {
+fn check_imported_sessions(state: &State) -> Option<Diagnostic> {
     let leases = state.leases();
     let imported = leases
         .filter(|(id, lease)| lease.secret == session_password(id.0))
@@ -330,13 +327,13 @@ fn check_imported_sessions(state: &State) -> Option<Finding> {
             count = imported
         ),
         message!(
-            "advice-imported-sessions",
+            "hint-imported-sessions",
             "Restart their applications when convenient. New sessions have secret passwords."
         ),
     ))
 }
 
-fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Finding> {
+fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Diagnostic> {
     let recent = AuditQuery {
         from: Some(now - RECENT_MS),
         limit: MAX_SEARCHED_WRITES,
@@ -355,13 +352,13 @@ fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Finding> {
         warning(
             client,
             text,
-            message!("advice-direct-writer", "`orana audit` shows its changes."),
+            message!("hint-direct-writer", "`orana audit` shows its changes."),
         )
     };
     clients.into_iter().take(MAX_LISTED_CLIENTS).map(describe).collect()
 }
 
-fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Finding> {
+fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Diagnostic> {
     let services = visible_services(snapshot, caller, None);
     let processes = services
         .iter()
@@ -380,7 +377,7 @@ fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Finding> {
         "Versions in use: {versions}.",
         versions = Vec::from_iter(releases).join(", ")
     );
-    Some(finding(FindingLevel::Ok, "Dubbo", text, None))
+    Some(diagnostic(DiagnosticLevel::Ok, "Dubbo", text, None))
 }
 
 impl Operations {
@@ -389,25 +386,25 @@ impl Operations {
         let policy = self.access.policy();
         let has_administrator = self.has_administrator();
         let ports = self.config.ports.iter();
-        let mut findings: Vec<Finding> = ports.map(|port| check_port(port, policy, has_administrator)).collect();
-        findings.extend(check_certificate_users(policy, &self.access.users()));
+        let mut diagnostics: Vec<Diagnostic> = ports.map(|port| check_port(port, policy, has_administrator)).collect();
+        diagnostics.extend(check_certificate_users(policy, &self.access.users()));
         if self.access.is_development() {
-            findings.push(warning(
+            diagnostics.push(warning(
                 "users",
                 message!(
                     "check-development-mode",
                     "The server runs in development mode, without authentication."
                 ),
                 message!(
-                    "advice-development-mode",
+                    "hint-development-mode",
                     "Restart the server without `--dev`, or the container with `NACOS_AUTH_ENABLE=true`."
                 ),
             ));
         } else if !has_administrator {
-            findings.push(warning(
+            diagnostics.push(warning(
                 "users",
                 message!("check-no-administrator", "There is no administrator yet."),
-                message!("advice-no-administrator", "Run `orana user setup NAME`."),
+                message!("hint-no-administrator", "Run `orana user setup NAME`."),
             ));
         }
         let usage = self.member.state_usage();
@@ -418,23 +415,23 @@ impl Operations {
                 bytes = usage.bytes,
                 limit = usage.max_bytes
             );
-            findings.push(warning(
+            diagnostics.push(warning(
                 "memory",
                 text,
                 message!(
-                    "advice-state-full",
+                    "hint-state-full",
                     "Delete data, or raise `max-state-bytes` and the memory."
                 ),
             ));
         }
         if self.member.members().len() < 3 {
-            findings.push(warning(
+            diagnostics.push(warning(
                 "cluster",
                 message!("check-few-members", "The loss of one host stops all writes."),
-                message!("advice-few-members", "Run three members."),
+                message!("hint-few-members", "Run three members."),
             ));
         }
-        findings.extend(self.server_problems(caller).await.iter().filter_map(check_member));
+        diagnostics.extend(self.server_problems(caller).await.iter().filter_map(check_member));
         if let Some(address) = self.config.monitor
             && !is_loopback(address)
         {
@@ -442,10 +439,10 @@ impl Operations {
                 "check-open-monitor",
                 "The monitor service has no passwords, so its clients may report and read all statistics."
             );
-            findings.push(warning(
+            diagnostics.push(warning(
                 &format!("monitor {address}"),
                 text,
-                message!("advice-open-monitor", "Restrict access to this port with a firewall."),
+                message!("hint-open-monitor", "Restrict access to this port with a firewall."),
             ));
         }
         let snapshot = self.catalog.snapshot().await?;
@@ -453,16 +450,16 @@ impl Operations {
         self.blocking(move |operations| {
             for protocol in &operations.access.policy().plain_logins {
                 let ports = &operations.config.ports;
-                findings.push(check_plain_logins(*protocol, ports, &snapshot.state, unix_ms()));
+                diagnostics.push(check_plain_logins(*protocol, ports, &snapshot.state, unix_ms()));
             }
-            findings.extend(check_secrets(&snapshot.state));
-            findings.extend(check_imported_sessions(&snapshot.state));
-            findings.extend(check_writers(&snapshot.state, &caller, unix_ms()));
-            findings.extend(check_releases(&snapshot, &caller));
-            findings.sort_by_key(|finding| finding.level);
+            diagnostics.extend(check_secrets(&snapshot.state));
+            diagnostics.extend(check_imported_sessions(&snapshot.state));
+            diagnostics.extend(check_writers(&snapshot.state, &caller, unix_ms()));
+            diagnostics.extend(check_releases(&snapshot, &caller));
+            diagnostics.sort_by_key(|diagnostic| diagnostic.level);
             Ok(SelfCheck {
                 revision: snapshot.revision,
-                findings,
+                diagnostics,
             })
         })
         .await
@@ -476,32 +473,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_is_judged_by_its_address_and_its_anonymous_role() {
+    fn a_port_is_evaluated_by_its_address_and_its_anonymous_role() {
         for (protocol, address, has_tls, anonymous, expected) in [
             (
                 ProtocolKind::ZooKeeper,
                 "127.0.0.1:1",
                 false,
                 Some(Role::Operator),
-                FindingLevel::Ok,
+                DiagnosticLevel::Ok,
             ),
             (
                 ProtocolKind::ZooKeeper,
                 "0.0.0.0:1",
                 false,
                 Some(Role::Client),
-                FindingLevel::Danger,
+                DiagnosticLevel::Danger,
             ),
             (
                 ProtocolKind::Http,
                 "0.0.0.0:1",
                 false,
                 Some(Role::Client),
-                FindingLevel::Warning,
+                DiagnosticLevel::Warning,
             ),
-            (ProtocolKind::Dubbo, "127.0.0.1:1", false, None, FindingLevel::Warning),
-            (ProtocolKind::Nacos, "0.0.0.0:1", false, None, FindingLevel::Warning),
-            (ProtocolKind::Nacos, "0.0.0.0:1", true, None, FindingLevel::Ok),
+            (
+                ProtocolKind::Dubbo,
+                "127.0.0.1:1",
+                false,
+                None,
+                DiagnosticLevel::Warning,
+            ),
+            (ProtocolKind::Nacos, "0.0.0.0:1", false, None, DiagnosticLevel::Warning),
+            (ProtocolKind::Nacos, "0.0.0.0:1", true, None, DiagnosticLevel::Ok),
         ] {
             let port = ClientPort {
                 protocol,
@@ -509,8 +512,8 @@ mod tests {
                 has_tls,
                 anonymous,
             };
-            let finding = check_port(&port, &AccessPolicy::default(), true);
-            assert_eq!(finding.level, expected, "{protocol:?} {address}");
+            let diagnostic = check_port(&port, &AccessPolicy::default(), true);
+            assert_eq!(diagnostic.level, expected, "{protocol:?} {address}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::Caller;
-use orana_api::cluster::{CentreMember, MemberState};
+use orana_api::cluster::{MemberHealth, MemberState};
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_member::panic_policy::Mutex;
 use orana_member::{StateUsage, unix_ms};
@@ -37,7 +37,7 @@ impl ProblemStarts {
 }
 
 /// The part of its limit that the state has, in per cent, if that is too much.
-fn storage_alarm(member: &CentreMember) -> Option<usize> {
+fn storage_alarm(member: &MemberHealth) -> Option<usize> {
     let usage = StateUsage {
         bytes: member.load.state_bytes?,
         max_bytes: member.load.state_limit_bytes?,
@@ -47,7 +47,7 @@ fn storage_alarm(member: &CentreMember) -> Option<usize> {
 }
 
 /// The most urgent one comes first. `no_quorum` is that problem of this member, if it has it.
-fn find_problems(members: &[CentreMember], no_quorum: Option<OpenProblem>, now: i64) -> Vec<OpenProblem> {
+fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: i64) -> Vec<OpenProblem> {
     let mut problems = Vec::from_iter(no_quorum);
     for member in members {
         let problem = |kind| OpenProblem::new(kind, &member.name);
@@ -104,7 +104,7 @@ impl Operations {
         problems
     }
 
-    pub(crate) fn problems_of(&self, members: &[CentreMember]) -> Vec<OpenProblem> {
+    pub(crate) fn problems_of(&self, members: &[MemberHealth]) -> Vec<OpenProblem> {
         let now = unix_ms();
         let mut problems = find_problems(members, self.missing_quorum(), now);
         self.problem_starts.stamp(&mut problems, now);
@@ -140,8 +140,8 @@ mod tests {
 
     use super::*;
 
-    fn member(name: &str, state: MemberState, load: MemberLoad) -> CentreMember {
-        CentreMember {
+    fn member(name: &str, state: MemberState, load: MemberLoad) -> MemberHealth {
+        MemberHealth {
             id: String::new(),
             state,
             role: MemberRole::Follower,

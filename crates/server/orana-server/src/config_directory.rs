@@ -121,8 +121,8 @@ pub fn read_import_file(path: &Path) -> io::Result<Vec<u8>> {
     let read = File::open(path).and_then(|file| file.take(MAX_IMPORT_FILE_BYTES as u64 + 1).read_to_end(&mut data));
     if read.map_err(|error| at(path, error))? > MAX_IMPORT_FILE_BYTES {
         let limit = MAX_IMPORT_FILE_BYTES >> 20;
-        let advice = "a SQL dump needs only the tables `config_info`, `tenant_info` and `config_tags_relation`";
-        return Err(at(path, format_args!("the file exceeds {limit} MiB; {advice}")));
+        let hint = "a SQL dump needs only the tables `config_info`, `tenant_info` and `config_tags_relation`";
+        return Err(at(path, format_args!("the file exceeds {limit} MiB; {hint}")));
     }
     Ok(data)
 }

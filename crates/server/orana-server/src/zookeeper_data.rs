@@ -1,5 +1,5 @@
 //! Moves all data between the data directory of a ZooKeeper and that of Orana, while neither server runs. The formats
-//! are in `orana_wire::zookeeper::data`; `docs/guides/move-from-zookeeper.md` describes the move.
+//! are in `orana_wire::zookeeper::data`; `docs/guides/migrate-from-zookeeper.md` describes the move.
 //!
 //! ```text
 //!  files.rs ─▶ Database ─▶ import.rs ─▶ State ─▶ data directory
@@ -22,11 +22,11 @@ use orana_wire::zookeeper::data::{DataError, Database, NodeKind};
 pub use export::{ExportedKinds, ZooKeeperExport};
 pub use files::ZooKeeperDirectories;
 pub use import::ZooKeeperImport;
-pub use warning::{AffectedNodes, MoveWarning};
+pub use warning::{AffectedNodes, MigrationWarning};
 
 /// What a move takes along.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MoveReport {
+pub struct MigrationReport {
     /// The last change in the source. Of several members, the one with the highest zxid has the most recent data.
     pub zxid: i64,
     /// All nodes.
@@ -38,13 +38,13 @@ pub struct MoveReport {
     /// The shortest timeout of a session, in milliseconds. It limits the time between the two servers.
     pub shortest_timeout_ms: Option<i32>,
     /// What is left behind, or needs a setting.
-    pub warnings: Vec<MoveWarning>,
+    pub warnings: Vec<MigrationWarning>,
 }
 
 /// Why the data cannot be moved.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum MoveError {
+pub enum MigrationError {
     /// A file or directory cannot be used.
     #[error("cannot {action} `{}`: {source}", path.display())]
     Io {
@@ -101,10 +101,10 @@ pub enum MoveError {
     Member(#[from] SkipError),
 }
 
-impl MoveReport {
-    fn new(database: &Database, zxid: i64, warnings: Vec<MoveWarning>) -> MoveReport {
+impl MigrationReport {
+    fn new(database: &Database, zxid: i64, warnings: Vec<MigrationWarning>) -> MigrationReport {
         let kinds = database.nodes.values().map(|node| database.kind_of(node));
-        MoveReport {
+        MigrationReport {
             zxid,
             nodes: database.nodes.len(),
             ephemeral_nodes: kinds.filter(|kind| matches!(kind, NodeKind::Ephemeral(_))).count(),

@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use crate::outcome::RefusalReason;
 use crate::shared_text;
 
+mod decisions;
 pub mod limits;
 mod table;
-mod verdicts;
 
+pub use decisions::AclDecisions;
 pub(crate) use table::{AclId, AclTable, InternedAcl};
-pub use verdicts::AclVerdicts;
 
 /// Grants permissions to one identity.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

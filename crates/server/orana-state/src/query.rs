@@ -191,12 +191,12 @@ impl<'s> NodeRef<'s> {
     /// Like [`NodeRef::permits`], for a request with many parts.
     pub fn permits_again(
         &self,
-        verdicts: &mut acl::AclVerdicts,
+        decisions: &mut acl::AclDecisions,
         wanted: Permission,
         identities: &[ClientIdentity],
     ) -> bool {
         let acl = self.state.tree.node(self.slot).acl;
-        verdicts.permits(&self.state.acls, acl, wanted, identities)
+        decisions.permits(&self.state.acls, acl, wanted, identities)
     }
 
     /// Returns true if the access control list grants the permission to one of the identities.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::acl::{AclEntry, AclTable, AclVerdicts, Permission};
+use crate::acl::{AclDecisions, AclEntry, AclTable, Permission};
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::fork::Fork;
@@ -27,7 +27,7 @@ pub struct State {
     pub(crate) tree: NodeTree,
     pub(crate) acls: AclTable,
     /// Of the current command. Not part of a snapshot.
-    pub(crate) verdicts: AclVerdicts,
+    pub(crate) decisions: AclDecisions,
     pub(crate) leases: LeaseTable<Lease>,
     /// Of those leases whose clients promise to renew them early.
     pub(crate) silences: LeaseTable<HeartbeatStatus>,
@@ -90,7 +90,7 @@ impl State {
         State {
             tree,
             acls,
-            verdicts: AclVerdicts::default(),
+            decisions: AclDecisions::default(),
             leases: LeaseTable::default(),
             silences: LeaseTable::default(),
             suspicions: Arc::default(),
@@ -150,7 +150,7 @@ impl State {
         while self.leases.contains_key(&LeaseId(self.zxid.0)) {
             self.zxid = self.zxid.next();
         }
-        self.verdicts.clear();
+        self.decisions.clear();
         let start = changes.len();
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.

@@ -467,7 +467,7 @@ impl State {
         identities: &[ClientIdentity],
     ) -> Result<(), RefusalReason> {
         let acl = self.tree.node(slot).acl;
-        if self.verdicts.permits(&self.acls, acl, wanted, identities) {
+        if self.decisions.permits(&self.acls, acl, wanted, identities) {
             Ok(())
         } else {
             Err(RefusalReason::NoAuth)

@@ -282,12 +282,12 @@ pub struct LogOut {
     /// The session token; if absent, the one in `Authorization` or in the cookie.
     pub session_token: Option<String>,
 }
-endpoint!(LogOut => EndedSession, DELETE "/v1/session", Query);
+endpoint!(LogOut => ClosedSession, DELETE "/v1/session", Query);
 
 /// The result of a logout. The response also removes the cookie.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct EndedSession {
+pub struct ClosedSession {
     /// Always empty.
     pub session_token: String,
 }

@@ -10,7 +10,7 @@ use crate::{ExportFormat, ListOptions, ListRequest, Message, PointInTime, TextLi
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
-pub enum IntentKind {
+pub enum RuleTemplateKind {
     /// Gives the selected instances a `weight`.
     Weight,
     /// Gives the selected instances `percent` of the calls.
@@ -30,7 +30,7 @@ pub enum IntentKind {
     /// Sends the calls that match `when` to the providers that match `then`.
     Route,
 }
-display_as_name!(IntentKind);
+display_as_name!(RuleTemplateKind);
 
 /// A load balancer of Dubbo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,9 +76,9 @@ impl std::str::FromStr for CallTimeout {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct ApplyIntent {
+pub struct ApplyRuleTemplate {
     /// What the operator wants.
-    pub intent: IntentKind,
+    pub template: RuleTemplateKind,
     /// The ids of Dubbo services. Name either this or `application`.
     pub service: Option<TextList>,
     /// An application, for all services that it provides.
@@ -129,13 +129,13 @@ pub struct ApplyIntent {
     /// For the audit log.
     pub reason: Option<String>,
 }
-endpoint!(ApplyIntent => ChangeResult, POST "/v1/changes", Json, dry_run(dry_run));
+endpoint!(ApplyRuleTemplate => ChangeResult, POST "/v1/changes", Json, dry_run(dry_run));
 
-impl ApplyIntent {
+impl ApplyRuleTemplate {
     /// A rule template whose other fields are absent.
-    pub fn new(intent: IntentKind) -> ApplyIntent {
-        ApplyIntent {
-            intent,
+    pub fn new(template: RuleTemplateKind) -> ApplyRuleTemplate {
+        ApplyRuleTemplate {
+            template,
             service: None,
             application: None,
             namespace: None,
@@ -183,7 +183,7 @@ pub struct ChangeResult {
     pub warnings: Vec<String>,
     /// The same with codes and arguments.
     #[serde(default)]
-    pub findings: Vec<Message>,
+    pub validation_warnings: Vec<Message>,
 }
 
 /// The change of one configuration.
@@ -210,7 +210,7 @@ pub struct ChangeEffect {
     /// Their consumers.
     pub consumers: ConsumerEffect,
     /// The consumers for which the effect is unknown.
-    pub not_judged: Vec<UnjudgedConsumers>,
+    pub not_evaluated: Vec<UnevaluatedConsumers>,
     /// Before and after, by caller; at most 50 rows. Those that lose their providers come first.
     #[serde(default)]
     pub callers: Vec<CallerEffect>,
@@ -234,7 +234,7 @@ pub struct InstanceEffect {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConsumerEffect {
     /// The number of consumers whose calls were tried.
-    pub judged: usize,
+    pub evaluated: usize,
     /// Those whose providers, weights or settings change.
     pub affected: usize,
     /// Those that lose their last provider.
@@ -246,7 +246,7 @@ pub struct ConsumerEffect {
 /// Consumers whose calls a dry run has not tried.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct UnjudgedConsumers {
+pub struct UnevaluatedConsumers {
     /// The reason.
     pub why: String,
     /// The reason as a code: `limit`, `old-dubbo` or `unnamed`.

@@ -161,19 +161,19 @@ endpoint!(PromoteMember => Cluster, POST "/v1/cluster/promote", Json);
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct GetCentre {}
-endpoint!(GetCentre => Centre, GET "/v1/centre", Query);
+pub struct GetClusterHealth {}
+endpoint!(GetClusterHealth => ClusterHealth, GET "/v1/cluster/health", Query);
 
 /// The members with their load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct Centre {
+pub struct ClusterHealth {
     /// The number of the latest command that the member has applied.
     pub revision: i64,
     /// Whether the cluster has quorum.
     pub quorum: bool,
     /// All members.
-    pub members: Vec<CentreMember>,
+    pub members: Vec<MemberHealth>,
     /// The id of the member that has responded.
     #[serde(default)]
     pub member: String,
@@ -201,7 +201,7 @@ display_as_name!(MemberState);
 /// A member with its load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct CentreMember {
+pub struct MemberHealth {
     /// Its id.
     pub id: String,
     /// Whether it works.
@@ -278,7 +278,7 @@ pub struct GetMetricHistory {
     /// The id of the member; the one that handles the request if absent.
     pub member: Option<String>,
 }
-endpoint!(GetMetricHistory => MetricHistory, GET "/v1/centre/history", Query);
+endpoint!(GetMetricHistory => MetricHistory, GET "/v1/cluster/history", Query);
 
 /// The main metrics of one member, since its start or for an hour.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -304,7 +304,7 @@ pub struct Config {
     pub warnings: Vec<String>,
     /// The same with codes and arguments.
     #[serde(default)]
-    pub findings: Vec<Message>,
+    pub validation_warnings: Vec<Message>,
     /// The clients of all members that listen to it.
     pub listeners: Vec<ConfigListener>,
     /// Its active canary release.

@@ -45,7 +45,7 @@ pub struct Drain {
 #[serde(rename_all = "snake_case")]
 pub enum DrainState {
     /// Some subscribers still have the old list.
-    Telling,
+    Notifying,
     /// All have read the new list, and need some time to use it.
     Applying,
     /// The instance can be stopped.
@@ -90,7 +90,7 @@ pub struct DrainConsumers {
     /// Their number.
     pub total: usize,
     /// The number of those with the new list.
-    pub told: usize,
+    pub notified: usize,
     /// The first of the others.
     pub missing: Vec<MissingConsumer>,
 }

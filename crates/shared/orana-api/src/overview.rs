@@ -17,7 +17,7 @@ pub struct GetOverview {
     /// Only this namespace; all if absent.
     pub namespace: Option<String>,
 }
-endpoint!(GetOverview => Overview, GET "/v1/now", Query);
+endpoint!(GetOverview => Overview, GET "/v1/overview", Query);
 
 /// Totals and problems.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -259,14 +259,14 @@ pub struct SelfCheck {
     /// The number of the latest command that the member has applied.
     pub revision: i64,
     /// The most serious one first.
-    pub findings: Vec<Finding>,
+    pub diagnostics: Vec<Diagnostic>,
 }
 
 /// The severity of a check result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
-pub enum FindingLevel {
+pub enum DiagnosticLevel {
     /// Needs a change now.
     Danger,
     /// Needs a decision.
@@ -274,23 +274,23 @@ pub enum FindingLevel {
     /// For information.
     Ok,
 }
-display_as_name!(FindingLevel);
+display_as_name!(DiagnosticLevel);
 
 /// One result of the self-check.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct Finding {
+pub struct Diagnostic {
     /// How serious it is.
-    pub level: FindingLevel,
+    pub level: DiagnosticLevel,
     /// What it concerns.
     pub subject: String,
     /// What was found.
-    pub finding: String,
+    pub summary: String,
     /// What to do; empty if nothing.
-    pub advice: String,
-    /// `finding` with its code and arguments.
+    pub hint: String,
+    /// `summary` with its code and arguments.
     #[serde(default)]
     pub message: crate::Message,
-    /// The same for `advice`; `null` if there is none.
-    pub advice_message: Option<crate::Message>,
+    /// The same for `hint`; `null` if there is none.
+    pub hint_message: Option<crate::Message>,
 }

@@ -126,14 +126,14 @@ pub struct ExplainProblem {
     #[serde(skip)]
     pub kind: String,
 }
-endpoint!(ExplainProblem => ProblemAdvice, GET "/v1/problems/{kind}", Query, path(kind));
+endpoint!(ExplainProblem => ProblemHint, GET "/v1/problems/{kind}", Query, path(kind));
 
 /// The meaning of a kind of problem.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct ProblemAdvice {
+pub struct ProblemHint {
     /// What to do.
-    pub advice: String,
+    pub hint: String,
 }
 
 const STATUSES: [(ProblemCode, StatusCode); 18] = [

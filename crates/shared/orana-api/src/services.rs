@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::journal::JournalEntry;
+use crate::events::EventEntry;
 use crate::monitor::CallStatistics;
 use crate::processes::{Consumer, ServiceInstance};
 use crate::rules::RuleClause;
@@ -307,7 +307,7 @@ pub struct ServiceDetails {
     /// Services with the same interface that have providers.
     pub provided_elsewhere: Vec<OtherService>,
     /// If no provider is serving: how the last one was removed.
-    pub last_departure: Option<JournalEntry>,
+    pub last_departure: Option<EventEntry>,
 }
 
 /// A method of a Dubbo interface.

@@ -49,9 +49,9 @@ endpoint!(PreviewSiteDrain => DrainPreview, GET "/v1/sites/{name}/drain-preview"
 #[serde(rename_all = "snake_case")]
 pub enum FollowerDrainState {
     /// The drain is on its way, or some subscribers there still have the old list.
-    Telling,
+    Notifying,
     /// All subscribers there have the new list.
-    Told,
+    Notified,
     /// The site is not responding. Its consumers may still call the instance.
     NoAnswer,
     /// The site has not confirmed the drain in the time for which it keeps copies. The drain waits no longer.
@@ -143,7 +143,7 @@ pub struct DrainReport {
     /// The `revision` of the drain.
     pub revision: i64,
     /// Whether all its subscribers have lists without the instance.
-    pub is_told: bool,
+    pub is_notified: bool,
     /// Its subscribers that may have had the instance.
     pub consumers: DrainConsumers,
     /// The first services that have no instance left there.

@@ -114,7 +114,7 @@ pub struct TransferPlan {
     /// The IDs of the namespaces that the import of a SQL dump creates. An undo does not delete them.
     pub new_namespaces: Vec<String>,
     /// What is not transferred, whatever the policy is.
-    pub left_out: Vec<LeftOutFile>,
+    pub skipped: Vec<SkippedFile>,
 }
 
 impl TransferPlan {
@@ -165,7 +165,7 @@ pub struct PlannedConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
-pub enum LeftOutReason {
+pub enum SkipReason {
     /// Its name is not `GROUP/KEY`, or cannot be the name of a file.
     Name,
     /// It is a hidden binary file, such as `.DS_Store`.
@@ -183,16 +183,16 @@ pub enum LeftOutReason {
     /// A SQL dump has it with different content under the empty tenant and under `public`. The latter is imported.
     Superseded,
 }
-display_as_name!(LeftOutReason);
+display_as_name!(SkipReason);
 
 /// A file or a configuration that is not transferred.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct LeftOutFile {
+pub struct SkippedFile {
     /// Usually `GROUP/KEY`.
     pub path: String,
     /// Why.
-    pub reason: LeftOutReason,
+    pub reason: SkipReason,
 }
 
 /// Reads configurations as files. Only operators may, because a file with masked secrets would destroy them in its
@@ -230,7 +230,7 @@ pub struct ExportedConfigs {
     /// The ZIP file, in Base64.
     pub archive: Option<String>,
     /// What it does not have.
-    pub left_out: Vec<LeftOutFile>,
+    pub skipped: Vec<SkippedFile>,
 }
 
 /// Compares the contents of two namespaces.

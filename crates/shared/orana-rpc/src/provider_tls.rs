@@ -17,7 +17,7 @@ use tokio::time::timeout;
 pub const SSL_ENABLED: &str = "ssl-enabled";
 
 /// The end of the error if a provider rejects this consumer.
-const REJECTION_ADVICE: &str = "; it may require a client certificate, or may not trust that of this consumer";
+const REJECTION_HINT: &str = "; it may require a client certificate, or may not trust that of this consumer";
 
 /// How a consumer encrypts its connections.
 #[derive(Clone, Debug)]
@@ -61,19 +61,19 @@ pub(crate) fn check_plain_text(url: &ServiceUrl) -> Result<(), RpcError> {
 /// only then that the server does not accept its certificate.
 pub(crate) fn rejected_after_handshake(reason: impl fmt::Display) -> RpcError {
     network_error(format!(
-        "the provider closed the connection after the TLS handshake ({reason}){REJECTION_ADVICE}"
+        "the provider closed the connection after the TLS handshake ({reason}){REJECTION_HINT}"
     ))
 }
 
 fn handshake_error(error: io::Error) -> RpcError {
-    let advice = match HandshakeFailure::of(&error) {
+    let hint = match HandshakeFailure::of(&error) {
         HandshakeFailure::UnknownCa => "; no CA that this consumer trusts has signed the certificate",
         HandshakeFailure::WrongName => "; set the server name to a name in the certificate of the provider",
-        HandshakeFailure::Rejected => REJECTION_ADVICE,
+        HandshakeFailure::Rejected => REJECTION_HINT,
         HandshakeFailure::NoTls => "; the provider may not use TLS",
         HandshakeFailure::Other => "",
     };
-    network_error(format!("the TLS handshake failed: {error}{advice}")).with_source(error)
+    network_error(format!("the TLS handshake failed: {error}{hint}")).with_source(error)
 }
 
 fn network_error(message: String) -> RpcError {

@@ -6,7 +6,7 @@
 use orana_core::ServiceUrl;
 use orana_core::rule::{ConditionRule, OverrideRule, ProviderSelection, RuleError, RuleLocation, TagRule};
 use orana_wire::rule::{
-    ParsedRule, RuleOutcome, RuleRemark, UrlRule, limits, parse_affinity_rule, parse_condition_rule, parse_mesh_rule,
+    ParsedRule, RuleOutcome, RuleWarning, UrlRule, limits, parse_affinity_rule, parse_condition_rule, parse_mesh_rule,
     parse_migration_rule, parse_override_rule, parse_script_rule, parse_tag_rule, parse_url_rule,
 };
 
@@ -76,15 +76,15 @@ impl Within {
                 return None;
             }
         };
-        assert!(parsed.remarks.len() <= limits::REMARKS);
+        assert!(parsed.warnings.len() <= limits::WARNINGS);
         parsed
-            .remarks
+            .warnings
             .iter()
-            .for_each(|remark: &RuleRemark| self.location(&remark.location));
+            .for_each(|warning: &RuleWarning| self.location(&warning.location));
         match parsed.outcome {
             RuleOutcome::Rule(rule) => Some(rule),
-            RuleOutcome::KeepPrevious(remark) | RuleOutcome::Unsupported(remark) => {
-                self.location(&remark.location);
+            RuleOutcome::KeepPrevious(warning) | RuleOutcome::Unsupported(warning) => {
+                self.location(&warning.location);
                 None
             }
         }

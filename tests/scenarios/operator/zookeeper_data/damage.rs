@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_server::zookeeper_data::{MoveError, MoveWarning, ZooKeeperDirectories, ZooKeeperImport};
+use orana_server::zookeeper_data::{MigrationError, MigrationWarning, ZooKeeperDirectories, ZooKeeperImport};
 use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::data::DataError;
 
@@ -23,9 +23,9 @@ fn end_of_records(log: &[u8]) -> usize {
     log.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
 
-fn damage_of(result: Result<ZooKeeperImport, MoveError>) -> Result<DataError> {
+fn damage_of(result: Result<ZooKeeperImport, MigrationError>) -> Result<DataError> {
     match result {
-        Err(MoveError::Damaged { source, .. }) => Ok(source),
+        Err(MigrationError::Damaged { source, .. }) => Ok(source),
         Err(other) => bail!("the error is: {other}"),
         Ok(import) => bail!("the import succeeds: {:?}", import.report()),
     }
@@ -51,8 +51,8 @@ fn what_a_crash_leaves_behind_is_imported_with_a_warning() {
             let names_both = matches!(
                 warnings,
                 [
-                    MoveWarning::SkippedSnapshot(..),
-                    MoveWarning::IncompleteTransaction(_),
+                    MigrationWarning::SkippedSnapshot(..),
+                    MigrationWarning::IncompleteTransaction(_),
                     ..
                 ]
             );
@@ -118,7 +118,7 @@ fn logs_in_another_directory_must_be_named() {
         }
         let data_dir = scenario.dir().join("snapshots");
         let alone = ZooKeeperImport::read(&ZooKeeperDirectories::new(&data_dir, None));
-        ensure!(matches!(alone, Err(MoveError::NoLog(_))));
+        ensure!(matches!(alone, Err(MigrationError::NoLog(_))));
         let both = ZooKeeperDirectories::new(&data_dir, Some(&scenario.dir().join("logs")));
         ensure!(ZooKeeperImport::read(&both)?.report() == complete.report());
         Ok(())
@@ -131,7 +131,7 @@ fn a_log_that_a_process_has_open_allows_only_a_rehearsal() {
     run_scenario("zookeeper-data-running", 0, |scenario| {
         let golden = GoldenDirectory::copy(scenario, "3.5", "zookeeper")?;
         let _open = File::open(golden.newest("log")?)?;
-        ensure!(matches!(golden.read(), Err(MoveError::StillRunning(_))));
+        ensure!(matches!(golden.read(), Err(MigrationError::StillRunning(_))));
         ZooKeeperImport::rehearse(&ZooKeeperDirectories::new(&golden.files, None))?;
         Ok(())
     });

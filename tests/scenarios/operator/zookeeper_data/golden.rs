@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use orana_server::zookeeper_data::{MoveError, ZooKeeperDirectories, ZooKeeperImport};
+use orana_server::zookeeper_data::{MigrationError, ZooKeeperDirectories, ZooKeeperImport};
 use orana_tests::raw_client::SessionKey;
 use orana_tests::{TestScenario, paths};
 
@@ -66,12 +66,12 @@ impl GoldenDirectory {
         self.list(kind)?.pop().with_context(|| format!("there is no {kind}"))
     }
 
-    pub(super) fn read(&self) -> Result<ZooKeeperImport, MoveError> {
+    pub(super) fn read(&self) -> Result<ZooKeeperImport, MigrationError> {
         read_directory(&self.files)
     }
 }
 
 /// Reads a `dataDir` that needs no other directory.
-pub(super) fn read_directory(directory: &Path) -> Result<ZooKeeperImport, MoveError> {
+pub(super) fn read_directory(directory: &Path) -> Result<ZooKeeperImport, MigrationError> {
     ZooKeeperImport::read(&ZooKeeperDirectories::new(directory, Some(directory)))
 }

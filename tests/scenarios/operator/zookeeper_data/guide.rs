@@ -1,4 +1,4 @@
-//! Follows `docs/guides/move-from-zookeeper.md` with three members of each product, while Curator clients hold and
+//! Follows `docs/guides/migrate-from-zookeeper.md` with three members of each product, while Curator clients hold and
 //! await a lock. The scenario takes the place of systemd, and each host is a directory.
 
 use std::fs;
@@ -37,7 +37,7 @@ struct Machines<'s> {
 #[tier(interop)]
 fn the_guide_moves_an_ensemble_in_and_back_and_no_lock_changes_hands() {
     run_scenario("zookeeper-data-guide", 4, |scenario| {
-        let page = ManualPage::read("docs/guides/move-from-zookeeper.md")?;
+        let page = ManualPage::read("docs/guides/migrate-from-zookeeper.md")?;
         let mut machines = Machines::new(scenario)?;
         machines.start(ServerProduct::Zookeeper)?;
         let addresses = machines.cluster()?.addresses().join(",");

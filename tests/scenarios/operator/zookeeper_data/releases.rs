@@ -17,35 +17,35 @@ const ZOOKEEPER: ServerProduct = ServerProduct::Zookeeper;
 
 #[tier(interop)]
 fn data_move_in_from_zookeeper_3_4_and_back() {
-    move_in_and_back("3.4", "");
+    migrate_and_roll_back("3.4", "");
 }
 
 #[tier(releases)]
 fn data_move_in_from_zookeeper_3_5_and_back() {
-    move_in_and_back("3.5", "");
+    migrate_and_roll_back("3.5", "");
 }
 
 #[tier(releases)]
 fn data_move_in_from_zookeeper_3_6_and_back() {
-    move_in_and_back("3.6", "gz");
+    migrate_and_roll_back("3.6", "gz");
 }
 
 #[tier(releases)]
 fn data_move_in_from_zookeeper_3_7_and_back() {
-    move_in_and_back("3.7", "snappy");
+    migrate_and_roll_back("3.7", "snappy");
 }
 
 #[tier(releases)]
 fn data_move_in_from_zookeeper_3_8_and_back() {
-    move_in_and_back("3.8", "");
+    migrate_and_roll_back("3.8", "");
 }
 
 #[tier(interop)]
 fn data_move_in_from_zookeeper_3_9_and_back() {
-    move_in_and_back("3.9", "");
+    migrate_and_roll_back("3.9", "");
 }
 
-fn move_in_and_back(line: &str, compression: &str) {
+fn migrate_and_roll_back(line: &str, compression: &str) {
     run_scenario(&format!("zookeeper-data-{line}"), 1, |scenario| {
         let has_newer_kinds = line != "3.4";
         let setup = with_long_sessions(zookeeper_release(line)?)

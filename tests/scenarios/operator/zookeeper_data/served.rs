@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_server::zookeeper_data::{ExportedKinds, MoveWarning, ZooKeeperExport};
+use orana_server::zookeeper_data::{ExportedKinds, MigrationWarning, ZooKeeperExport};
 use orana_tests::admin_client::AdminClient;
 use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
 use orana_tests::protocol_cluster::ProtocolCluster;
@@ -171,10 +171,10 @@ fn an_imported_session_expires_and_the_import_names_what_needs_attention() {
         let is_complete = matches!(
             warnings,
             [
-                MoveWarning::Orphans(_),
-                MoveWarning::UnknownScheme(_),
-                MoveWarning::SaslUsers(_),
-                MoveWarning::LongTimeout(90_000),
+                MigrationWarning::Orphans(_),
+                MigrationWarning::UnknownScheme(_),
+                MigrationWarning::SaslUsers(_),
+                MigrationWarning::LongTimeout(90_000),
             ]
         );
         ensure!(is_complete, "{warnings:?}");

@@ -108,7 +108,7 @@ pub(super) const READS: &[(SubjectKind, Route)] = &[
     (App, get("GET /v1/instances/{name}")),
     (App, get("GET /v1/services/{name}/instances")),
     (App, get("GET /v1/services/{name}/instances/{escaped-host}:80")),
-    (App, get("GET /v1/journal?subject={name}")),
+    (App, get("GET /v1/instance-events?subject={name}")),
     (App, Events("service:{name}")),
     (App, get("GET /v1/tree/children?path={directory}")),
     (Provider, ZooKeeper(ZooKeeperCall::GetChildren)),
@@ -120,7 +120,7 @@ pub(super) const READS: &[(SubjectKind, Route)] = &[
     (Provider, get("GET /v1/tree/children?path={directory}")),
     (Provider, get("GET /v1/services/{name}::/instances")),
     (Provider, get("GET /v1/services/{name}::/traffic")),
-    (Provider, get("GET /v1/journal?subject={name}")),
+    (Provider, get("GET /v1/instance-events?subject={name}")),
 ];
 
 const EUREKA_INSTANCE: &str = r#"{"instance": {"app": "{name}", "vipAddress": "{name}", "hostName": "a",

@@ -169,7 +169,7 @@ impl RouteWalk<'_> {
                 "/v1/search?q={host}",
                 "/v1/configs?q={host}",
                 "/v1/audit?q={host}",
-                "/v1/journal?subject={host}",
+                "/v1/instance-events?subject={host}",
             ] {
                 if client
                     .send_http(&subject.fill(&format!("GET {template}")), "")?

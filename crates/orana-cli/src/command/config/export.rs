@@ -13,7 +13,7 @@ use orana_server::read_config_directory;
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use tempfile::NamedTempFile;
 
-use super::transfer::{PolicyArg, SelectionArgs, abort_error, action_of, failure, file_error, print_left_out};
+use super::transfer::{PolicyArg, SelectionArgs, abort_error, action_of, failure, file_error, print_skipped};
 use crate::failure::{CommandError, FailureKind};
 use crate::operator_args::OperatorArgs;
 use crate::table_cell::row;
@@ -106,7 +106,7 @@ impl ExportArgs {
                 dry_run: false,
             })?
         };
-        print_left_out(&exported.left_out);
+        print_skipped(&exported.skipped);
         let bytes = BASE64_STANDARD.decode(exported.archive.take().unwrap_or_default());
         let bytes = bytes.map_err(failure)?;
         let is_zip = target.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip"));
@@ -130,10 +130,10 @@ impl ExportArgs {
                 &format!("wrote {written} of {total} to `{}`", target.display()),
             )?;
         }
-        if exported.left_out.is_empty() {
+        if exported.skipped.is_empty() {
             return Ok(());
         }
-        let message = format!("the export is incomplete (skipped: {})", exported.left_out.len());
+        let message = format!("the export is incomplete (skipped: {})", exported.skipped.len());
         Err(CommandError::new(FailureKind::Partial, message))
     }
 
@@ -143,8 +143,8 @@ impl ExportArgs {
             return;
         }
         let group = self.selection.whole_group();
-        let left_out = answer.left_out.iter().map(|file| &file.path);
-        let existing: HashSet<&String> = answer.configs.iter().chain(left_out).collect();
+        let skipped = answer.skipped.iter().map(|file| &file.path);
+        let existing: HashSet<&String> = answer.configs.iter().chain(skipped).collect();
         for config in present {
             let path = config.path();
             let is_selected = group.as_ref().is_none_or(|group| *group == config.group);

@@ -11,7 +11,7 @@ use super::name::{NameArgs, TextScope};
 use super::read::listener_host;
 use super::write::{ChangeArgs, read_text, type_of_key};
 use crate::command::change::report;
-use crate::confirmation::finding_risks;
+use crate::confirmation::warning_risks;
 use crate::failure::{CommandError, FailureKind};
 use crate::print;
 use crate::table_cell::{TableCell, Time};
@@ -151,7 +151,7 @@ impl StartArgs {
                 dry_run: true,
                 ..request.clone()
             })?;
-            let mut risks: Vec<String> = finding_risks(&plan.findings).collect();
+            let mut risks: Vec<String> = warning_risks(&plan.validation_warnings).collect();
             if plan.receivers.is_empty() {
                 risks.push("this release reaches no listening client".to_owned());
             }
@@ -226,9 +226,13 @@ impl PromoteArgs {
             };
             let mut change = scope.client.send(&request)?.change;
             // The end of the release is the purpose of this command, and no risk.
-            if let Some(at) = change.findings.iter().position(|finding| finding.code == ENDS_RELEASE) {
-                let finding = change.findings.remove(at);
-                change.warnings.retain(|warning| *warning != finding.text);
+            if let Some(at) = change
+                .validation_warnings
+                .iter()
+                .position(|validation_warning| validation_warning.code == ENDS_RELEASE)
+            {
+                let validation_warning = change.validation_warnings.remove(at);
+                change.warnings.retain(|warning| *warning != validation_warning.text);
             }
             Ok(change)
         };

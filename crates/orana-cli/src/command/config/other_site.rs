@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::configs::{ConfigName, ConfigPath, GetConfig};
 use orana_api::transfers::{
-    ComparedConfig, ComparisonState, ExportConfigs, ExportedConfigs, LeftOutFile, LeftOutReason, TransferFile,
+    ComparedConfig, ComparisonState, ExportConfigs, ExportedConfigs, SkipReason, SkippedFile, TransferFile,
 };
 use orana_api::{ContentBytes, MASK, masked_lines};
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Serialize;
 
 use super::name::{NameArgs, TextScope, is_rule_key};
-use super::transfer::{failure, print_left_out};
+use super::transfer::{failure, print_skipped};
 use crate::failure::{CommandError, FailureKind};
 use crate::namespace_args::namespace_id;
 use crate::operator_args::OperatorArgs;
@@ -36,7 +36,7 @@ pub(super) struct OtherSite<'a> {
 #[derive(Serialize)]
 struct SiteComparison {
     configs: Vec<ComparedConfig>,
-    left_out: Vec<LeftOutFile>,
+    skipped: Vec<SkippedFile>,
 }
 
 fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
@@ -105,8 +105,8 @@ pub(super) fn in_group(files: Vec<TransferFile>, group: &str) -> Result<Vec<Tran
 }
 
 /// Fails if an operator has to look at some configurations by hand.
-pub(super) fn check_complete(left_out: &[LeftOutFile]) -> Result<(), CommandError> {
-    let lacking = left_out.iter().filter(|file| file.reason != LeftOutReason::Generated);
+pub(super) fn check_complete(skipped: &[SkippedFile]) -> Result<(), CommandError> {
+    let lacking = skipped.iter().filter(|file| file.reason != SkipReason::Generated);
     match lacking.count() {
         0 => Ok(()),
         count => Err(CommandError::new(
@@ -152,15 +152,15 @@ impl OtherSite<'_> {
             let message = format!("`{}` exists neither here nor in `{}`", name.key(), self.context);
             return Err(CommandError::new(FailureKind::NotFound, message));
         }
-        let left_out = Vec::new();
-        self.print(scope.client, &SiteComparison { configs, left_out })
+        let skipped = Vec::new();
+        self.print(scope.client, &SiteComparison { configs, skipped })
     }
 
     /// Compares a namespace or a group. It reads them as an export does, which needs operators.
     pub(super) fn compare_all(&self, scope: &TextScope<'_>, group: Option<&str>) -> Result<(), CommandError> {
         let namespace = &scope.namespace_or_default()?;
         let (other, other_namespace) = self.connect(scope.client, namespace)?;
-        let mut left_out = Vec::new();
+        let mut skipped = Vec::new();
         let mut read = |client: &OperatorArgs, namespace: &str| -> Result<Texts, CommandError> {
             let request = ExportConfigs {
                 namespace: namespace.to_owned(),
@@ -168,22 +168,22 @@ impl OtherSite<'_> {
                 ..ExportConfigs::default()
             };
             let exported: ExportedConfigs = unless_missing(client.send(&request))?.unwrap_or_default();
-            left_out.extend(exported.left_out);
+            skipped.extend(exported.skipped);
             let configs = to_configs(exported.files)?.into_iter();
             Ok(configs.map(|one| ((one.group, one.key), one.text.into())).collect())
         };
         let mut configs = compare(&read(scope.client, namespace)?, &read(&other, &other_namespace)?);
         if scope.is_rule {
             configs.retain(|config| is_rule_key(&config.key));
-            left_out.retain(|file| is_rule_key(&file.path));
+            skipped.retain(|file| is_rule_key(&file.path));
         }
         // One that a server has left out would seem to exist only at the other.
-        let unread: BTreeSet<&str> = left_out.iter().map(|file| file.path.as_str()).collect();
+        let unread: BTreeSet<&str> = skipped.iter().map(|file| file.path.as_str()).collect();
         configs.retain(|config| !unread.contains(&*format!("{}/{}", config.group, config.key)));
-        let comparison = SiteComparison { configs, left_out };
+        let comparison = SiteComparison { configs, skipped };
         self.print(scope.client, &comparison)?;
-        print_left_out(&comparison.left_out);
-        check_complete(&comparison.left_out)
+        print_skipped(&comparison.skipped);
+        check_complete(&comparison.skipped)
     }
 
     fn print(&self, client: &OperatorArgs, comparison: &SiteComparison) -> Result<(), CommandError> {

@@ -8,8 +8,8 @@ use base64::prelude::BASE64_STANDARD;
 use clap::{Args, ValueEnum};
 use orana_api::Endpoint;
 use orana_api::transfers::{
-    CloneConfigs, ConflictPolicy, ExportConfigs, ImportConfigs, LeftOutFile, LeftOutReason, PlannedConfig,
-    TransferPlan, TransferStatus,
+    CloneConfigs, ConflictPolicy, ExportConfigs, ImportConfigs, PlannedConfig, SkipReason, SkippedFile, TransferPlan,
+    TransferStatus,
 };
 use orana_server::{read_config_directory, read_flat_directory, read_import_file};
 use orana_wire::nacos::archive;
@@ -176,7 +176,7 @@ impl ImportArgs {
         self,
         client: &OperatorArgs,
         namespace: Option<String>,
-    ) -> Result<Vec<LeftOutFile>, CommandError> {
+    ) -> Result<Vec<SkippedFile>, CommandError> {
         let bytes = self.read_source()?;
         let import = ImportConfigs {
             all_namespaces: namespace.is_none(),
@@ -236,9 +236,9 @@ impl CloneArgs {
             configs: self.selection.names(),
             ..ExportConfigs::default()
         })?;
-        print_left_out(&exported.left_out);
+        print_skipped(&exported.skipped);
         if exported.configs.is_empty() {
-            return check_complete(&exported.left_out);
+            return check_complete(&exported.skipped);
         }
         let import = ImportConfigs {
             namespace: to,
@@ -255,8 +255,8 @@ impl CloneArgs {
             dry_run: planned_at.is_none(),
             ..import.clone()
         };
-        exported.left_out.extend(self.plan.carry_out(target, request)?);
-        check_complete(&exported.left_out)
+        exported.skipped.extend(self.plan.carry_out(target, request)?);
+        check_complete(&exported.skipped)
     }
 }
 
@@ -267,7 +267,7 @@ impl PlanArgs {
         &self,
         client: &OperatorArgs,
         request: impl Fn(Option<i64>) -> E,
-    ) -> Result<Vec<LeftOutFile>, CommandError> {
+    ) -> Result<Vec<SkippedFile>, CommandError> {
         let plan = {
             let _planning = progress::count("planning", None);
             client.send(&request(None))?
@@ -282,7 +282,7 @@ impl PlanArgs {
         }
         if self.dry_run || (count == 0 && plan.new_namespaces.is_empty()) {
             client.report(&plan, "nothing was written")?;
-            return Ok(plan.left_out);
+            return Ok(plan.skipped);
         }
         self.confirmation.ask_if_risky(|| Ok(plan.change.clone()))?;
         // A script has chosen its policy; a person has only now seen the plan.
@@ -310,7 +310,7 @@ impl PlanArgs {
             }
             None => client.report(&done, "nothing was written")?,
         }
-        Ok(done.left_out)
+        Ok(done.skipped)
     }
 
     fn print_plan(&self, plan: &TransferPlan) -> Result<(), CommandError> {
@@ -340,10 +340,15 @@ impl PlanArgs {
                 ))?;
             }
         }
-        for finding in plan.change.findings.iter().filter(|finding| finding.code == "not-utf8") {
-            print::note(format_args!("warning: {finding}"));
+        for warning in plan
+            .change
+            .validation_warnings
+            .iter()
+            .filter(|warning| warning.code == "not-utf8")
+        {
+            print::note(format_args!("warning: {warning}"));
         }
-        print_left_out(&plan.left_out);
+        print_skipped(&plan.skipped);
         if !plan.new_namespaces.is_empty() {
             print::text(&format!("new namespaces: {}", plan.new_namespaces.join(", ")))?;
         }
@@ -385,17 +390,17 @@ fn print_warnings(config: &PlannedConfig) {
     }
 }
 
-pub(super) fn print_left_out(files: &[LeftOutFile]) {
-    for LeftOutFile { path, reason } in files {
+pub(super) fn print_skipped(files: &[SkippedFile]) {
+    for SkippedFile { path, reason } in files {
         let reason = match reason {
-            LeftOutReason::Name => "it is not named GROUP/KEY",
-            LeftOutReason::Binary => "it is a hidden binary file",
-            LeftOutReason::Empty => "it is empty",
-            LeftOutReason::Missing => "it is listed in the metadata, but the file is missing",
-            LeftOutReason::Encrypted => "it is encrypted, and its key cannot be stored in a file",
-            LeftOutReason::Protected => "a ZooKeeper ACL protects it",
-            LeftOutReason::Generated => "Dubbo applications write it automatically",
-            LeftOutReason::Superseded => "its row with an empty tenant differs from its row in `public`, which is used",
+            SkipReason::Name => "it is not named GROUP/KEY",
+            SkipReason::Binary => "it is a hidden binary file",
+            SkipReason::Empty => "it is empty",
+            SkipReason::Missing => "it is listed in the metadata, but the file is missing",
+            SkipReason::Encrypted => "it is encrypted, and its key cannot be stored in a file",
+            SkipReason::Protected => "a ZooKeeper ACL protects it",
+            SkipReason::Generated => "Dubbo applications write it automatically",
+            SkipReason::Superseded => "its row with an empty tenant differs from its row in `public`, which is used",
         };
         print::note(format_args!("warning: `{path}` is skipped: {reason}"));
     }

@@ -19,7 +19,7 @@ pub(super) fn describe(status: &DrainStatus) -> String {
     let consumers = &status.consumers;
     let mut parts = vec![format!(
         "{} of {} consumers have the new list",
-        consumers.told, consumers.total
+        consumers.notified, consumers.total
     )];
     parts.extend(status.followers.iter().map(describe_follower));
     if !status.taken_over_by.is_empty() {
@@ -34,7 +34,7 @@ pub(super) fn describe(status: &DrainStatus) -> String {
     }
     let silent = status.unresponsive_members.iter();
     parts.extend(silent.map(|member| format!("member {member} is not responding")));
-    parts.push(verdict(status));
+    parts.push(headline(status));
     let namespaces = describe_namespaces(&status.drain.namespace);
     format!(
         "{} is drained in {namespaces}: {}",
@@ -46,8 +46,8 @@ pub(super) fn describe(status: &DrainStatus) -> String {
 fn describe_follower(follower: &FollowerDrain) -> String {
     let FollowerDrain { site, consumers, .. } = follower;
     match follower.state {
-        FollowerDrainState::Telling | FollowerDrainState::Told => {
-            format!("{} of {} in site {site}", consumers.told, consumers.total)
+        FollowerDrainState::Notifying | FollowerDrainState::Notified => {
+            format!("{} of {} in site {site}", consumers.notified, consumers.total)
         }
         FollowerDrainState::NoAnswer => format!(
             "site {site} is not responding, and may keep its copy until {} (if that site is gone: `orana site forget \
@@ -58,19 +58,19 @@ fn describe_follower(follower: &FollowerDrain) -> String {
     }
 }
 
-fn verdict(status: &DrainStatus) -> String {
+fn headline(status: &DrainStatus) -> String {
     match (status.state, &status.drain.remote_site) {
         (DrainState::Safe, None) => "safe to stop".to_owned(),
         (DrainState::Safe, Some(site)) => {
             format!("no calls from this site; drain it in site {site} before you stop it")
         }
         (DrainState::Applying, _) => "consumers are still applying the list".to_owned(),
-        (DrainState::Telling, _) => {
+        (DrainState::Notifying, _) => {
             let mut names: Vec<_> = status.consumers.missing.iter().map(consumer_name).collect();
             for follower in &status.followers {
                 let is_open = matches!(
                     follower.state,
-                    FollowerDrainState::Telling | FollowerDrainState::NoAnswer
+                    FollowerDrainState::Notifying | FollowerDrainState::NoAnswer
                 );
                 if is_open && follower.consumers.missing.is_empty() {
                     names.push(format!("site {}", follower.site));

@@ -106,7 +106,7 @@ impl NacosExportArgs {
         let nacos = block_on(NacosApi::connect(url))?;
         let survey = server.wait(ExportSurvey::read(server, &nacos, &namespaces))?;
         let lacking = print_warnings(&survey, &drained);
-        let plan = ExportPlan::new(survey.own, survey.nacos, &survey.left_out);
+        let plan = ExportPlan::new(survey.own, survey.nacos, &survey.skipped);
         self.print_plan(&plan)?;
 
         if is_dry_run {
@@ -249,7 +249,7 @@ fn drained_addresses(server: &ServerArgs, namespaces: &[Namespace]) -> Result<Ve
 
 /// Says what Nacos will lack. Returns the number of configurations and drains among that.
 fn print_warnings(survey: &ExportSurvey, drained: &[String]) -> usize {
-    for id in &survey.left_out {
+    for id in &survey.skipped {
         print::note(format_args!(
             "warning: `{}` is skipped: Nacos does not allow its name, an ACL protects it, or its content is \
              blank, binary or only in a canary release",
@@ -273,5 +273,5 @@ fn print_warnings(survey: &ExportSurvey, drained: &[String]) -> usize {
              its applications get calls again when they register there; end the drain first"
         ));
     }
-    survey.left_out.len() + survey.gray.len() + drained.len()
+    survey.skipped.len() + survey.gray.len() + drained.len()
 }

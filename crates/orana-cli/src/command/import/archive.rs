@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use orana_api::transfers::LeftOutReason;
+use orana_api::transfers::SkipReason;
 
 use super::ImportCommand;
 use crate::command::config::{ImportArgs, PolicyArg};
@@ -66,12 +66,12 @@ pub(super) fn run(import: ImportCommand) -> Result<(), CommandError> {
         import.dry_run,
         arguments.confirmation,
     );
-    let mut left_out = transfer.run(&client, Some(namespace))?;
+    let mut skipped = transfer.run(&client, Some(namespace))?;
     // Dubbo applications write those again when they start.
-    left_out.retain(|file| file.reason != LeftOutReason::Generated);
-    if left_out.is_empty() {
+    skipped.retain(|file| file.reason != SkipReason::Generated);
+    if skipped.is_empty() {
         return Ok(());
     }
-    let message = format!("{} entries of the file are skipped", left_out.len());
+    let message = format!("{} entries of the file are skipped", skipped.len());
     Err(CommandError::new(FailureKind::Partial, message))
 }

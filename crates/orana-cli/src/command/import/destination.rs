@@ -4,7 +4,7 @@ use orana_wire::zookeeper::request::{CreateRequest, PathAndVersion, PathAndWatch
 use orana_wire::zookeeper::{ClientRequest, MultiOp, MultiResult, ServerReply, Stat};
 use orana_zookeeper::{RawReply, ReplyError};
 
-use super::journal::ImportJournal;
+use super::checkpoint::ImportCheckpoint;
 use super::report::{ImportAction, ImportReport};
 use super::zookeeper_session::{ImportSession, describe};
 use crate::failure::CommandError;
@@ -18,7 +18,7 @@ pub(super) const SERVER_NODES: &str = "/zookeeper";
 
 pub(super) struct DestinationTree {
     pub(super) session: ImportSession,
-    pub(super) journal: ImportJournal,
+    pub(super) checkpoint: ImportCheckpoint,
     pub(super) is_dry_run: bool,
 }
 
@@ -75,7 +75,7 @@ impl DestinationTree {
         });
         let created: Vec<i64> = created.collect();
         if created.len() == count {
-            created.iter().for_each(|zxid| self.journal.insert(*zxid));
+            created.iter().for_each(|zxid| self.checkpoint.insert(*zxid));
         }
         created.len() == count
     }
@@ -91,7 +91,7 @@ impl DestinationTree {
         let replies = self.session.exchange(&requests.collect::<Vec<_>>()).await?;
         let outcomes = replies.iter().map(|reply| match reply.result() {
             Ok(ServerReply::PathStat(_, stat)) => {
-                self.journal.insert(stat.czxid);
+                self.checkpoint.insert(stat.czxid);
                 None
             }
             Ok(_) => None,
@@ -110,7 +110,7 @@ impl DestinationTree {
         let outcomes = writes.iter().zip(&replies).map(|(write, reply)| match reply.result() {
             Ok(ServerReply::Stat(stat)) => {
                 if matches!(write, ClientRequest::SetData(_)) {
-                    self.journal.insert(stat.mzxid);
+                    self.checkpoint.insert(stat.mzxid);
                 }
                 None
             }
@@ -146,7 +146,7 @@ impl DestinationTree {
                 };
                 let children = names.iter().map(|name| child_path(path, name));
                 pending.extend(children.filter(|child| child != SERVER_NODES));
-                if self.journal.is_imported(&stat) {
+                if self.checkpoint.is_imported(&stat) {
                     imported.push((path.clone(), stat.version));
                 }
             }

@@ -223,7 +223,11 @@ async fn read_instances(
 impl PolledImport<'_> {
     /// The documents in the journal that `--only` includes. Namespaces come last, so that they can be removed.
     fn imported_documents(&self) -> Vec<DocumentId> {
-        let imported = self.journal.documents.keys().filter_map(|name| DocumentId::parse(name));
+        let imported = self
+            .checkpoint
+            .documents
+            .keys()
+            .filter_map(|name| DocumentId::parse(name));
         let mut imported: Vec<DocumentId> = imported.filter(|id| self.includes(&id.path())).collect();
         imported.sort_unstable_by(|one, other| other.cmp(one));
         imported
@@ -235,7 +239,7 @@ impl PolledImport<'_> {
         document: &NacosDocument,
         destination: &NacosApi,
     ) -> Result<DocumentChange, CommandError> {
-        let imported = self.journal.documents.get(&document.id.to_string()).copied();
+        let imported = self.checkpoint.documents.get(&document.id.to_string()).copied();
         let action = match document.id.read(destination).await? {
             None => ImportAction::Create,
             Some(existing) if existing == document.content => return Ok(DocumentChange::Unchanged),
@@ -266,13 +270,14 @@ impl PolledImport<'_> {
                     DocumentChange::Refused(reason) => self.report.fail(&path, reason),
                     DocumentChange::Written(action) => {
                         self.report.count(*action, &path)?;
-                        self.journal.insert_document(document.id.to_string(), document.content);
+                        self.checkpoint
+                            .insert_document(document.id.to_string(), document.content);
                     }
                 }
                 changes.push(change);
             }
             if !self.is_dry_run {
-                self.journal.save_if_due(self.server).await?;
+                self.checkpoint.save_if_due(self.server).await?;
             }
             self.report.print_progress();
         }
@@ -308,7 +313,7 @@ impl PolledImport<'_> {
         let mut kept = 0;
         for id in documents {
             let name = id.to_string();
-            let imported = self.journal.documents.get(&name).copied();
+            let imported = self.checkpoint.documents.get(&name).copied();
             match id.read(&destination).await? {
                 None => {}
                 Some(content) if Some(content) != imported => kept += 1,
@@ -320,7 +325,7 @@ impl PolledImport<'_> {
                 }
             }
             if !self.is_dry_run {
-                self.journal.remove_document(&name);
+                self.checkpoint.remove_document(&name);
             }
         }
         Ok(kept)

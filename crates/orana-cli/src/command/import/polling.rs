@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use orana_api::imports::RegistrationCopy;
 
-use super::journal::ImportJournal;
+use super::checkpoint::ImportCheckpoint;
 use super::live_copies::{COPY_TTL, LiveCopies};
 use super::old_clients::OldClients;
 use super::report::{ImportAction, ImportReport};
@@ -45,7 +45,7 @@ pub(super) struct LiveInstance {
 /// The destination of a polled registry.
 pub(super) struct PolledImport<'a> {
     pub(super) server: &'a ServerArgs,
-    pub(super) journal: ImportJournal,
+    pub(super) checkpoint: ImportCheckpoint,
     pub(super) report: ImportReport,
     pub(super) is_dry_run: bool,
     only: &'a [String],
@@ -60,7 +60,7 @@ impl ImportCommand {
     pub(super) async fn run_polled(&self, mut registry: impl PolledRegistry) -> Result<(), CommandError> {
         let mut import = PolledImport {
             server: &self.server,
-            journal: ImportJournal::load(&self.server, registry.name()).await?,
+            checkpoint: ImportCheckpoint::load(&self.server, registry.name()).await?,
             report: ImportReport::new(self.dry_run),
             is_dry_run: self.dry_run,
             only: &self.only,
@@ -82,8 +82,8 @@ impl ImportCommand {
             import.copy(&mut registry).await
         };
         if !self.dry_run {
-            import.journal.set_lease(import.live.lease());
-            let saved = import.journal.save(import.server).await;
+            import.checkpoint.set_lease(import.live.lease());
+            let saved = import.checkpoint.save(import.server).await;
             copied?;
             saved?;
             import.live.finish(import.server).await?;
@@ -161,8 +161,8 @@ impl PolledImport<'_> {
                         print::text(&line)?;
                     }
                     self.live.renew_if_due(self.server).await?;
-                    self.journal.set_lease(self.live.lease());
-                    self.journal.save_if_due(self.server).await?;
+                    self.checkpoint.set_lease(self.live.lease());
+                    self.checkpoint.save_if_due(self.server).await?;
                 }
                 Err(CommandError::Message(FailureKind::Unreachable, reason)) => match lost {
                     None => {
@@ -184,11 +184,11 @@ impl PolledImport<'_> {
     }
 
     async fn undo(mut self, registry: &mut impl PolledRegistry) -> Result<(), CommandError> {
-        if self.journal.is_empty() && self.journal.lease.is_none() {
+        if self.checkpoint.is_empty() && self.checkpoint.lease.is_none() {
             let message = format!("nothing was imported from `{}`", registry.name());
             return Err(CommandError::new(FailureKind::NotFound, message));
         }
-        if let Some(lease) = self.journal.lease.take()
+        if let Some(lease) = self.checkpoint.lease.take()
             && !self.is_dry_run
         {
             LiveCopies::end(self.server, &lease).await?;
@@ -196,9 +196,9 @@ impl PolledImport<'_> {
         let kept = registry.undo(&mut self).await?;
         if !self.is_dry_run {
             if self.only.is_empty() && !self.report.has_failures() {
-                self.journal.clear();
+                self.checkpoint.clear();
             }
-            self.journal.save(self.server).await?;
+            self.checkpoint.save(self.server).await?;
         }
         self.report.finish_undo(kept)
     }

@@ -165,7 +165,7 @@ impl StatCopier {
                 }
                 let answer = send_stats(server, &self.request(part)).await?;
                 if let Some(zxid) = answer.zxid {
-                    destination.journal.insert(zxid);
+                    destination.checkpoint.insert(zxid);
                 }
                 for refused in answer.refused {
                     report.fail(&refused.name, &format!("versions and times: {}", refused.reason));
@@ -190,7 +190,7 @@ async fn compare(
     for (node, reply) in nodes.iter().zip(&replies) {
         match reply.result() {
             Ok(ServerReply::Stat(copy)) => {
-                let is_imported = destination.journal.is_imported(&copy);
+                let is_imported = destination.checkpoint.is_imported(&copy);
                 if node.content == CopiedContent::Written && !is_imported {
                     report.fail(&node.path, "a client has written it here during the import");
                 }

@@ -211,7 +211,7 @@ impl TreeCopier<'_> {
                 .await?;
             if !self.destination.is_dry_run {
                 self.live.renew_if_due(self.server).await?;
-                self.destination.journal.save_if_due(self.server).await?;
+                self.destination.checkpoint.save_if_due(self.server).await?;
             }
             self.report.print_progress();
         }
@@ -295,7 +295,7 @@ impl TreeCopier<'_> {
                 nodes.push(path)
             }
         }
-        if nodes.is_empty() || self.destination.journal.is_empty() {
+        if nodes.is_empty() || self.destination.checkpoint.is_empty() {
             Ok(())
         } else {
             self.destination
@@ -462,7 +462,7 @@ impl TreeCopier<'_> {
         };
         let is_imported = existing
             .as_ref()
-            .is_some_and(|existing| self.destination.journal.is_imported(&existing.stat));
+            .is_some_and(|existing| self.destination.checkpoint.is_imported(&existing.stat));
         let change = compare(data.unwrap_or_default(), &acl, existing.as_ref(), is_imported);
         let path = || Some(path.into());
         match (change, existing) {

@@ -9,8 +9,8 @@ use orana_core::ServiceUrl;
 use orana_wire::zookeeper::{ClientRequest, ServerReply};
 use orana_zookeeper::{RawReply, ReplyError};
 
+use super::checkpoint::ImportCheckpoint;
 use super::destination::{DestinationTree, read};
-use super::journal::ImportJournal;
 use super::live_copies::{COPY_TTL, LiveCopies};
 use super::old_clients::OldClients;
 use super::report::ImportReport;
@@ -86,7 +86,7 @@ impl ZooKeeperImport<'_> {
         }
         Ok(DestinationTree {
             session,
-            journal: ImportJournal::load(&self.command.server, &self.name).await?,
+            checkpoint: ImportCheckpoint::load(&self.command.server, &self.name).await?,
             is_dry_run: self.command.dry_run,
         })
     }
@@ -95,12 +95,12 @@ impl ZooKeeperImport<'_> {
     pub(super) async fn undo(&self) -> Result<(), CommandError> {
         let server = &self.command.server;
         let mut destination = self.open_destination().await?;
-        if destination.journal.is_empty() && destination.journal.lease.is_none() {
+        if destination.checkpoint.is_empty() && destination.checkpoint.lease.is_none() {
             let message = format!("nothing was imported from `{}`", self.name);
             return Err(CommandError::new(FailureKind::NotFound, message));
         }
         let mut report = ImportReport::new(self.command.dry_run);
-        if let Some(lease) = destination.journal.lease.take()
+        if let Some(lease) = destination.checkpoint.lease.take()
             && !self.command.dry_run
         {
             LiveCopies::end(server, &lease).await?;
@@ -108,9 +108,9 @@ impl ZooKeeperImport<'_> {
         let kept = destination.remove_imported(self.paths.clone(), &mut report).await?;
         if !self.command.dry_run {
             if self.command.only.is_empty() && !report.has_failures() {
-                destination.journal.clear();
+                destination.checkpoint.clear();
             }
-            destination.journal.save(server).await?;
+            destination.checkpoint.save(server).await?;
         }
         report.finish_undo(kept)
     }
@@ -152,9 +152,9 @@ impl ZooKeeperImport<'_> {
         };
         if !self.command.dry_run {
             let server = &self.command.server;
-            copier.destination.journal.set_lease(copier.live.lease());
+            copier.destination.checkpoint.set_lease(copier.live.lease());
             // The nodes that were written are known, even if the import has failed.
-            let saved = copier.destination.journal.save(server).await;
+            let saved = copier.destination.checkpoint.save(server).await;
             copied?;
             saved?;
             copier.live.finish(server).await?;
@@ -175,7 +175,7 @@ impl ZooKeeperImport<'_> {
     async fn copy_all(&self, copier: &mut TreeCopier<'_>) -> Result<(), CommandError> {
         copier.copy(PendingNode::roots(&self.paths)).await?;
         if self.command.only.is_empty() && !copier.report.has_failures() {
-            copier.destination.journal.forget_unused();
+            copier.destination.checkpoint.forget_unused();
         }
         Ok(())
     }
@@ -204,7 +204,7 @@ impl ZooKeeperImport<'_> {
             copier.watched.clear();
             copier.clients.clear();
             self.copy_all(copier).await?;
-            copier.destination.journal.set_lease(copier.live.lease());
+            copier.destination.checkpoint.set_lease(copier.live.lease());
             // Failures are printed, and the next full copy tries again.
             let _ = copier.report.finish();
             let copied = Instant::now();
@@ -218,7 +218,7 @@ impl ZooKeeperImport<'_> {
                 copier.source.ping().await?;
                 copier.destination.session.ping().await?;
                 copier.live.renew_if_due(server).await?;
-                copier.destination.journal.save_if_due(server).await?;
+                copier.destination.checkpoint.save_if_due(server).await?;
             }
         }
     }

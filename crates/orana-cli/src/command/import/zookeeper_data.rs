@@ -8,7 +8,7 @@ use orana_server::zookeeper_data::{ZooKeeperDirectories, ZooKeeperImport};
 
 use super::ImportCommand;
 use crate::failure::CommandError;
-use crate::zookeeper_move::{describe, failure, usage_error};
+use crate::zookeeper_migration::{describe, failure, usage_error};
 use crate::{command, print};
 
 const HEADING: &str = "For zookeeper-data:DIR";

@@ -67,7 +67,7 @@ impl MemoryContent for MemoryServices {
         sender.is_closed()
     }
 
-    fn sessions_ended(state: &mut MemoryState<MemoryServices>) {
+    fn sessions_closed(state: &mut MemoryState<MemoryServices>) {
         let mut services = std::mem::take(&mut state.content);
         let changed = services.remove_entries(|entry| entry.owner.is_some_and(|owner| !state.has_session(owner)));
         state.content = services;

@@ -35,7 +35,7 @@ mod table;
 ))]
 pub(crate) mod tls;
 #[cfg(any(feature = "eureka", feature = "nacos", feature = "redis", feature = "zookeeper"))]
-mod tls_advice;
+mod tls_hint;
 #[cfg(any(feature = "nacos", feature = "orana", feature = "redis", feature = "zookeeper"))]
 mod watch_list;
 #[cfg(feature = "zookeeper")]

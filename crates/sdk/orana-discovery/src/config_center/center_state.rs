@@ -62,7 +62,7 @@ impl ProductPolicy for ConfigPolicy {
         while let Some(update) = receiver.recv().await {
             apply_update(&shared, &item, step, update);
         }
-        TaskOutput::stream_ended(start)
+        TaskOutput::stream_closed(start)
     }
 
     fn watch_name(watch: &WatchItem<ConfigPolicy>) -> &dyn Display {

@@ -105,7 +105,7 @@ impl ApplicationState {
     }
 
     /// The session has ended. The instances stay in use, but their list is no longer current.
-    pub(super) fn session_ended(&mut self) {
+    pub(super) fn session_closed(&mut self) {
         self.list = None;
     }
 

@@ -120,7 +120,7 @@ impl DiscoveryLoop {
 
     /// Ends all subscriptions and watches every source again in the next session.
     fn restart_session(&mut self) {
-        self.index.session_ended();
+        self.index.session_closed();
         self.watchers.drain().for_each(|(_, watcher)| watcher.abort());
         self.updates = SelectAll::new();
         let sources: Vec<_> = self.index.sources().cloned().collect();

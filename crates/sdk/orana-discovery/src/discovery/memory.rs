@@ -72,7 +72,7 @@ impl MemoryContent for DiscoveryRecords {
         }
     }
 
-    fn sessions_ended(state: &mut MemoryState<DiscoveryRecords>) {
+    fn sessions_closed(state: &mut MemoryState<DiscoveryRecords>) {
         let mut instances = std::mem::take(&mut state.content.instances);
         for of_application in instances.values_mut() {
             of_application.retain(|_, (_, owner)| state.has_session(*owner));

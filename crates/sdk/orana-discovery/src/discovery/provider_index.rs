@@ -147,11 +147,13 @@ impl ProviderIndex {
 
     /// The session has ended, and with it all subscriptions. Instances and documents stay known. So do
     /// mappings, which only grow: the next lists must not wait for a metadata report that is down.
-    pub(super) fn session_ended(&mut self) {
+    pub(super) fn session_closed(&mut self) {
         self.subscribers.clear();
         self.names
             .retain(|source, _| matches!(source, DiscoverySource::Mapping(_)));
-        self.applications.values_mut().for_each(ApplicationState::session_ended);
+        self.applications
+            .values_mut()
+            .for_each(ApplicationState::session_closed);
     }
 
     /// Decides which sources to watch. Call it after every change.

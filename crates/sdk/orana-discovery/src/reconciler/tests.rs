@@ -26,7 +26,7 @@ fn publish(reconciler: &mut Reconciler, kind: ItemKind, now: Instant) -> (ItemId
     let step = take(reconciler, ReconcileAction::Register, now);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::Settled
+        StepDecision::Settled
     );
     (key, step)
 }
@@ -67,7 +67,8 @@ fn a_failure_is_retried_after_the_period_with_jitter() {
         let due = reconciler.next_wakeup().unwrap();
         let step = take(&mut reconciler, ReconcileAction::Register, due);
         let at = due + Duration::from_secs(wait);
-        let StepVerdict::RetryAt { at: told } = reconciler.step_finished(step, StepOutcome::Failed, due, chance) else {
+        let StepDecision::RetryAt { at: told } = reconciler.step_finished(step, StepOutcome::Failed, due, chance)
+        else {
             panic!("no retry");
         };
         assert!(told.duration_since(at).max(at.duration_since(told)) < Duration::from_millis(1));
@@ -86,13 +87,13 @@ fn a_limited_number_of_retries_ends_until_the_next_session() {
     };
     reconciler.add(DYNAMIC, retry, now);
     let step = take(&mut reconciler, ReconcileAction::Register, now);
-    let StepVerdict::RetryAt { at } = reconciler.step_finished(step, StepOutcome::Failed, now, 0.0) else {
+    let StepDecision::RetryAt { at } = reconciler.step_finished(step, StepOutcome::Failed, now, 0.0) else {
         panic!("no retry");
     };
     let step = take(&mut reconciler, ReconcileAction::Register, at);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Failed, at, 0.0),
-        StepVerdict::GivenUp
+        StepDecision::GivenUp
     );
     reconciler.connection_changed(None, at);
     reconciler.connection_changed(Some(1), at);
@@ -110,7 +111,7 @@ fn an_impossible_step_is_not_retried() {
     let step = take(&mut reconciler, ReconcileAction::Register, now);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Impossible, now, 0.0),
-        StepVerdict::GivenUp
+        StepDecision::GivenUp
     );
     assert_eq!(reconciler.next_wakeup(), None);
 }
@@ -140,18 +141,18 @@ fn one_step_per_item_runs_at_a_time_and_the_last_request_wins() {
     assert_eq!(reconciler.next_step(now), None);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::RetryAt { at: now }
+        StepDecision::RetryAt { at: now }
     );
     let step = take(&mut reconciler, ReconcileAction::Unregister, now);
     reconciler.restore(key, now);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::RetryAt { at: now }
+        StepDecision::RetryAt { at: now }
     );
     let step = take(&mut reconciler, ReconcileAction::Register, now);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::Settled
+        StepDecision::Settled
     );
 }
 
@@ -166,7 +167,7 @@ fn a_url_that_may_be_registered_is_unregistered() {
     let step = take(&mut reconciler, ReconcileAction::Unregister, now);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::Removed
+        StepDecision::Removed
     );
     assert!(reconciler.items.is_empty() && reconciler.due.is_empty());
 }
@@ -178,7 +179,7 @@ fn a_failed_unregistration_is_retried() {
     let (key, _) = publish(&mut reconciler, DYNAMIC, now);
     reconciler.release(key, now);
     let step = take(&mut reconciler, ReconcileAction::Unregister, now);
-    let StepVerdict::RetryAt { at } = reconciler.step_finished(step, StepOutcome::Failed, now, 0.5) else {
+    let StepDecision::RetryAt { at } = reconciler.step_finished(step, StepOutcome::Failed, now, 0.5) else {
         panic!("no retry");
     };
     assert_eq!(reconciler.next_step(now), None);
@@ -211,7 +212,7 @@ fn a_url_registered_by_a_step_of_the_old_session_is_registered_again_in_the_new_
     assert_eq!(reconciler.next_step(now), None);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::RetryAt { at: now }
+        StepDecision::RetryAt { at: now }
     );
     assert_eq!(take(&mut reconciler, ReconcileAction::Register, now).epoch, 2);
 }
@@ -226,11 +227,11 @@ fn a_watch_of_the_old_session_is_not_waited_for() {
     let new = take(&mut reconciler, ReconcileAction::Watch, now);
     assert_eq!(
         reconciler.step_finished(old, StepOutcome::Failed, now, 0.5),
-        StepVerdict::Stale
+        StepDecision::Stale
     );
     assert_eq!(
         reconciler.step_finished(new, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::Settled
+        StepDecision::Settled
     );
     assert!(reconciler.is_settled());
     assert!(reconciler.release(key, now));
@@ -245,13 +246,13 @@ fn an_ended_watch_is_restarted_and_a_short_one_only_after_a_delay() {
     let step = take(&mut reconciler, ReconcileAction::Watch, now);
     reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5);
     assert_eq!(
-        reconciler.stream_ended(step, true, now, 0.5),
-        StepVerdict::RetryAt { at: now }
+        reconciler.stream_closed(step, true, now, 0.5),
+        StepDecision::RetryAt { at: now }
     );
-    assert_eq!(reconciler.stream_ended(step, true, now, 0.5), StepVerdict::Stale);
+    assert_eq!(reconciler.stream_closed(step, true, now, 0.5), StepDecision::Stale);
     let step = take(&mut reconciler, ReconcileAction::Watch, now);
     reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5);
-    reconciler.stream_ended(step, false, now, 0.5);
+    reconciler.stream_closed(step, false, now, 0.5);
     assert_eq!(reconciler.next_step(now + Duration::from_secs(4)), None);
     take(&mut reconciler, ReconcileAction::Watch, now + Duration::from_secs(6));
 }
@@ -272,7 +273,7 @@ fn a_watch_that_ended_with_its_session_is_restarted_immediately() {
     // At most one watch can start at a time, so the stream of the other one ends while it is due.
     let first = take(&mut reconciler, ReconcileAction::Watch, now);
     for stream in streams {
-        reconciler.stream_ended(stream, false, now, 0.5);
+        reconciler.stream_closed(stream, false, now, 0.5);
     }
     reconciler.step_finished(first, StepOutcome::Succeeded, now, 0.5);
     take(&mut reconciler, ReconcileAction::Watch, now);
@@ -379,7 +380,7 @@ fn a_url_restored_before_its_unregistration_is_registered_again() {
     let step = take(&mut reconciler, ReconcileAction::Register, now);
     assert_eq!(
         reconciler.step_finished(step, StepOutcome::Succeeded, now, 0.5),
-        StepVerdict::Settled
+        StepDecision::Settled
     );
 }
 
@@ -390,8 +391,8 @@ fn a_url_restored_after_a_failed_unregistration_is_registered_again() {
     let (key, _) = publish(&mut reconciler, DYNAMIC, now);
     reconciler.release(key, now);
     let step = take(&mut reconciler, ReconcileAction::Unregister, now);
-    let verdict = reconciler.step_finished(step, StepOutcome::Failed, now, 0.5);
-    assert!(matches!(verdict, StepVerdict::RetryAt { .. }));
+    let decision = reconciler.step_finished(step, StepOutcome::Failed, now, 0.5);
+    assert!(matches!(decision, StepDecision::RetryAt { .. }));
     reconciler.restore(key, now);
     take(&mut reconciler, ReconcileAction::Register, now);
 }

@@ -33,7 +33,7 @@ pub(super) enum EntryOutcome {
 
 /// What an entry of a new list is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum EntryVerdict {
+pub(super) enum EntryDecision {
     /// An entry of the previous list: the provider with this table index.
     Unchanged(u32),
     /// A provider with this merged URL.
@@ -110,15 +110,15 @@ impl PreviousList {
     pub(super) fn check_entries(
         &self,
         entries: &[ServiceUrl],
-        check: impl Fn(&ServiceUrl) -> EntryVerdict,
-    ) -> Vec<EntryVerdict> {
+        check: impl Fn(&ServiceUrl) -> EntryDecision,
+    ) -> Vec<EntryDecision> {
         if self.stale || self.entries.is_empty() {
             return entries.iter().map(check).collect();
         }
         let mut next = 0;
         let mut misses = 0;
         let mut by_url: Option<HashMap<&ServiceUrl, usize>> = None;
-        let verdict = |entry: &ServiceUrl| {
+        let decision = |entry: &ServiceUrl| {
             let position = self.find_near(next, entry).or_else(|| {
                 misses += 1;
                 if misses <= MAX_MISSES {
@@ -130,14 +130,14 @@ impl PreviousList {
                 Some((index, outcome)) => {
                     next = index + 1;
                     match outcome {
-                        EntryOutcome::Listed(index) | EntryOutcome::Duplicate(index) => EntryVerdict::Unchanged(index),
-                        EntryOutcome::Skipped(reason) => EntryVerdict::Skipped(reason),
+                        EntryOutcome::Listed(index) | EntryOutcome::Duplicate(index) => EntryDecision::Unchanged(index),
+                        EntryOutcome::Skipped(reason) => EntryDecision::Skipped(reason),
                     }
                 }
                 None => check(entry),
             }
         };
-        entries.iter().map(verdict).collect()
+        entries.iter().map(decision).collect()
     }
 
     /// Searches for the same URL object in the next entries, beginning at index `next`.
@@ -174,13 +174,13 @@ mod tests {
         let all = (0..).take(before.len()).map(EntryOutcome::Listed).collect();
         let _ = previous.replace(before.into(), all);
         let count = Cell::new(0);
-        let verdict = previous.check_entries(entries, |entry| {
+        let decision = previous.check_entries(entries, |entry| {
             count.set(count.get() + 1);
-            EntryVerdict::Usable(entry.clone())
+            EntryDecision::Usable(entry.clone())
         });
-        for (entry, verdict) in entries.iter().zip(verdict) {
+        for (entry, decision) in entries.iter().zip(decision) {
             let expected = before.iter().position(|known| known.ptr_eq(entry));
-            if let EntryVerdict::Unchanged(index) = verdict {
+            if let EntryDecision::Unchanged(index) = decision {
                 assert_eq!(before.get(index as usize), Some(entry));
             } else {
                 assert!(expected.is_none() || count.get() > 0);

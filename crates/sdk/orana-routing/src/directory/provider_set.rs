@@ -12,7 +12,7 @@ use ahash::{HashMap, HashSet};
 use orana_core::{Backoff, Connector, Invoker, RpcError, ServiceUrl, UrlPool, build_filter_chain, jitter};
 use tokio::time::Instant;
 
-use super::previous_list::{EntryOutcome, EntryVerdict, PreviousList};
+use super::previous_list::{EntryDecision, EntryOutcome, PreviousList};
 use super::provider_table::{ProviderState, ProviderTable};
 use super::skipped_entries::UnusableEntries;
 use super::{DirectoryOptions, DirectoryState};
@@ -92,28 +92,28 @@ impl ProviderSet {
             self.replaced.clear();
             return (Vec::new(), skipped);
         }
-        let verdicts = self
+        let decisions = self
             .previous
             .check_entries(providers, |provider| self.check_entry(provider));
-        for (provider, verdict) in providers.iter().zip(&verdicts) {
-            if let EntryVerdict::Skipped(reason) = verdict {
+        for (provider, decision) in providers.iter().zip(&decisions) {
+            if let EntryDecision::Skipped(reason) = decision {
                 skipped.add(provider, reason);
                 self.first_skipped
                     .get_or_insert_with(|| format!("{}: {reason}", provider.address()).into());
             }
         }
-        if verdicts
+        if decisions
             .iter()
-            .all(|verdict| matches!(verdict, EntryVerdict::Skipped(_)))
+            .all(|decision| matches!(decision, EntryDecision::Skipped(_)))
         {
             self.keep_registered(providers);
             return (Vec::new(), skipped);
         }
         self.state = DirectoryState::Listed;
         let mut open = Vec::new();
-        let outcomes = providers.iter().zip(verdicts);
+        let outcomes = providers.iter().zip(decisions);
         let outcomes = outcomes
-            .map(|(provider, verdict)| self.add_entry(provider, verdict, &mut open))
+            .map(|(provider, decision)| self.add_entry(provider, decision, &mut open))
             .collect();
         let previous = self.previous.replace(Arc::clone(providers), outcomes);
         for entry in self.table.finish_list(previous) {
@@ -245,24 +245,29 @@ impl ProviderSet {
     }
 
     /// Decides what a single entry is.
-    fn check_entry(&self, provider: &ServiceUrl) -> EntryVerdict {
+    fn check_entry(&self, provider: &ServiceUrl) -> EntryDecision {
         if let Some(reason) = unusable_reason(provider, &self.consumer, &*self.connector) {
-            return EntryVerdict::Skipped(reason);
+            return EntryDecision::Skipped(reason);
         }
         let url = merge_for_consumer(provider, &self.consumer, &self.governance);
         match is_disabled(&url) {
-            true => EntryVerdict::Skipped("it is disabled by its provider or by an override"),
-            false => EntryVerdict::Usable(self.cache.pool.intern(&url)),
+            true => EntryDecision::Skipped("it is disabled by its provider or by an override"),
+            false => EntryDecision::Usable(self.cache.pool.intern(&url)),
         }
     }
 
     /// Adds an entry to the list that is being applied. Appends its URL to `open` if it needs a
     /// connection.
-    fn add_entry(&mut self, provider: &ServiceUrl, verdict: EntryVerdict, open: &mut Vec<ServiceUrl>) -> EntryOutcome {
-        let index = match verdict {
-            EntryVerdict::Skipped(reason) => return EntryOutcome::Skipped(reason),
-            EntryVerdict::Unchanged(index) => index,
-            EntryVerdict::Usable(url) => match self.table.find(&url) {
+    fn add_entry(
+        &mut self,
+        provider: &ServiceUrl,
+        decision: EntryDecision,
+        open: &mut Vec<ServiceUrl>,
+    ) -> EntryOutcome {
+        let index = match decision {
+            EntryDecision::Skipped(reason) => return EntryOutcome::Skipped(reason),
+            EntryDecision::Unchanged(index) => index,
+            EntryDecision::Usable(url) => match self.table.find(&url) {
                 Some(index) => index,
                 None => {
                     let state = match self.connector.connect_if_open(&url) {

@@ -54,7 +54,7 @@ impl<T> ActiveRule<T> {
         self.notes = match parse(&change.key, text) {
             Err(error) => vec![format!("{error}{stays}")],
             Ok(parsed) => {
-                let mut notes: Vec<String> = parsed.remarks.iter().map(ToString::to_string).collect();
+                let mut notes: Vec<String> = parsed.warnings.iter().map(ToString::to_string).collect();
                 match parsed.outcome {
                     RuleOutcome::Rule(rule) => self.rule = Some(rule),
                     RuleOutcome::KeepPrevious(why) => notes.push(why.to_string()),

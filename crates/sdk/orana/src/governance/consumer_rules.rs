@@ -10,7 +10,7 @@ use orana_core::{Category, ServiceUrl};
 use orana_routing::configurator::{OverrideContext, ServiceSide};
 use orana_routing::router::{ConditionRouter, InactiveRule, MockSelector, RouterChain, TagRouter};
 use orana_routing::{Configurator, GovernanceRules, Router};
-use orana_wire::rule::{self, ParsedRule, RuleRemark};
+use orana_wire::rule::{self, ParsedRule, RuleWarning};
 
 use super::active_overrides::ActiveOverrides;
 use super::active_rule::{ActiveRule, ActiveRules};
@@ -174,14 +174,14 @@ pub(super) fn check_tag_patterns(mut parsed: ParsedRule<TagRule>) -> Result<Pars
         return Err(problem);
     }
     let unmatched = parsed.rule().map(TagRouter::unmatched_addresses).unwrap_or_default();
-    let remarks = unmatched
+    let warnings = unmatched
         .into_iter()
-        .take(rule::limits::REMARKS)
-        .map(|problem| RuleRemark {
+        .take(rule::limits::WARNINGS)
+        .map(|problem| RuleWarning {
             text: problem.reason,
             location: problem.location,
         });
-    parsed.remarks.extend(remarks);
+    parsed.warnings.extend(warnings);
     Ok(parsed)
 }
 

@@ -49,8 +49,8 @@ impl ProgramRules {
     fn accept<T>(&mut self, read: Result<ParsedRule<T>, RuleError>) -> Option<T> {
         let error = match read {
             Ok(parsed) => {
-                for remark in &parsed.remarks {
-                    tracing::warn!("{remark}");
+                for warning in &parsed.warnings {
+                    tracing::warn!("{warning}");
                 }
                 match parsed.outcome {
                     RuleOutcome::Rule(rule) => return Some(rule),

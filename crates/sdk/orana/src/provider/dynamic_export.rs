@@ -151,7 +151,7 @@ impl DynamicExport {
     /// Starts the task that follows `sources`. The service is not registered yet.
     pub(super) fn new(original: OriginalUrl, exposed: Arc<ExportedService>, sources: RuleSources) -> DynamicExport {
         let (desired_sender, desired) = watch::channel(provider_url::for_registry(&exposed.url()));
-        let follower = tokio::spawn(follow_rules(original, Arc::clone(&exposed), sources, desired_sender));
+        let follower = tokio::spawn(watch_rules(original, Arc::clone(&exposed), sources, desired_sender));
         DynamicExport {
             service: exposed,
             registered_url: desired,
@@ -185,7 +185,7 @@ impl DynamicExport {
 }
 
 /// Applies all rule changes. Never returns: the registrations live as long as this task.
-async fn follow_rules(
+async fn watch_rules(
     original: OriginalUrl,
     exposed: Arc<ExportedService>,
     mut sources: RuleSources,

@@ -98,8 +98,8 @@ impl Variable {
         }
     }
 
-    fn refuse(&self, advice: &str) -> SetupError {
-        let message = format!("cannot export traces with `{}={}`; {advice}", self.name, self.value);
+    fn refuse(&self, hint: &str) -> SetupError {
+        let message = format!("cannot export traces with `{}={}`; {hint}", self.name, self.value);
         SetupError::invalid(message)
     }
 }

@@ -17,7 +17,7 @@ use orana_wire::nacos::content_md5;
 use tokio::sync::Notify;
 
 use super::{Audience, Config, ConfigClient, ConfigId, select};
-use crate::{Catalog, CatalogError, ClientCollector, ConfigListener, FollowedSubject};
+use crate::{Catalog, CatalogError, ClientCollector, ConfigListener, SubscriptionTarget};
 
 const MD5_DIGITS: usize = 32;
 
@@ -104,7 +104,7 @@ impl ConfigWatches {
             for listener in watchers.values().filter_map(|watcher| watcher.listener.as_deref()) {
                 let mut client = collector.http_client(listener.protocol, listener.address);
                 client.describe(&listener.label);
-                client.follow(|| (FollowedSubject::Config(config.id.clone()), None));
+                client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), None));
             }
         }
     }
@@ -174,7 +174,7 @@ impl Catalog {
     }
 
     /// Reports changes to the listeners. Runs until it is dropped.
-    pub(crate) async fn follow_configs(&self) {
+    pub(crate) async fn watch_configs(&self) {
         let watches = &self.feed.configs;
         loop {
             watches.has_changes.notified().await;

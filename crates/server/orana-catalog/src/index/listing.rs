@@ -189,7 +189,7 @@ impl<'p> ListingReader<'p> {
             Ok(parsed) => parsed,
             Err(reason) => return self.ignore(&entry.name, reason),
         };
-        registration.follow_state(state, entry, is_protected);
+        registration.watch_state(state, entry, is_protected);
         match self.facts.get(&registration.facts) {
             Some(equal) => registration.facts = equal.clone(),
             None => _ = self.facts.insert(registration.facts.clone()),

@@ -65,7 +65,7 @@ struct IndexEntry {
     /// Whether the entry is in [`IndexTable::due`].
     is_due: AtomicBool,
     /// Whether a subscriber has made the entry, and no instance has come since.
-    is_only_followed: AtomicBool,
+    is_only_watched: AtomicBool,
     listing: Mutex<Option<Arc<Listing>>>,
     /// Exists once a client has followed the directory.
     changes: std::sync::OnceLock<watch::Sender<()>>,
@@ -106,7 +106,7 @@ impl Catalog {
             Some(entry) => entry,
             None => {
                 let entry = table.add(directory.clone());
-                entry.is_only_followed.store(true, Ordering::Relaxed);
+                entry.is_only_watched.store(true, Ordering::Relaxed);
                 entry
             }
         };
@@ -162,12 +162,12 @@ impl ListingSubscription {
 impl Drop for ListingSubscription {
     /// A name that a client has invented leaves the index with its last subscriber.
     fn drop(&mut self) {
-        let is_only_followed = || self.entry.is_only_followed.load(Ordering::Relaxed);
-        if !is_only_followed() {
+        let is_only_watched = || self.entry.is_only_watched.load(Ordering::Relaxed);
+        if !is_only_watched() {
             return;
         }
         let mut table = self.catalog.index.synchronized();
-        if is_only_followed()
+        if is_only_watched()
             && self
                 .entry
                 .changes
@@ -239,7 +239,7 @@ impl DirectoryIndex {
     }
 
     /// Lets the background task look at the directories whose subscribers may have gone.
-    pub(crate) fn review_followed(&self) {
+    pub(crate) fn review_watched(&self) {
         let mut table = self.synchronized();
         for entry in table.all() {
             if entry.changes.get().is_some_and(|changes| changes.receiver_count() == 0) {
@@ -264,7 +264,7 @@ impl DirectoryIndex {
                 None => continue,
             };
             if mark.is_service {
-                entry.is_only_followed.store(false, Ordering::Relaxed);
+                entry.is_only_watched.store(false, Ordering::Relaxed);
             }
             table.make_stale(&entry);
         }
@@ -289,7 +289,7 @@ impl DirectoryIndex {
         let mut table = self.synchronized();
         for directory in directories {
             match table.get(&directory.namespace, &directory.path) {
-                Some(entry) => entry.is_only_followed.store(false, Ordering::Relaxed),
+                Some(entry) => entry.is_only_watched.store(false, Ordering::Relaxed),
                 None => _ = table.insert(directory),
             }
         }
@@ -322,7 +322,7 @@ impl IndexTable {
             directory: directory.clone(),
             is_stale: AtomicBool::new(true),
             is_due: AtomicBool::new(false),
-            is_only_followed: AtomicBool::new(false),
+            is_only_watched: AtomicBool::new(false),
             listing: Mutex::default(),
             changes: std::sync::OnceLock::new(),
         });
@@ -333,8 +333,8 @@ impl IndexTable {
 
     /// Removes the entry of a directory without a service, unless it is followed or has changed again.
     fn remove_unused(&mut self, entry: &Arc<IndexEntry>) {
-        let is_followed = entry.changes.get().is_some_and(|changes| changes.receiver_count() > 0);
-        if !is_followed && !entry.is_due.load(Ordering::Acquire) {
+        let is_watched = entry.changes.get().is_some_and(|changes| changes.receiver_count() > 0);
+        if !is_watched && !entry.is_due.load(Ordering::Acquire) {
             self.remove(entry);
         }
     }

@@ -184,7 +184,7 @@ impl Registration {
     }
 
     /// Reads what can change while name and data stay the same.
-    pub(crate) fn follow_state(&mut self, state: &State, entry: &InstanceRef<'_>, is_directory_protected: bool) {
+    pub(crate) fn watch_state(&mut self, state: &State, entry: &InstanceRef<'_>, is_directory_protected: bool) {
         self.lease = entry.lease;
         let suspicion = entry.lease.and_then(|lease| state.suspicion(lease));
         let cause = suspicion.map(|suspicion| suspicion.cause);

@@ -126,7 +126,7 @@ impl Service {
     /// Spring clients. `subscribers` are those of its directory.
     pub fn consumers<'s>(&'s self, subscribers: &'s [Arc<Subscriber>]) -> Vec<Consumer<'s>> {
         let subscribers = subscribers.iter().map(|subscriber| &**subscriber);
-        let subscribers = subscribers.filter(|subscriber| subscriber.follows(&self.id));
+        let subscribers = subscribers.filter(|subscriber| subscriber.subscribes_to(&self.id));
         let by_client = crate::subscriber::ByClient::new(subscribers.clone());
         let mut consumers: Vec<Consumer<'s>> = Vec::new();
         for instance in self.registered_consumers.iter() {

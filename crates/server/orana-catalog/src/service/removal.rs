@@ -81,12 +81,12 @@ impl Catalog {
         let listing = self.index.listing(directory);
         let instances = listing.instances_of(service.key());
         if !instances.is_empty() {
-            let advice = if instances.iter().all(Instance::is_remote) {
+            let hint = if instances.iter().all(Instance::is_remote) {
                 "they are registered at other sites, so deregister them there"
             } else {
                 "deregister them first"
             };
-            return Err(CatalogError::Conflict(format!("`{service}` has instances; {advice}")));
+            return Err(CatalogError::Conflict(format!("`{service}` has instances; {hint}")));
         }
         let state = self.member.clone_state();
         if state.site_policy(directory, service.key()) != SitePolicy::default() {

@@ -29,7 +29,7 @@ pub enum ClientScope {
 
 /// Something that clients follow.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum FollowedSubject {
+pub enum SubscriptionTarget {
     /// A list of instances.
     List {
         /// Its directory.
@@ -47,7 +47,7 @@ pub enum FollowedSubject {
 
 /// One subject of one client.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct FollowedEntry {
+pub struct SubscriptionEntry {
     /// The position in [`ClientReport::subjects`].
     pub subject: usize,
     /// The client has all changes up to this revision; `None` if it has the present version.
@@ -68,16 +68,16 @@ pub struct ReportedClient {
     /// The start of its connection, in milliseconds since 1970.
     pub connected_at: Option<i64>,
     /// The number of its subjects, in each scope.
-    pub follow_count: usize,
+    pub subscription_count: usize,
     /// Its subjects within the scope.
-    pub follows: Vec<FollowedEntry>,
+    pub subscriptions: Vec<SubscriptionEntry>,
 }
 
 /// The clients of one member.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ClientReport {
     /// What any of them follows.
-    pub subjects: Vec<FollowedSubject>,
+    pub subjects: Vec<SubscriptionTarget>,
     /// In no order.
     pub clients: Vec<ReportedClient>,
 }
@@ -95,7 +95,7 @@ pub struct MemberClients {
 pub struct ClientCollector<'s> {
     scope: &'s ClientScope,
     report: ClientReport,
-    subject_positions: HashMap<FollowedSubject, usize, RandomState>,
+    subject_positions: HashMap<SubscriptionTarget, usize, RandomState>,
     client_positions: HashMap<(ProtocolKind, SocketAddr), usize, RandomState>,
 }
 
@@ -103,8 +103,8 @@ pub struct ClientCollector<'s> {
 pub struct CollectedClient<'c> {
     client: &'c mut ReportedClient,
     wants_all: bool,
-    subjects: &'c mut Vec<FollowedSubject>,
-    subject_positions: &'c mut HashMap<FollowedSubject, usize, RandomState>,
+    subjects: &'c mut Vec<SubscriptionTarget>,
+    subject_positions: &'c mut HashMap<SubscriptionTarget, usize, RandomState>,
 }
 
 impl<'s> ClientCollector<'s> {
@@ -124,8 +124,8 @@ impl<'s> ClientCollector<'s> {
                 label: ClientLabel::default(),
                 lease: None,
                 connected_at: None,
-                follow_count: 0,
-                follows: Vec::new(),
+                subscription_count: 0,
+                subscriptions: Vec::new(),
             });
             clients.len() - 1
         });
@@ -163,8 +163,8 @@ impl CollectedClient<'_> {
     }
 
     /// Counts a subject, and names it if the scope has all subjects. `read` returns it with the value of
-    /// [`FollowedEntry::revision`].
-    pub fn follow(&mut self, read: impl FnOnce() -> (FollowedSubject, Option<i64>)) {
+    /// [`SubscriptionEntry::revision`].
+    pub fn add_subscription(&mut self, read: impl FnOnce() -> (SubscriptionTarget, Option<i64>)) {
         self.count(1);
         if self.wants_all {
             let (subject, revision) = read();
@@ -174,17 +174,17 @@ impl CollectedClient<'_> {
 
     /// Counts subjects without naming them.
     pub fn count(&mut self, subjects: usize) {
-        self.client.follow_count += subjects;
+        self.client.subscription_count += subjects;
     }
 
     /// Names a subject without counting it.
-    pub fn name(&mut self, subject: FollowedSubject, revision: Option<i64>) {
+    pub fn name(&mut self, subject: SubscriptionTarget, revision: Option<i64>) {
         let subjects = &mut *self.subjects;
         let subject = *self.subject_positions.entry(subject).or_insert_with_key(|subject| {
             subjects.push(subject.clone());
             subjects.len() - 1
         });
-        self.client.follows.push(FollowedEntry { subject, revision });
+        self.client.subscriptions.push(SubscriptionEntry { subject, revision });
     }
 }
 
@@ -194,13 +194,13 @@ impl ListReads {
             let mut client = collector.http_client(*protocol, *address);
             client.describe(&reads.label);
             for last in reads.lists.values() {
-                client.follow(|| {
+                client.add_subscription(|| {
                     let subject = match last.directory.clone() {
-                        Some(directory) => FollowedSubject::List {
+                        Some(directory) => SubscriptionTarget::List {
                             directory,
                             service: last.service.clone(),
                         },
-                        None => FollowedSubject::AllApplications,
+                        None => SubscriptionTarget::AllApplications,
                     };
                     (subject, Some(last.revision))
                 });

@@ -32,22 +32,22 @@ message-check-no-administrator = There is no administrator yet.
 message-check-state-full = The state holds { $bytes } of { $limit } bytes. Beyond that, new data is rejected.
 message-check-few-members = The loss of one host stops all writes.
 message-check-open-monitor = The monitor service has no passwords, so its clients may report and read all statistics.
-message-advice-close-port = Create users with the Application role, then remove this protocol from the <code>anonymous</code> setting.
-message-advice-dubbo-certificates = Require client certificates, or add <code>dubbo</code> to the <code>anonymous</code> setting.
-message-advice-allow-logins = Enable TLS for this port, or add it to the <code>plain-logins</code> or <code>anonymous</code> setting.
-message-advice-show-members = See the <a href="/cluster">Cluster</a> page for the status of each member.
-message-advice-slow-disk = Give the data directory a dedicated or faster disk.
-message-advice-certificate = Replace its files. The member uses the new ones without a restart.
-message-advice-plain-logins = Enable TLS, then remove this protocol from the <code>plain-logins</code> setting.
-message-advice-anonymous-certificates = Set <code>anonymous = "none"</code>, so that each certificate needs a user.
-message-advice-digest-md5 = Protect data directories and backups.
-message-advice-endless-tokens = Set an expiration on new tokens.
-message-advice-direct-writer = See the <a href="/changes">Changes</a> page for what it wrote.
-message-advice-development-mode = Restart the server without <code>--dev</code>, or the container with <code>NACOS_AUTH_ENABLE=true</code>.
-message-advice-no-administrator = <a href="/setup">Create the administrator</a> with the setup secret.
-message-advice-state-full = Delete data, or raise the <code>max-state-bytes</code> setting and the memory.
-message-advice-few-members = Run three members.
-message-advice-open-monitor = Restrict access to this port with a firewall.
+message-hint-close-port = Create users with the Application role, then remove this protocol from the <code>anonymous</code> setting.
+message-hint-dubbo-certificates = Require client certificates, or add <code>dubbo</code> to the <code>anonymous</code> setting.
+message-hint-allow-logins = Enable TLS for this port, or add it to the <code>plain-logins</code> or <code>anonymous</code> setting.
+message-hint-show-members = See the <a href="/cluster">Cluster</a> page for the status of each member.
+message-hint-slow-disk = Give the data directory a dedicated or faster disk.
+message-hint-certificate = Replace its files. The member uses the new ones without a restart.
+message-hint-plain-logins = Enable TLS, then remove this protocol from the <code>plain-logins</code> setting.
+message-hint-anonymous-certificates = Set <code>anonymous = "none"</code>, so that each certificate needs a user.
+message-hint-digest-md5 = Protect data directories and backups.
+message-hint-endless-tokens = Set an expiration on new tokens.
+message-hint-direct-writer = See the <a href="/changes">Changes</a> page for what it wrote.
+message-hint-development-mode = Restart the server without <code>--dev</code>, or the container with <code>NACOS_AUTH_ENABLE=true</code>.
+message-hint-no-administrator = <a href="/setup">Create the administrator</a> with the setup secret.
+message-hint-state-full = Delete data, or raise the <code>max-state-bytes</code> setting and the memory.
+message-hint-few-members = Run three members.
+message-hint-open-monitor = Restrict access to this port with a firewall.
 
 ## Errors of accounts
 
@@ -139,16 +139,16 @@ access-subject-memory = Storage
 access-subject-cluster = Cluster
 access-subject-monitor = Monitor
 message-check-backup-failed = The scheduled backup of this member failed: { $reason }.
-message-advice-backup-failed = Make the directory of the <code>backup-directory</code> setting writable, or free space there.
+message-hint-backup-failed = Make the directory of the <code>backup-directory</code> setting writable, or free space there.
 message-check-plain-logins-unused = Applications may send passwords without TLS. The audit log has no such login.
 message-check-plain-logins-used = Accounts whose password has crossed the network without TLS: { $count }.
-message-advice-plain-logins-used = The audit log shows these logins. Give the applications TLS, then remove this protocol from the <code>plain-logins</code> setting.
+message-hint-plain-logins-used = The audit log shows these logins. Give the applications TLS, then remove this protocol from the <code>plain-logins</code> setting.
 message-drainer-is-token = Only a token can have the Drainer role.
 message-drainer-without-scopes = The Drainer role needs a scope: enter the application name, or * for all applications.
 message-check-imported-sessions = { $count ->
     [one] 1 session comes from ZooKeeper, and other clients can take it over.
    *[other] { $count } sessions come from ZooKeeper, and other clients can take them over.
   }
-message-advice-imported-sessions = Restart their applications when convenient. New sessions have secret passwords.
+message-hint-imported-sessions = Restart their applications when convenient. New sessions have secret passwords.
 message-check-site-link = The link to this site is down: { $reason }.
-message-advice-site-link = <code>orana sites</code> shows how long its instances stay. <code>orana site update</code> changes the link.
+message-hint-site-link = <code>orana sites</code> shows how long its instances stay. <code>orana site update</code> changes the link.

@@ -56,7 +56,7 @@ clients-is-behind = { $count ->
    *[other] { $count } of its subscriptions are out of date.
   }
 clients-is-disconnected = Its registrations are kept until it reconnects or its lease expires.
-clients-follows-nothing = It does not subscribe to any service or configuration.
+clients-no-subscriptions = It does not subscribe to any service or configuration.
 clients-host = Everything on this host
 clients-since = Since
 clients-holds = Registrations and subscriptions

@@ -21,24 +21,24 @@ cluster-subtitle-versions = Quorum is { $count } members. The members run differ
 ## Problems
 
 cluster-notice-no-quorum = { $member } has lost quorum
-cluster-advice-no-quorum = Since { $since }, its clients can read but not write. Start the missing members, or fix the network between them.
+cluster-hint-no-quorum = Since { $since }, its clients can read but not write. Start the missing members, or fix the network between them.
 cluster-notice-provisional = { $count ->
     [one] { $member } has lost quorum, and keeps { $count } provisional registration
    *[other] { $member } has lost quorum, and keeps { $count } provisional registrations
   }
-cluster-advice-provisional = Since { $since }, it keeps the ephemeral instances of Nacos, Eureka, HTTP and <code>orana://</code> clients in its memory. ZooKeeper and <code>dubbo://</code> clients cannot register, and configurations and rules cannot change. Start the missing members, or fix the network between them.
+cluster-hint-provisional = Since { $since }, it keeps the ephemeral instances of Nacos, Eureka, HTTP and <code>orana://</code> clients in its memory. ZooKeeper and <code>dubbo://</code> clients cannot register, and configurations and rules cannot change. Start the missing members, or fix the network between them.
 cluster-notice-unreachable = { $member } is not responding
-cluster-advice-unreachable = It has been unreachable since { $since }. Restart it and it will catch up automatically. If its disk was lost, start it with an empty data directory.
+cluster-hint-unreachable = It has been unreachable since { $since }. Restart it and it will catch up automatically. If its disk was lost, start it with an empty data directory.
 cluster-notice-read-only = { $member } cannot write
-cluster-advice-read-only = Its disk has been full or failing since { $since }. Free up space or repair the disk, and the member will recover automatically.
+cluster-hint-read-only = Its disk has been full or failing since { $since }. Free up space or repair the disk, and the member will recover automatically.
 cluster-notice-slow-disk = Disk flushes on { $member } take { $flush }
-cluster-advice-slow-disk = It has been slow since { $since }. A write waits for a quorum of members to flush. Give the data directory a dedicated or faster disk.
+cluster-hint-slow-disk = It has been slow since { $since }. A write waits for a quorum of members to flush. Give the data directory a dedicated or faster disk.
 cluster-notice-storage = Storage has reached { $count } % of its limit
-cluster-advice-storage = At the limit, new data is rejected. Delete data, or raise the <code>max-state-bytes</code> setting and the memory.
+cluster-hint-storage = At the limit, new data is rejected. Delete data, or raise the <code>max-state-bytes</code> setting and the memory.
 cluster-notice-certificate = A certificate of { $member } expires at { $until }
-cluster-advice-certificate = Replace its files. The member uses the new ones without a restart.
+cluster-hint-certificate = Replace its files. The member uses the new ones without a restart.
 cluster-notice-expired = A certificate of { $member } has expired
-cluster-advice-expired = New connections with TLS have failed since { $until }. Replace its files. The member uses the new ones without a restart.
+cluster-hint-expired = New connections with TLS have failed since { $until }. Replace its files. The member uses the new ones without a restart.
 
 ## Members
 
@@ -87,7 +87,7 @@ cluster-chart-errors = { $errors } failed
 cluster-chart-commits = Commit latency, p99
 cluster-chart-flush = flush { $time }
 cluster-chart-pushes = Push delay, p99
-cluster-chart-push-remark = change to client
+cluster-chart-push-note = change to client
 cluster-mark-lost = { $member } lost
 cluster-mark-slow = { $member } slow
 
@@ -120,4 +120,4 @@ cluster-card-clients = { $count ->
   }
 cluster-card-storage = storage { $share }
 cluster-notice-backup-failed = The scheduled backup of { $member } failed
-cluster-advice-backup-failed = Earlier backups are kept, and the member will retry. Reason: { $reason }.
+cluster-hint-backup-failed = Earlier backups are kept, and the member will retry. Reason: { $reason }.

@@ -41,19 +41,19 @@ configs-any-application = Application: all
 configs-any-tag = Tag: all
 configs-filter = Filter by data ID or content
 configs-filter-names = Filter by data ID or group
-configs-verdict-behind = { $count ->
+configs-headline-behind = { $count ->
     [one] 1 listener has not received the latest content.
    *[other] { $count } listeners have not received the latest content.
   }
-configs-verdict-count = { $count ->
+configs-headline-count = { $count ->
     [one] 1 configuration.
    *[other] { $count } configurations.
   }
-configs-verdict-current = { $count ->
+configs-headline-current = { $count ->
     [one] 1 configuration. All listeners are up to date.
    *[other] { $count } configurations. All listeners are up to date.
   }
-configs-verdict-gray = { $count ->
+configs-headline-gray = { $count ->
     [one] One canary release is in progress.
    *[other] { $count } canary releases are in progress.
   }

@@ -50,18 +50,18 @@ namespaces-delete-hint = It has no services or configurations. If a client uses 
 transfer-data-id = Data ID
 transfer-group = Group
 transfer-preview = Preview
-transfer-left-out = { $count ->
+transfer-skipped = { $count ->
     [one] 1 file is skipped
    *[other] { $count } files are skipped
   }
-transfer-left-out-name = { $path } is not named GROUP/KEY.
-transfer-left-out-binary = { $path } is a hidden binary file.
-transfer-left-out-empty = { $path } is empty.
-transfer-left-out-missing = { $path } is named in the metadata, but there is no such file.
-transfer-left-out-encrypted = { $path } is encrypted, and its key cannot be stored in a file.
-transfer-left-out-protected = A ZooKeeper ACL protects { $path }.
-transfer-left-out-generated = Dubbo applications write { $path } automatically.
-transfer-left-out-superseded = The row of { $path } with an empty tenant differs from its row in public, which is used.
+transfer-skipped-name = { $path } is not named GROUP/KEY.
+transfer-skipped-binary = { $path } is a hidden binary file.
+transfer-skipped-empty = { $path } is empty.
+transfer-skipped-missing = { $path } is named in the metadata, but there is no such file.
+transfer-skipped-encrypted = { $path } is encrypted, and its key cannot be stored in a file.
+transfer-skipped-protected = A ZooKeeper ACL protects { $path }.
+transfer-skipped-generated = Dubbo applications write { $path } automatically.
+transfer-skipped-superseded = The row of { $path } with an empty tenant differs from its row in public, which is used.
 import-dump-title = Import into the namespaces of the SQL dump
 import-title = Import into { $namespace }
 import-hint = Choose a ZIP file that Nacos or Orana has exported, or a MySQL dump of Nacos. You see a preview before anything changes.
@@ -156,7 +156,7 @@ compare-title = Compare namespaces
 compare-button = Compare
 compare-heading = { $first } compared with { $second }
 compare-with = Compare with
-compare-verdict = { $different } different, { $single } in one namespace only, { $same } the same.
+compare-headline = { $different } different, { $single } in one namespace only, { $same } the same.
 compare-all-same = The content is identical in both namespaces.
 compare-nothing = Neither namespace has anything to compare.
 compare-no-other = There is no other namespace.

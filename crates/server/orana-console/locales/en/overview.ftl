@@ -27,7 +27,7 @@ overview-drain = Drain of { $address }
 
 problem-blocked = Blocked by a rule
 problem-cause-blocked = A rule leaves its consumers without a provider.
-problem-verdict-blocked = { $named ->
+problem-headline-blocked = { $named ->
     [0] Consumers cannot call { $subject }.
    *[other] { $callers } cannot call { $subject }.
   }
@@ -38,22 +38,22 @@ problem-cause-no-provider = { $count ->
     [one] 1 consumer is waiting for it, and no instance is registered.
    *[other] { $count } consumers are waiting for it, and no instance is registered.
   }
-problem-verdict-no-provider = { $subject } has no provider.
+problem-headline-no-provider = { $subject } has no provider.
 problem-action-no-provider = Show why
 problem-only-drained = No instance is serving
 problem-cause-only-drained = Its instances are drained, disabled or still starting.
-problem-verdict-only-drained = No instance of { $subject } is serving.
+problem-headline-only-drained = No instance of { $subject } is serving.
 problem-action-only-drained = Show instances
 problem-degraded = { $count } of { $total } instances are serving
 problem-cause-degraded = Some instances are unhealthy.
-problem-verdict-degraded = Only { $count } of { $total } instances of { $subject } are serving.
+problem-headline-degraded = Only { $count } of { $total } instances of { $subject } are serving.
 problem-action-degraded = Show instances
 problem-error-jump = { $share } of calls are failing
 problem-cause-error-jump = { $method ->
     [none] The usual error rate is { $usual }.
    *[other] The usual error rate is { $usual }. Most errors are in <code>{ $method }</code>.
   }
-problem-verdict-error-jump = { $share } of calls to { $subject } are failing.
+problem-headline-error-jump = { $share } of calls to { $subject } are failing.
 problem-action-error-jump = Show calls
 message-fault-missed-heartbeats = { $address } has stopped sending heartbeats.
 message-fault-disconnected = { $address } has lost its connection to the registry.
@@ -91,30 +91,30 @@ problem-action-gray-release = Finish release
 
 problem-unreachable = Unreachable
 problem-cause-unreachable = This member is not responding. Its clients move to the other members.
-problem-verdict-unreachable = Member { $subject } is not responding.
+problem-headline-unreachable = Member { $subject } is not responding.
 problem-action-unreachable = Open cluster
 problem-read-only = Read-only
 problem-cause-read-only = The disk of this member is full or failing.
-problem-verdict-read-only = Member { $subject } is rejecting writes.
+problem-headline-read-only = Member { $subject } is rejecting writes.
 problem-action-read-only = Open cluster
 problem-provisional = Quorum lost
 problem-cause-provisional = { $count ->
     [one] Too few members are reachable. Nacos, Eureka and HTTP clients still register: { $count } registration is provisional. ZooKeeper clients cannot write, and configurations cannot change.
    *[other] Too few members are reachable. Nacos, Eureka and HTTP clients still register: { $count } registrations are provisional. ZooKeeper clients cannot write, and configurations cannot change.
   }
-problem-verdict-provisional = The cluster has lost quorum: registrations are provisional, and other writes have stopped.
+problem-headline-provisional = The cluster has lost quorum: registrations are provisional, and other writes have stopped.
 problem-action-provisional = Open cluster
 problem-no-quorum = Quorum lost
 problem-cause-no-quorum = Too few members are reachable. Clients can read, but nothing can register or change.
-problem-verdict-no-quorum = Writes have stopped: the cluster has lost quorum.
+problem-headline-no-quorum = Writes have stopped: the cluster has lost quorum.
 problem-action-no-quorum = Open cluster
 problem-slow-disk = Slow disk
 problem-cause-slow-disk = A flush takes { $duration }, and registrations wait for it. Give the data directory a faster disk.
-problem-verdict-slow-disk = The disk of { $subject } slows down writes.
+problem-headline-slow-disk = The disk of { $subject } slows down writes.
 problem-action-slow-disk = Open cluster
 problem-storage-near-limit = Storage is { $count } % full
 problem-cause-storage-near-limit = At the limit, new data is rejected. Delete data, or raise <code>max-state-bytes</code>.
-problem-verdict-storage-near-limit = The storage is { $count } % full.
+problem-headline-storage-near-limit = The storage is { $count } % full.
 problem-action-storage-near-limit = Open cluster
 problem-certificate-expiry = Certificate expiring
 problem-cause-certificate-expiry = It is valid until { $until }. Replace its files; the server reloads them.

@@ -5,22 +5,22 @@ message-unknown-rule = There is no rule <code>{ $key }</code> that can be enable
 message-rule-layout = <code>{ $key }</code> cannot be changed safely because of its formatting. Edit its YAML instead.
 message-rule-ignored = The rule <code>{ $key }</code> is disabled, or its key is not <code>{ $inner_key }</code>. Enable it, or edit its YAML.
 message-no-dubbo-interface = Rules apply to Dubbo interfaces only.
-message-intent-range = Enter a whole number from { $min } to { $max }.
-message-intent-unknown-address = No provider is registered at <code>{ $address }</code>.
-message-intent-bad-condition = Write the parameter as <code>NAME=VALUE</code>.
-message-intent-no-selection = Select at least one registered instance.
-message-intent-all-selected = All instances are selected, so none is left for the other calls.
-message-intent-bad-method = This is not a valid method name.
-message-intent-no-hosts = Enter the hosts to allow or deny.
-message-intent-bad-hosts = Write hosts as <code>10.0.0.7</code> or <code>10.0.1.*</code>.
-message-intent-no-scope = Choose a service or an application.
-message-intent-no-interface = Rules apply to Dubbo interfaces only. A drain works for all services.
-message-intent-unknown-application = No process of the application <code>{ $name }</code> is registered in this namespace.
-message-intent-only-consumer = <code>{ $name }</code> provides no Dubbo interface. Choose the service that it calls.
-message-intent-share-is-fixed = The traffic split applies to the current instances. Set it again after instances are added or removed.
-message-intent-warming-up = Some instances are warming up, so their weights are still lower.
-message-intent-last-disabled = Running consumers keep the last provider although it is disabled. Use a drain instead.
-message-intent-loopback-tag = Dubbo Java cannot match loopback addresses in a tag rule.
+message-rule-template-range = Enter a whole number from { $min } to { $max }.
+message-rule-template-unknown-address = No provider is registered at <code>{ $address }</code>.
+message-rule-template-bad-condition = Write the parameter as <code>NAME=VALUE</code>.
+message-rule-template-no-selection = Select at least one registered instance.
+message-rule-template-all-selected = All instances are selected, so none is left for the other calls.
+message-rule-template-bad-method = This is not a valid method name.
+message-rule-template-no-hosts = Enter the hosts to allow or deny.
+message-rule-template-bad-hosts = Write hosts as <code>10.0.0.7</code> or <code>10.0.1.*</code>.
+message-rule-template-no-scope = Choose a service or an application.
+message-rule-template-no-interface = Rules apply to Dubbo interfaces only. A drain works for all services.
+message-rule-template-unknown-application = No process of the application <code>{ $name }</code> is registered in this namespace.
+message-rule-template-only-consumer = <code>{ $name }</code> provides no Dubbo interface. Choose the service that it calls.
+message-rule-template-share-is-fixed = The traffic split applies to the current instances. Set it again after instances are added or removed.
+message-rule-template-warming-up = Some instances are warming up, so their weights are still lower.
+message-rule-template-last-disabled = Running consumers keep the last provider although it is disabled. Use a drain instead.
+message-rule-template-loopback-tag = Dubbo Java cannot match loopback addresses in a tag rule.
 
 ## Rules as sentences
 
@@ -83,11 +83,11 @@ rules-blocks-other-anonymous = A rule or a tag leaves no instance for these call
 
 ## The list of rules
 
-rules-verdict = { $count ->
+rules-headline = { $count ->
     [one] 1 rule document. No consumer is blocked by a rule.
    *[other] { $count } rule documents. No consumer is blocked by a rule.
   }
-rules-verdict-blocked = { $count ->
+rules-headline-blocked = { $count ->
     [one] Rules leave consumers of 1 service without a provider.
    *[other] Rules leave consumers of { $count } services without a provider.
   }

@@ -43,11 +43,11 @@ services-via-import = via an import
 
 ## The list
 
-services-verdict = { $count ->
+services-headline = { $count ->
     [one] { $count } of { $services } services needs attention. { $serving } of { $instances } instances are serving.
    *[other] { $count } of { $services } services need attention. { $serving } of { $instances } instances are serving.
   }
-services-verdict-fine = { $count ->
+services-headline-fine = { $count ->
     [one] 1 service, and none needs attention. { $serving } of { $instances } instances are serving.
    *[other] { $count } services, and none needs attention. { $serving } of { $instances } instances are serving.
   }
@@ -123,7 +123,7 @@ services-tab-consumers = Consumers
 services-tab-routing = Routing
 services-tab-calls = Calls
 services-tab-methods = Methods
-services-tab-journal = Events
+services-tab-events = Events
 services-blocked = { $count ->
     [one] { $count } of { $all } consumers has no provider
    *[other] { $count } of { $all } consumers have no provider
@@ -145,7 +145,7 @@ services-all-out = Drained or disabled instances: { $withdrawn }. Unhealthy inst
 services-last-left = The last provider left at { $time }. Start one again.
 services-never-provided = No provider with this name appears in the events. Check the name, version, group and namespace that the consumers use.
 services-provided-elsewhere = These have providers: { $services }
-services-open-journal = View events
+services-open-events = View events
 services-show-calls = Show calls
 services-others-serve = { $count ->
     [one] The other instance serves all calls.

@@ -62,7 +62,7 @@ changes-did-site-policy-both = <b>{ $user }</b> set the site policy of { $subjec
 changes-did-site-policy-local = <b>{ $user }</b> set the site policy of { $subject } to <code>local</code>
 problem-remote-only = Served only by { $reason }
 problem-cause-remote-only = No instance at this site is serving.
-problem-verdict-remote-only = The calls to { $subject } go to { $reason }.
+problem-headline-remote-only = The calls to { $subject } go to { $reason }.
 problem-action-remote-only = Show instances
 
 ## Why calls leave the site, or stay

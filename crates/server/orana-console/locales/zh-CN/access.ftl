@@ -26,22 +26,22 @@ message-check-no-administrator = 尚未创建管理员。
 message-check-state-full = 数据已占用 { $bytes } 字节，上限为 { $limit } 字节。超出后将拒绝新数据。
 message-check-few-members = 一台主机故障就会使所有写入停止。
 message-check-open-monitor = 监控服务不支持密码，其客户端可以上报和读取全部统计数据。
-message-advice-close-port = 先创建“应用”角色的用户，再从设置 <code>anonymous</code> 中移除此协议。
-message-advice-dubbo-certificates = 请要求客户端证书，或将 <code>dubbo</code> 加入设置 <code>anonymous</code>。
-message-advice-allow-logins = 请为此端口启用 TLS，或将其加入设置 <code>plain-logins</code> 或 <code>anonymous</code>。
-message-advice-show-members = 可在<a href="/cluster">集群</a>页面查看节点。
-message-advice-slow-disk = 请为数据目录使用独立的或更快的磁盘。
-message-advice-certificate = 请替换证书文件，节点无需重启即可使用新证书。
-message-advice-plain-logins = 先启用 TLS，再从设置 <code>plain-logins</code> 中移除此协议。
-message-advice-anonymous-certificates = 请设置 <code>anonymous = "none"</code>，使每张证书都必须对应一个用户。
-message-advice-digest-md5 = 请妥善保护数据目录和备份。
-message-advice-endless-tokens = 请为新令牌设置有效期。
-message-advice-direct-writer = 可在<a href="/changes">变更记录</a>页面查看它写入的内容。
-message-advice-development-mode = 去掉 <code>--dev</code> 后重启服务端，或为容器设置 <code>NACOS_AUTH_ENABLE=true</code>。
-message-advice-no-administrator = 请使用初始化密钥<a href="/setup">创建管理员</a>。
-message-advice-state-full = 请删除数据，或调高设置 <code>max-state-bytes</code> 并增加内存。
-message-advice-few-members = 请运行三个节点。
-message-advice-open-monitor = 请用防火墙限制此端口。
+message-hint-close-port = 先创建“应用”角色的用户，再从设置 <code>anonymous</code> 中移除此协议。
+message-hint-dubbo-certificates = 请要求客户端证书，或将 <code>dubbo</code> 加入设置 <code>anonymous</code>。
+message-hint-allow-logins = 请为此端口启用 TLS，或将其加入设置 <code>plain-logins</code> 或 <code>anonymous</code>。
+message-hint-show-members = 可在<a href="/cluster">集群</a>页面查看节点。
+message-hint-slow-disk = 请为数据目录使用独立的或更快的磁盘。
+message-hint-certificate = 请替换证书文件，节点无需重启即可使用新证书。
+message-hint-plain-logins = 先启用 TLS，再从设置 <code>plain-logins</code> 中移除此协议。
+message-hint-anonymous-certificates = 请设置 <code>anonymous = "none"</code>，使每张证书都必须对应一个用户。
+message-hint-digest-md5 = 请妥善保护数据目录和备份。
+message-hint-endless-tokens = 请为新令牌设置有效期。
+message-hint-direct-writer = 可在<a href="/changes">变更记录</a>页面查看它写入的内容。
+message-hint-development-mode = 去掉 <code>--dev</code> 后重启服务端，或为容器设置 <code>NACOS_AUTH_ENABLE=true</code>。
+message-hint-no-administrator = 请使用初始化密钥<a href="/setup">创建管理员</a>。
+message-hint-state-full = 请删除数据，或调高设置 <code>max-state-bytes</code> 并增加内存。
+message-hint-few-members = 请运行三个节点。
+message-hint-open-monitor = 请用防火墙限制此端口。
 
 ## Errors of accounts
 
@@ -133,13 +133,13 @@ access-subject-memory = 存储
 access-subject-cluster = 集群
 access-subject-monitor = 监控
 message-check-backup-failed = 此节点的定时备份失败：{ $reason }。
-message-advice-backup-failed = 请确保设置 <code>backup-directory</code> 指定的目录可写，或释放其所在磁盘的空间。
+message-hint-backup-failed = 请确保设置 <code>backup-directory</code> 指定的目录可写，或释放其所在磁盘的空间。
 message-check-plain-logins-unused = 应用可以不经 TLS 发送密码。审计日志中没有这类登录。
 message-check-plain-logins-used = 密码未经 TLS 在网络上传输过的账号：{ $count } 个。
-message-advice-plain-logins-used = 审计日志中列出了这些登录。请为应用启用 TLS，然后从设置 <code>plain-logins</code> 中移除此协议。
+message-hint-plain-logins-used = 审计日志中列出了这些登录。请为应用启用 TLS，然后从设置 <code>plain-logins</code> 中移除此协议。
 message-drainer-is-token = 只有令牌可以使用摘流专用角色。
 message-drainer-without-scopes = 摘流专用角色须以应用名作为权限范围；全部应用请填 *。
 message-check-imported-sessions = { $count } 个会话来自 ZooKeeper，可能被其他客户端接管。
-message-advice-imported-sessions = 请择机重启这些应用，新会话的密码无法推算。
+message-hint-imported-sessions = 请择机重启这些应用，新会话的密码无法推算。
 message-check-site-link = 与该站点的连接已中断：{ $reason }。
-message-advice-site-link = <code>orana sites</code> 会显示其实例还能保留多久；<code>orana site update</code> 可修改连接。
+message-hint-site-link = <code>orana sites</code> 会显示其实例还能保留多久；<code>orana site update</code> 可修改连接。

@@ -18,7 +18,7 @@ overview-drain = { $address } 摘流
 
 problem-blocked = 被规则阻断
 problem-cause-blocked = 一条规则使其消费者没有可用的提供者。
-problem-verdict-blocked = { $named ->
+problem-headline-blocked = { $named ->
     [0] 消费者无法调用 { $subject }。
    *[other] { $callers } 无法调用 { $subject }。
   }
@@ -26,22 +26,22 @@ problem-action-blocked = 查看规则
 problem-undo-rule = 撤销规则
 problem-no-provider = 无提供者
 problem-cause-no-provider = { $count } 个消费者在等待，但没有任何实例注册。
-problem-verdict-no-provider = { $subject } 没有提供者。
+problem-headline-no-provider = { $subject } 没有提供者。
 problem-action-no-provider = 查看原因
 problem-only-drained = 没有可用实例
 problem-cause-only-drained = 其实例均已摘流、已下线或仍在启动中。
-problem-verdict-only-drained = { $subject } 没有可用实例。
+problem-headline-only-drained = { $subject } 没有可用实例。
 problem-action-only-drained = 查看实例
 problem-degraded = { $total } 个实例中 { $count } 个可用
 problem-cause-degraded = 部分实例不健康。
-problem-verdict-degraded = { $subject } 的 { $total } 个实例中只有 { $count } 个可用。
+problem-headline-degraded = { $subject } 的 { $total } 个实例中只有 { $count } 个可用。
 problem-action-degraded = 查看实例
 problem-error-jump = { $share } 的调用失败
 problem-cause-error-jump = { $method ->
     [none] 平时的失败率为 { $usual }。
    *[other] 平时的失败率为 { $usual }，错误主要出现在 <code>{ $method }</code>。
   }
-problem-verdict-error-jump = { $subject } 有 { $share } 的调用失败。
+problem-headline-error-jump = { $subject } 有 { $share } 的调用失败。
 problem-action-error-jump = 查看调用
 message-fault-missed-heartbeats = { $address } 已停止续约。
 message-fault-disconnected = { $address } 与注册中心的连接已断开。
@@ -76,27 +76,27 @@ problem-action-gray-release = 处理灰度
 
 problem-unreachable = 无法连接
 problem-cause-unreachable = 此节点无响应，其客户端会转移到其他节点。
-problem-verdict-unreachable = 节点 { $subject } 无响应。
+problem-headline-unreachable = 节点 { $subject } 无响应。
 problem-action-unreachable = 查看集群
 problem-read-only = 拒绝写入
 problem-cause-read-only = 此节点的磁盘已满或出现故障。
-problem-verdict-read-only = 节点 { $subject } 拒绝写入。
+problem-headline-read-only = 节点 { $subject } 拒绝写入。
 problem-action-read-only = 查看集群
 problem-provisional = 失去多数派
 problem-cause-provisional = 响应的节点过少。Nacos、Eureka 和 HTTP 客户端仍可注册，已暂存 { $count } 个注册。ZooKeeper 客户端无法写入，配置无法变更。
-problem-verdict-provisional = 集群失去多数派：注册暂存于内存，其他写入已停止。
+problem-headline-provisional = 集群失去多数派：注册暂存于内存，其他写入已停止。
 problem-action-provisional = 查看集群
 problem-no-quorum = 失去多数派
 problem-cause-no-quorum = 响应的节点过少。客户端可以读取，但无法注册或变更。
-problem-verdict-no-quorum = 集群失去多数派，写入已停止。
+problem-headline-no-quorum = 集群失去多数派，写入已停止。
 problem-action-no-quorum = 查看集群
 problem-slow-disk = 磁盘缓慢
 problem-cause-slow-disk = 每次刷盘耗时 { $duration }，注册请求需要等待。请为数据目录更换更快的磁盘。
-problem-verdict-slow-disk = { $subject } 的磁盘拖慢了写入。
+problem-headline-slow-disk = { $subject } 的磁盘拖慢了写入。
 problem-action-slow-disk = 查看集群
 problem-storage-near-limit = 存储已用 { $count } %
 problem-cause-storage-near-limit = 达到上限后将拒绝新数据。请删除数据或调大 <code>max-state-bytes</code>。
-problem-verdict-storage-near-limit = 存储已用 { $count } %。
+problem-headline-storage-near-limit = 存储已用 { $count } %。
 problem-action-storage-near-limit = 查看集群
 problem-certificate-expiry = 证书即将过期
 problem-cause-certificate-expiry = 有效期至 { $until }。请替换证书文件，服务器会自动重新加载。

@@ -5,22 +5,22 @@ message-unknown-rule = 没有可以开关的规则 <code>{ $key }</code>。
 message-rule-layout = <code>{ $key }</code> 的格式无法安全地修改，请直接编辑其内容。
 message-rule-ignored = 规则 <code>{ $key }</code> 已关闭，或其 key 不是 <code>{ $inner_key }</code>。请先开启它，或编辑其内容。
 message-no-dubbo-interface = 规则仅适用于 Dubbo 接口。
-message-intent-range = 请输入 { $min } 到 { $max } 之间的整数。
-message-intent-unknown-address = <code>{ $address }</code> 上没有已注册的提供者。
-message-intent-bad-condition = 请按 <code>名称=值</code> 的格式填写参数。
-message-intent-no-selection = 请至少选择一个已注册的实例。
-message-intent-all-selected = 已选择全部实例，其余调用将没有实例可用。
-message-intent-bad-method = 这不是有效的方法名。
-message-intent-no-hosts = 请填写允许或禁止调用的主机。
-message-intent-bad-hosts = 请按 <code>10.0.0.7</code> 或 <code>10.0.1.*</code> 的格式填写主机。
-message-intent-no-scope = 请选择一个服务或应用。
-message-intent-no-interface = 规则仅适用于 Dubbo 接口。摘流适用于所有服务。
-message-intent-unknown-application = 此命名空间中没有应用 <code>{ $name }</code> 的已注册进程。
-message-intent-only-consumer = <code>{ $name }</code> 不提供 Dubbo 接口，请选择它所调用的服务。
-message-intent-share-is-fixed = 该占比仅针对当前实例。实例增减后请重新设置。
-message-intent-warming-up = 部分实例正在预热，其权重暂时较低。
-message-intent-last-disabled = 即使最后一个提供者被禁用，运行中的消费者仍会使用它。请改用摘流。
-message-intent-loopback-tag = Dubbo Java 无法在标签规则中匹配回环地址。
+message-rule-template-range = 请输入 { $min } 到 { $max } 之间的整数。
+message-rule-template-unknown-address = <code>{ $address }</code> 上没有已注册的提供者。
+message-rule-template-bad-condition = 请按 <code>名称=值</code> 的格式填写参数。
+message-rule-template-no-selection = 请至少选择一个已注册的实例。
+message-rule-template-all-selected = 已选择全部实例，其余调用将没有实例可用。
+message-rule-template-bad-method = 这不是有效的方法名。
+message-rule-template-no-hosts = 请填写允许或禁止调用的主机。
+message-rule-template-bad-hosts = 请按 <code>10.0.0.7</code> 或 <code>10.0.1.*</code> 的格式填写主机。
+message-rule-template-no-scope = 请选择一个服务或应用。
+message-rule-template-no-interface = 规则仅适用于 Dubbo 接口。摘流适用于所有服务。
+message-rule-template-unknown-application = 此命名空间中没有应用 <code>{ $name }</code> 的已注册进程。
+message-rule-template-only-consumer = <code>{ $name }</code> 不提供 Dubbo 接口，请选择它所调用的服务。
+message-rule-template-share-is-fixed = 该占比仅针对当前实例。实例增减后请重新设置。
+message-rule-template-warming-up = 部分实例正在预热，其权重暂时较低。
+message-rule-template-last-disabled = 即使最后一个提供者被禁用，运行中的消费者仍会使用它。请改用摘流。
+message-rule-template-loopback-tag = Dubbo Java 无法在标签规则中匹配回环地址。
 
 ## Rules as sentences
 
@@ -77,8 +77,8 @@ rules-blocks-other-anonymous = 一条规则或标签使这些调用没有可用�
 
 ## The list of rules
 
-rules-verdict = { $count } 个规则文档。没有消费者被规则阻断。
-rules-verdict-blocked = 规则使 { $count } 个服务的消费者没有提供者。
+rules-headline = { $count } 个规则文档。没有消费者被规则阻断。
+rules-headline-blocked = 规则使 { $count } 个服务的消费者没有提供者。
 rules-add = 添加规则
 rules-write-text = 用 YAML 编写
 rules-show-text = 查看 YAML

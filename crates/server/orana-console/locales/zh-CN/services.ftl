@@ -40,8 +40,8 @@ services-via-import = 通过导入
 
 ## The list
 
-services-verdict = { $services } 个服务中有 { $count } 个需要处理。{ $instances } 个实例中有 { $serving } 个可用。
-services-verdict-fine = 共 { $count } 个服务，均无需处理。{ $instances } 个实例中有 { $serving } 个可用。
+services-headline = { $services } 个服务中有 { $count } 个需要处理。{ $instances } 个实例中有 { $serving } 个可用。
+services-headline-fine = 共 { $count } 个服务，均无需处理。{ $instances } 个实例中有 { $serving } 个可用。
 services-cause-errors = 最近一分钟有 { $share } 的调用失败
 services-cause-blocked = { $all } 个消费者中有 { $count } 个没有提供者
 services-cause-waiting = { $count } 个消费者正在等待
@@ -96,7 +96,7 @@ services-tab-consumers = 消费者
 services-tab-routing = 路由
 services-tab-calls = 调用
 services-tab-methods = 方法
-services-tab-journal = 事件
+services-tab-events = 事件
 services-blocked = { $all } 个消费者中有 { $count } 个没有提供者
 services-blocked-since = 自 { $time } 起，{ $all } 个消费者中有 { $count } 个没有提供者
 services-blocked-all = 规则使所有实例都不可用
@@ -109,7 +109,7 @@ services-all-out = 已摘流或已下线的实例：{ $withdrawn } 个；不健�
 services-last-left = 最后一个提供者于 { $time } 离开。请重新启动提供者。
 services-never-provided = 事件中没有此名称的提供者。请检查消费者的名称、版本、分组和命名空间。
 services-provided-elsewhere = 以下服务有提供者：{ $services }
-services-open-journal = 查看事件
+services-open-events = 查看事件
 services-show-calls = 查看调用
 services-others-serve = 其余 { $count } 个实例承担全部调用。
 services-unused = 此服务没有实例，也没有消费者

@@ -56,7 +56,7 @@ changes-did-site-policy-both = <b>{ $user }</b> 将 { $subject } 的站点策略
 changes-did-site-policy-local = <b>{ $user }</b> 将 { $subject } 的站点策略设为 <code>local</code>
 problem-remote-only = 仅由 { $reason } 提供服务
 problem-cause-remote-only = 本站点没有可用实例。
-problem-verdict-remote-only = { $subject } 的调用正转往 { $reason }。
+problem-headline-remote-only = { $subject } 的调用正转往 { $reason }。
 problem-action-remote-only = 查看实例
 
 ## Why calls leave the site, or stay

@@ -8,8 +8,8 @@ pub(crate) mod changes;
 mod clients;
 mod cluster;
 mod configs;
+mod events;
 mod instances;
-mod journal;
 mod login;
 mod monitor;
 mod namespaces;
@@ -69,7 +69,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["counts"] => Box::pin(overview::counts(request)).await,
         ["search", rest @ ..] => Box::pin(search::open(request, rest)).await,
         ["login" | "setup"] => Box::pin(login::show(request)).await,
-        ["change"] => Box::pin(rules::intent(request)).await,
+        ["change"] => Box::pin(rules::rule_template(request)).await,
         ["access", rest @ ..] => Box::pin(access::open(request, rest)).await,
         ["addresses", rest @ ..] => Box::pin(addresses::open(request, rest)).await,
         ["applications", rest @ ..] => Box::pin(applications::open(request, rest)).await,

@@ -18,7 +18,7 @@ pub(crate) struct LineChart {
     /// The present value; `None` if there is none.
     pub(crate) value: Option<f64>,
     /// Follows the value, such as "up from 0.1 %".
-    pub(crate) remark: Html,
+    pub(crate) note: Html,
     pub(crate) unit: ChartUnit,
     pub(crate) period: ChartPeriod,
     /// One line is filled, several get a legend.
@@ -191,7 +191,7 @@ mod tests {
         LineChart {
             title: Html::default(),
             value: None,
-            remark: Html::default(),
+            note: Html::default(),
             unit: ChartUnit::Count,
             period: ChartPeriod {
                 from: 0,

@@ -33,7 +33,7 @@ pub(super) struct SuspectOrder {
     hidden_from: Vec<ServiceDirectory>,
 }
 
-enum LeaseVerdict {
+enum LeaseDecision {
     /// Its client has missed its beats.
     MissedHeartbeats,
     Expired,
@@ -58,17 +58,17 @@ impl Overlay {
     /// The leases for [`Overlay::review`]. Visits all leases.
     pub(super) fn late_leases(&self, situation: ReviewContext) -> Vec<LeaseId> {
         let leases = self.state.leases().map(|(id, _)| id);
-        leases.filter(|id| self.judge(*id, situation).is_some()).collect()
+        leases.filter(|id| self.evaluate(*id, situation).is_some()).collect()
     }
 
     /// Ends these leases or puts them under suspicion, unless their clients have been heard in the meantime.
     pub(super) fn review(&mut self, leases: &[LeaseId], situation: ReviewContext, observers: &Observers) {
         let now = situation.now;
         for &lease in leases {
-            match self.judge(lease, situation) {
-                Some(LeaseVerdict::MissedHeartbeats) => self.report_heartbeat_status(lease, true, now, observers),
-                Some(LeaseVerdict::Suspect) => self.order(CommandAction::Preserve { lease, term: 0 }, now, observers),
-                Some(LeaseVerdict::Expired) => {
+            match self.evaluate(lease, situation) {
+                Some(LeaseDecision::MissedHeartbeats) => self.report_heartbeat_status(lease, true, now, observers),
+                Some(LeaseDecision::Suspect) => self.order(CommandAction::Preserve { lease, term: 0 }, now, observers),
+                Some(LeaseDecision::Expired) => {
                     self.order(CommandAction::Expire { lease, term: 0 }, now, observers);
                     if self.base.lease(lease).is_some() {
                         self.expired.insert(lease);
@@ -80,12 +80,12 @@ impl Overlay {
     }
 
     /// A copy of the fork for [`suspect_orders`], if it has changed since the last one.
-    pub(super) fn take_unjudged(&mut self) -> Option<State> {
+    pub(super) fn take_unevaluated(&mut self) -> Option<State> {
         let zxid = self.state.zxid();
-        (self.judged.replace(zxid) != Some(zxid)).then(|| self.state.clone())
+        (self.evaluated.replace(zxid) != Some(zxid)).then(|| self.state.clone())
     }
 
-    fn judge(&self, lease: LeaseId, situation: ReviewContext) -> Option<LeaseVerdict> {
+    fn evaluate(&self, lease: LeaseId, situation: ReviewContext) -> Option<LeaseDecision> {
         let period_ms = i64::from(self.state.lease(lease)?.period_ms);
         let renewed_at = self.renewed_at(lease);
         let quiet_ms = situation.now - renewed_at.unwrap_or(self.based_at).max(self.resumed_at);
@@ -93,7 +93,7 @@ impl Overlay {
             let heartbeat_status = self.state.heartbeat_status(lease).filter(|_| renewed_at.is_some())?;
             let has_stopped_renewing =
                 !heartbeat_status.has_missed_heartbeats && quiet_ms >= i64::from(heartbeat_status.after_ms);
-            return has_stopped_renewing.then_some(LeaseVerdict::MissedHeartbeats);
+            return has_stopped_renewing.then_some(LeaseDecision::MissedHeartbeats);
         }
         if self.state.is_suspect(lease) {
             return None;
@@ -101,10 +101,10 @@ impl Overlay {
         let is_provisional =
             || self.base.lease(lease).is_none() || self.changes.contains_key(&Subject::renewed_by(&self.state, lease));
         if renewed_at.is_some() && (!situation.others_may_lead || is_provisional()) {
-            return Some(LeaseVerdict::Expired);
+            return Some(LeaseDecision::Expired);
         }
         let is_late = situation.now - self.based_at >= period_ms;
-        (is_late && self.state.has_listed_providers(lease)).then_some(LeaseVerdict::Suspect)
+        (is_late && self.state.has_listed_providers(lease)).then_some(LeaseDecision::Suspect)
     }
 
     /// Skips the leases whose clients have been heard in the meantime.

@@ -268,7 +268,7 @@ impl LocalMember {
         for leases in late.unwrap_or_default().chunks(REVIEW_SLICE) {
             self.change_overlay(|overlay, observers| overlay.review(leases, situation, observers));
         }
-        let Some(fork) = self.change_overlay(|overlay, _| overlay.take_unjudged()).flatten() else {
+        let Some(fork) = self.change_overlay(|overlay, _| overlay.take_unevaluated()).flatten() else {
             return;
         };
         for orders in suspect_orders(&fork, registry.min_remaining_percent).chunks(REVIEW_SLICE) {

@@ -65,7 +65,7 @@ pub(super) struct Overlay {
     /// The end of the last pause of this process.
     pub(super) resumed_at: i64,
     /// The last command of the fork when its suspects were judged.
-    pub(super) judged: Option<Zxid>,
+    pub(super) evaluated: Option<Zxid>,
 }
 
 impl Subject {
@@ -157,7 +157,7 @@ impl Overlay {
             based_at: now,
             awake_at: now,
             resumed_at: now,
-            judged: None,
+            evaluated: None,
         }
     }
 

@@ -159,7 +159,7 @@ impl Overlay {
         self.state = fork;
         self.base = base;
         self.based_at = now;
-        self.judged = None;
+        self.evaluated = None;
         for step in steps {
             self.execute(&step.command, now, &[]);
         }

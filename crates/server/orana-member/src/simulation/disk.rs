@@ -32,7 +32,7 @@ struct FileContent {
 
 /// What has ended the process whose files are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ProcessEnd {
+pub(super) enum ProcessExit {
     /// The system still writes all data of the process.
     Killed,
     /// Data that were not flushed are lost, completely or in part.
@@ -45,7 +45,7 @@ pub(super) fn start() {
 }
 
 /// Copies the files of a process that has ended, as the next one finds them.
-pub(super) fn copy_directory(from: &Path, to: &Path, end: ProcessEnd) -> io::Result<()> {
+pub(super) fn copy_directory(from: &Path, to: &Path, end: ProcessExit) -> io::Result<()> {
     fs::create_dir(to)?;
     let entries: io::Result<Vec<_>> = fs::read_dir(from)?.collect();
     let mut entries = entries?;
@@ -62,7 +62,7 @@ pub(super) fn copy_directory(from: &Path, to: &Path, end: ProcessEnd) -> io::Res
     Ok(())
 }
 
-fn copy_file(from: &Path, to: &Path, end: ProcessEnd) -> io::Result<()> {
+fn copy_file(from: &Path, to: &Path, end: ProcessExit) -> io::Result<()> {
     let source = File::open(from)?;
     let latest = FileContent::read(&source)?;
     let inode = source.metadata()?.ino();
@@ -71,8 +71,8 @@ fn copy_file(from: &Path, to: &Path, end: ProcessEnd) -> io::Result<()> {
         .as_ref()
         .and_then(|files| files.get(&inode).cloned());
     let (content, flushed) = match end {
-        ProcessEnd::Killed => (latest, flushed),
-        ProcessEnd::PowerFailure => {
+        ProcessExit::Killed => (latest, flushed),
+        ProcessExit::PowerFailure => {
             let left = flushed.unwrap_or_default().after_power_failure(latest);
             (left.clone(), Some(left))
         }

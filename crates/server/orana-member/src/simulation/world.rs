@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use super::clients::{self, ClientAccess};
-use super::disk::{self, ProcessEnd};
+use super::disk::{self, ProcessExit};
 use super::network::{Network, SimulatedTransport};
 use super::system::{now, random, run_until_idle, sleep_until};
 use super::{MAX_DISK_DELAY, RUNNING_MEMBER};
@@ -237,11 +237,11 @@ impl World {
     }
 
     /// Ends a process at once. Data that it has not written to its files are lost.
-    fn crash(&mut self, number: usize, end: ProcessEnd) {
+    fn crash(&mut self, number: usize, end: ProcessExit) {
         let directory = self.new_name();
         let member = &mut self.members[number];
         let process = member.process.take();
-        if process.is_none() && end == ProcessEnd::Killed {
+        if process.is_none() && end == ProcessExit::Killed {
             return;
         }
         log(format_args!("the process of member {number} ends: {end:?}"));
@@ -319,13 +319,13 @@ impl World {
             Event::Outage => self.cause_outage(),
             Event::Start(member) => self.start(member),
             Event::End(member) => {
-                self.crash(member, ProcessEnd::Killed);
+                self.crash(member, ProcessExit::Killed);
                 self.start(member);
             }
             // Unless it has joined again in the meantime.
             Event::Discard(member) if self.members[member].is_wanted => {}
             Event::Discard(member) => {
-                self.crash(member, ProcessEnd::Killed);
+                self.crash(member, ProcessExit::Killed);
                 self.members[member].directory = self.new_name();
             }
             Event::Repair(from, to) => self.network.repair(from, to),
@@ -347,18 +347,18 @@ impl World {
         let duration = Duration::from_millis(if is_short { random(1..300) } else { random(300..3_000) });
         match random(0..18) {
             0 | 1 => {
-                self.crash(member, ProcessEnd::Killed);
+                self.crash(member, ProcessExit::Killed);
                 self.schedule(duration, Event::Start(member));
             }
             2 => {
-                self.crash(member, ProcessEnd::PowerFailure);
+                self.crash(member, ProcessExit::PowerFailure);
                 self.schedule(duration, Event::Start(member));
             }
             3 => {
                 let end = if is_short {
-                    ProcessEnd::Killed
+                    ProcessExit::Killed
                 } else {
-                    ProcessEnd::PowerFailure
+                    ProcessExit::PowerFailure
                 };
                 for member in 0..MAX_MEMBERS {
                     self.crash(member, end);
@@ -400,7 +400,7 @@ impl World {
             // A second loss could take the last copy of an acknowledged write.
             12 if !self.has_lost_disk => {
                 self.has_lost_disk = true;
-                self.crash(member, ProcessEnd::Killed);
+                self.crash(member, ProcessExit::Killed);
                 log(format_args!("member {member} has an empty disk"));
                 self.members[member].directory = self.new_name();
                 self.schedule(duration, Event::Start(member));
@@ -443,7 +443,7 @@ impl World {
                     .request_removal(via, self.members[member].address.clone(), replacement);
             }
             _ if self.removing != Some(member) && !self.is_any_starting() => {
-                self.crash(member, ProcessEnd::Killed);
+                self.crash(member, ProcessExit::Killed);
                 self.names += 1;
                 let address = format!("member-{member}-{}:7711", self.names);
                 log(format_args!("member {member} moves to {address}"));

@@ -96,9 +96,9 @@ impl StoreError {
     }
 
     /// Adds a sentence to the description of the actual content.
-    pub(crate) fn add_finding(&mut self, finding: std::fmt::Arguments<'_>) {
+    pub(crate) fn add_detail(&mut self, detail: std::fmt::Arguments<'_>) {
         if let Self::Damaged { found, .. } = self {
-            *found = format!("{found}; {finding}");
+            *found = format!("{found}; {detail}");
         }
     }
 

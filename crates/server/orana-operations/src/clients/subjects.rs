@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ahash::RandomState;
 use orana_access::Caller;
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{Config, ConfigId, FollowedSubject, Service, ServiceId, Snapshot};
+use orana_catalog::{Config, ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -113,16 +113,16 @@ impl<'s> SubjectResolver<'s> {
     }
 
     /// A directory can have several versions of a service, so one subject can have several rows.
-    pub(super) fn resolve(&self, subject: &FollowedSubject) -> Vec<ResolvedSubject> {
+    pub(super) fn resolve(&self, subject: &SubscriptionTarget) -> Vec<ResolvedSubject> {
         match subject {
-            FollowedSubject::List { directory, service } => self.lists(directory, service.as_deref()),
-            FollowedSubject::Config(id) => Vec::from_iter(self.config(id)),
-            FollowedSubject::AllApplications if self.caller.scopes().is_some() => Vec::new(),
-            FollowedSubject::AllApplications => {
+            SubscriptionTarget::List { directory, service } => self.lists(directory, service.as_deref()),
+            SubscriptionTarget::Config(id) => Vec::from_iter(self.config(id)),
+            SubscriptionTarget::AllApplications if self.caller.scopes().is_some() => Vec::new(),
+            SubscriptionTarget::AllApplications => {
                 let row = plain_use(UseKind::SubscribesToAll, PUBLIC_NAMESPACE, String::new());
                 vec![ResolvedSubject::new(row, 0)]
             }
-            FollowedSubject::Node(path) => {
+            SubscriptionTarget::Node(path) => {
                 let mut resolved = self.node(path);
                 for one in &mut resolved {
                     one.node = Some(path.clone());
@@ -134,9 +134,9 @@ impl<'s> SubjectResolver<'s> {
 
     fn lists(&self, directory: &ServiceDirectory, name: Option<&str>) -> Vec<ResolvedSubject> {
         let in_directory = self.services.get(directory).into_iter().flatten();
-        let followed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
-        let followed: Vec<&Service> = followed.copied().collect();
-        if followed.is_empty() && self.caller.sees(&directory.namespace, &directory.path) {
+        let subscribed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
+        let subscribed: Vec<&Service> = subscribed.copied().collect();
+        if subscribed.is_empty() && self.caller.sees(&directory.namespace, &directory.path) {
             let row = ClientUse {
                 service: None,
                 state: Some(UseState::Missing),
@@ -144,7 +144,7 @@ impl<'s> SubjectResolver<'s> {
             };
             return vec![ResolvedSubject::new(row, 0)];
         }
-        let visible = followed.into_iter().filter(|service| service.is_visible(self.caller));
+        let visible = subscribed.into_iter().filter(|service| service.is_visible(self.caller));
         let resolved = visible.map(|service| {
             let row = ClientUse {
                 state: Some(UseState::Current),

@@ -38,7 +38,7 @@ pub(crate) struct KnownClient {
     pub(crate) lease: Option<LeaseId>,
     /// Those of its registrations.
     registration_leases: Vec<LeaseId>,
-    follows: Vec<Following>,
+    subscriptions: Vec<ClientSubscription>,
     registered: Vec<ClientUse>,
 }
 
@@ -50,7 +50,7 @@ struct ClientKey {
     port: u16,
 }
 
-struct Following {
+struct ClientSubscription {
     subject: Arc<ResolvedSubject>,
     is_behind: bool,
 }
@@ -151,7 +151,7 @@ impl TableBuilder {
                 since: None,
                 lease: None,
                 registration_leases: Vec::new(),
-                follows: Vec::new(),
+                subscriptions: Vec::new(),
                 registered: Vec::new(),
             });
             clients.len() - 1
@@ -174,14 +174,14 @@ impl TableBuilder {
             client.member.get_or_insert_with(|| member.to_owned());
             client.since = reported.connected_at;
             client.lease = reported.lease;
-            for entry in reported.follows {
+            for entry in reported.subscriptions {
                 let resolved = subjects.get(entry.subject).into_iter().flatten();
-                client.follows.extend(resolved.map(|subject| Following {
+                client.subscriptions.extend(resolved.map(|subject| ClientSubscription {
                     is_behind: entry.revision.is_some_and(|revision| revision < subject.revision),
                     subject: subject.clone(),
                 }));
             }
-            client.remove_repeated_follows();
+            client.remove_repeated_subscriptions();
         }
     }
 
@@ -274,8 +274,8 @@ impl KnownClient {
     }
 
     pub(crate) fn watches(&self, path: &str) -> bool {
-        let mut follows = self.follows.iter();
-        follows.any(|following| following.subject.node.as_deref() == Some(path))
+        let mut subscriptions = self.subscriptions.iter();
+        subscriptions.any(|subscription| subscription.subject.node.as_deref() == Some(path))
     }
 
     fn is_idle(&self) -> bool {
@@ -302,7 +302,7 @@ impl KnownClient {
             let counted = self.rows().filter(|row| kinds.contains(&row.kind) && is_counted(row));
             counted.count()
         };
-        let behind = self.follows.iter().filter(|following| following.is_behind);
+        let behind = self.subscriptions.iter().filter(|subscription| subscription.is_behind);
         let namespaces: BTreeSet<&str> = self.rows().map(|row| row.namespace.as_str()).collect();
         Client {
             id: self.id(),
@@ -319,25 +319,27 @@ impl KnownClient {
             registrations: count(&[UseKind::Registers]),
             subscriptions: count(&[UseKind::Subscribes, UseKind::SubscribesToAll]),
             configs: count(&[UseKind::Listens]),
-            behind: behind.filter(|following| is_counted(&following.subject.row)).count(),
+            behind: behind
+                .filter(|subscription| is_counted(&subscription.subject.row))
+                .count(),
         }
     }
 
     /// All that it registers and follows, with its own state of each.
     pub(super) fn uses(&self) -> Vec<ClientUse> {
-        let followed = self.follows.iter().map(|following| {
-            let mut row = following.subject.row.clone();
-            if following.is_behind {
+        let subscribed = self.subscriptions.iter().map(|subscription| {
+            let mut row = subscription.subject.row.clone();
+            if subscription.is_behind {
                 row.state = Some(UseState::Behind);
             }
             row
         });
-        followed.chain(self.registered.iter().cloned()).collect()
+        subscribed.chain(self.registered.iter().cloned()).collect()
     }
 
     fn rows(&self) -> impl Iterator<Item = &ClientUse> {
-        let followed = self.follows.iter().map(|following| &following.subject.row);
-        followed.chain(&self.registered)
+        let subscribed = self.subscriptions.iter().map(|subscription| &subscription.subject.row);
+        subscribed.chain(&self.registered)
     }
 
     fn add_label(&mut self, label: ClientLabel) {
@@ -347,14 +349,15 @@ impl KnownClient {
 
     /// A host can poll one list at several members, and a connection can follow several clusters of one service.
     /// The newest reading counts.
-    fn remove_repeated_follows(&mut self) {
-        fn identity(following: &Following) -> (UseKind, &str, Option<&str>, &str, Option<&str>) {
-            let row = &following.subject.row;
-            let node = following.subject.node.as_deref();
+    fn remove_repeated_subscriptions(&mut self) {
+        fn identity(subscription: &ClientSubscription) -> (UseKind, &str, Option<&str>, &str, Option<&str>) {
+            let row = &subscription.subject.row;
+            let node = subscription.subject.node.as_deref();
             (row.kind, &row.namespace, row.group.as_deref(), &row.name, node)
         }
-        self.follows
+        self.subscriptions
             .sort_by(|one, other| (identity(one), one.is_behind).cmp(&(identity(other), other.is_behind)));
-        self.follows.dedup_by(|one, other| identity(one) == identity(other));
+        self.subscriptions
+            .dedup_by(|one, other| identity(one) == identity(other));
     }
 }

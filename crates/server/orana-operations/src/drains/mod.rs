@@ -5,11 +5,11 @@
 //!  telling ── every subscriber has read the new list ─▶ applying ── the apply time has passed ─▶ safe
 //! ```
 //!
-//! With several sites, `outlook.rs` decides whether another one takes over, and the subscribers include those of the
+//! With several sites, `forecast.rs` decides whether another one takes over, and the subscribers include those of the
 //! sites that follow this one (`followers/`). `reporter.rs` is the other side of that.
 
 mod followers;
-mod outlook;
+mod forecast;
 mod plan;
 mod preview;
 mod progress;
@@ -37,7 +37,7 @@ use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::{audit_note, record_change};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
-use outlook::DrainOutlook;
+use forecast::DrainForecast;
 use plan::{DrainContext, DrainRefusal, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
@@ -259,11 +259,11 @@ impl Operations {
             plain_apply_time: self.config.plain_apply_time,
             now: unix_ms(),
         };
-        let outlook = self.drain_outlook(snapshot, vec![target.clone()]).await?;
-        let planned = plan_drain(snapshot, target, &outlook, request, situation);
+        let forecast = self.drain_forecast(snapshot, vec![target.clone()]).await?;
+        let planned = plan_drain(snapshot, target, &forecast, request, situation);
         let record = planned.map_err(|refusal| refuse(caller, &address, refusal))?;
         if !request.force {
-            let stranded = self.stranded_by_rules(snapshot, &outlook).await?;
+            let stranded = self.stranded_by_rules(snapshot, &forecast).await?;
             if !stranded.is_empty() {
                 return Err(refuse(caller, &address, DrainRefusal::last_instance(stranded)));
             }
@@ -271,16 +271,16 @@ impl Operations {
         Ok(record)
     }
 
-    async fn drain_outlook(
+    async fn drain_forecast(
         self: &Arc<Self>,
         snapshot: &Snapshot,
         targets: Vec<DrainTarget>,
-    ) -> OperationResult<DrainOutlook> {
+    ) -> OperationResult<DrainForecast> {
         let mut links = self.describe_links().await?;
         links.retain(|link| link.state == LinkState::Following);
         let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
         let snapshot = snapshot.clone();
-        self.blocking(move |_| Ok(DrainOutlook::new(&snapshot, targets, &answering)))
+        self.blocking(move |_| Ok(DrainForecast::new(&snapshot, targets, &answering)))
             .await
     }
 
@@ -288,10 +288,10 @@ impl Operations {
     async fn stranded_by_rules(
         self: &Arc<Self>,
         snapshot: &Snapshot,
-        outlook: &DrainOutlook,
+        forecast: &DrainForecast,
     ) -> OperationResult<Vec<String>> {
-        let book = self.rule_book(snapshot).await?;
-        let with_rules: Vec<_> = outlook
+        let book = self.rule_index(snapshot).await?;
+        let with_rules: Vec<_> = forecast
             .services
             .iter()
             .filter(|service| book.revisions_for(service).is_some())
@@ -302,12 +302,12 @@ impl Operations {
             let deadline = Instant::now() + DRY_RUN_TIME / with_rules.len() as u32;
             let rules = book.texts(&service.id.namespace);
             let now = unix_ms();
-            let drained = outlook.with_copies(service);
+            let drained = forecast.with_copies(service);
             let Some((before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
                 continue;
             };
             for (routed, provider) in after.providers.iter_mut().zip(drained.providers()) {
-                routed.is_listed &= !outlook.covers(service, provider);
+                routed.is_listed &= !forecast.covers(service, provider);
             }
             if dry_run::strands_consumers(&before, &after, &rules, deadline).await? {
                 stranded.push(service.id.to_string());

@@ -9,7 +9,7 @@ use orana_catalog::{ServiceKind, Snapshot};
 use orana_state::drain;
 
 use super::DrainRecord;
-use super::outlook::DrainOutlook;
+use super::forecast::DrainForecast;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::shorten;
@@ -87,7 +87,7 @@ impl DrainRefusal {
 pub(super) fn plan_drain(
     snapshot: &Snapshot,
     target: &DrainTarget,
-    outlook: &DrainOutlook,
+    forecast: &DrainForecast,
     request: &StartDrain,
     situation: DrainContext<'_>,
 ) -> Result<DrainRecord, DrainRefusal> {
@@ -103,14 +103,14 @@ pub(super) fn plan_drain(
     if situation.is_drainer && !request.until_exit {
         return Err(DrainRefusal::OutlivesProcess);
     }
-    let emptied = outlook.services.iter().filter(|service| outlook.empties(service));
+    let emptied = forecast.services.iter().filter(|service| forecast.empties(service));
     let emptied: Vec<String> = emptied.map(|service| service.id.to_string()).collect();
     if !emptied.is_empty() && !request.force {
         return Err(DrainRefusal::last_instance(emptied));
     }
 
     // A deployment must not bring back an instance that someone has taken out for longer.
-    let standing = situation.existing.clone().filter(|existing| {
+    let service_health = situation.existing.clone().filter(|existing| {
         request.until_exit && existing.processes.is_empty() && existing.until.is_none_or(|end| end > situation.now)
     });
     // The subscribers of an earlier drain of the address may still have to learn of it.
@@ -153,10 +153,10 @@ pub(super) fn plan_drain(
         directories.insert(service.id.directory().clone());
     }
     record.directories = Vec::from_iter(directories);
-    if let Some(standing) = standing {
-        record.by = standing.by;
-        record.reason = standing.reason;
-        record.until = standing.until;
+    if let Some(service_health) = service_health {
+        record.by = service_health.by;
+        record.reason = service_health.reason;
+        record.until = service_health.until;
         record.processes.clear();
     }
     Ok(record)
@@ -194,8 +194,8 @@ mod tests {
             ..DrainContext::default()
         };
         let target = DrainTarget::parse_existing(address, None).unwrap();
-        let outlook = DrainOutlook::new(&snapshot, vec![target.clone()], &BTreeSet::new());
-        plan_drain(&snapshot, &target, &outlook, &request, situation)
+        let forecast = DrainForecast::new(&snapshot, vec![target.clone()], &BTreeSet::new());
+        plan_drain(&snapshot, &target, &forecast, &request, situation)
     }
 
     #[test]

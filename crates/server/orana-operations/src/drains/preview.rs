@@ -8,23 +8,23 @@ use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain};
 use orana_api::{TextList, message};
 use orana_catalog::Service;
 
-use super::outlook::DrainOutlook;
+use super::forecast::DrainForecast;
 use super::target::DrainTarget;
 use crate::inventory::may_read_details;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 100;
 
-fn describe(service: &Service, outlook: &DrainOutlook) -> DrainedService {
-    let providers = outlook.with_copies(service).providers();
-    let remaining = providers.filter(|provider| provider.is_serving() && !outlook.covers(service, provider));
+fn describe(service: &Service, forecast: &DrainForecast) -> DrainedService {
+    let providers = forecast.with_copies(service).providers();
+    let remaining = providers.filter(|provider| provider.is_serving() && !forecast.covers(service, provider));
     DrainedService {
         id: service.id.to_string(),
         namespace: service.id.namespace.to_string(),
         serving: service.serving,
         remaining: remaining.count(),
-        needs_force: outlook.empties(service),
-        taken_over_by: outlook.taken_over_by(service),
+        needs_force: forecast.empties(service),
+        taken_over_by: forecast.taken_over_by(service),
     }
 }
 
@@ -70,14 +70,14 @@ impl Operations {
             tokio::task::yield_now().await;
         }
         let has_one_target = targets.len() == 1;
-        let mut outlook = self.drain_outlook(&snapshot, targets).await?;
-        outlook.services.retain(|service| is_visible(service));
+        let mut forecast = self.drain_forecast(&snapshot, targets).await?;
+        forecast.services.retain(|service| is_visible(service));
 
         let mut stranded = Vec::new();
         if has_one_target {
-            stranded = self.stranded_by_rules(&snapshot, &outlook).await?;
+            stranded = self.stranded_by_rules(&snapshot, &forecast).await?;
         }
-        let mut rows: Vec<DrainedService> = outlook.services.iter().map(|one| describe(one, &outlook)).collect();
+        let mut rows: Vec<DrainedService> = forecast.services.iter().map(|one| describe(one, &forecast)).collect();
         for row in rows.iter_mut().filter(|row| stranded.contains(&row.id)) {
             row.needs_force = true;
             row.taken_over_by.clear();

@@ -12,7 +12,7 @@ use orana_member::unix_ms;
 use orana_state::{InstanceAddress, Zxid};
 
 use super::DrainRecord;
-use super::outlook::proven_providers;
+use super::forecast::proven_providers;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_protocol_kind;
@@ -32,7 +32,7 @@ pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
 #[derive(Default)]
 pub(super) struct DrainTimes {
     /// Since when all subscribers have the new list.
-    told_at: Option<i64>,
+    notified_at: Option<i64>,
     /// Since when each of these members does not answer.
     unresponsive_since: BTreeMap<String, i64>,
     /// When the drained process was last registered.
@@ -55,13 +55,13 @@ impl DrainProgress {
     }
 
     /// Whether all subscribers have the new list.
-    pub(super) fn is_told(&self) -> bool {
+    pub(super) fn is_notified(&self) -> bool {
         self.safe_at.is_some()
     }
 
     fn state(&self, now: i64) -> DrainState {
         match self.safe_at {
-            None => DrainState::Telling,
+            None => DrainState::Notifying,
             Some(safe_at) if now < safe_at => DrainState::Applying,
             Some(_) => DrainState::Safe,
         }
@@ -107,11 +107,14 @@ impl DrainTimes {
             .filter(|subscriber| subscriber.revision < drain.created.0)
             .collect();
         let may_have_others = self.may_have_unknown_clients(&report.unresponsive_members, now);
-        let are_followers_done = followers
-            .iter()
-            .all(|follower| matches!(follower.state, FollowerDrainState::Told | FollowerDrainState::Expired));
-        self.told_at = if behind.is_empty() && !may_have_others && are_followers_done {
-            self.told_at.or(Some(now))
+        let are_followers_done = followers.iter().all(|follower| {
+            matches!(
+                follower.state,
+                FollowerDrainState::Notified | FollowerDrainState::Expired
+            )
+        });
+        self.notified_at = if behind.is_empty() && !may_have_others && are_followers_done {
+            self.notified_at.or(Some(now))
         } else {
             None
         };
@@ -120,12 +123,12 @@ impl DrainTimes {
             behind,
             unresponsive_members: report.unresponsive_members,
             followers,
-            safe_at: self.told_at.map(|told_at| told_at + drain.apply_ms),
+            safe_at: self.notified_at.map(|notified_at| notified_at + drain.apply_ms),
         }
     }
 
     /// `running` has the start times of the processes that are registered at the address.
-    fn has_process_ended(&mut self, drain: &DrainRecord, running: &[i64], now: i64) -> bool {
+    fn has_process_exited(&mut self, drain: &DrainRecord, running: &[i64], now: i64) -> bool {
         if running.iter().any(|started_at| drain.processes.contains(started_at)) {
             self.process_seen_at = Some(now);
             return false;
@@ -208,7 +211,7 @@ impl Operations {
         }
         Ok(DrainConsumers {
             total: progress.subscribers,
-            told: progress.subscribers - progress.behind.len(),
+            notified: progress.subscribers - progress.behind.len(),
             missing,
         })
     }
@@ -222,7 +225,7 @@ impl Operations {
         let mut consumers = self.describe_consumers(drain, &progress).await?;
         for follower in &progress.followers {
             consumers.total += follower.consumers.total;
-            consumers.told += follower.consumers.told;
+            consumers.notified += follower.consumers.notified;
             consumers.missing.extend_from_slice(&follower.consumers.missing);
         }
         consumers.missing.truncate(MAX_LISTED);
@@ -255,13 +258,13 @@ impl Operations {
         let is_running = |created: &Zxid| drains.iter().any(|drain| drain.created == *created);
         self.drains.0.lock().retain(|created, _| is_running(created));
         for drain in drains {
-            let is_told = self
+            let is_notified = self
                 .drains
                 .0
                 .lock()
                 .get(&drain.created)
-                .is_some_and(|times| times.told_at.is_some());
-            if !is_told {
+                .is_some_and(|times| times.notified_at.is_some());
+            if !is_notified {
                 self.observe_drain(drain).await;
             }
         }
@@ -290,7 +293,7 @@ impl Operations {
         let has_ended = observations
             .entry(drain.created)
             .or_default()
-            .has_process_ended(drain, &running, now);
+            .has_process_exited(drain, &running, now);
         Ok(has_ended.then_some("the process has exited"))
     }
 }
@@ -333,12 +336,12 @@ mod tests {
     fn a_drain_is_safe_some_time_after_all_subscribers_have_all_lists() {
         let mut times = DrainTimes::default();
         for (now, revisions, unresponsive_members, expected) in [
-            (0, [10, 9], 0, DrainState::Telling),
+            (0, [10, 9], 0, DrainState::Notifying),
             (100, [10, 10], 0, DrainState::Applying),
             (599, [10, 11], 0, DrainState::Applying),
             (600, [10, 11], 0, DrainState::Safe),
-            (700, [10, 11], 1, DrainState::Telling),
-            (70_699, [10, 11], 1, DrainState::Telling),
+            (700, [10, 11], 1, DrainState::Notifying),
+            (70_699, [10, 11], 1, DrainState::Notifying),
             (70_700, [10, 11], 1, DrainState::Applying),
             (71_200, [10, 11], 1, DrainState::Safe),
         ] {
@@ -358,16 +361,16 @@ mod tests {
         let mut times = DrainTimes::default();
         for now in [0, 100_000, 200_000] {
             let progress = times.progress(&drain(), report(&[], 2), Vec::new(), false, now);
-            assert_eq!(progress.state(now), DrainState::Telling);
+            assert_eq!(progress.state(now), DrainState::Notifying);
         }
     }
 
     #[test]
     fn a_drain_waits_for_each_follower_that_may_still_show_the_instance() {
         for (state, expected) in [
-            (FollowerDrainState::Telling, DrainState::Telling),
-            (FollowerDrainState::NoAnswer, DrainState::Telling),
-            (FollowerDrainState::Told, DrainState::Applying),
+            (FollowerDrainState::Notifying, DrainState::Notifying),
+            (FollowerDrainState::NoAnswer, DrainState::Notifying),
+            (FollowerDrainState::Notified, DrainState::Applying),
             (FollowerDrainState::Expired, DrainState::Applying),
         ] {
             let follower = FollowerDrain {
@@ -392,7 +395,7 @@ mod tests {
             (60_002, &[], true),
             (2, &[8], true),
         ] {
-            assert_eq!(times.has_process_ended(&drain(), running, now), expected, "at {now}");
+            assert_eq!(times.has_process_exited(&drain(), running, now), expected, "at {now}");
         }
     }
 }

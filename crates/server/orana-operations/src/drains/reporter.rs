@@ -116,7 +116,7 @@ impl FollowedDrain {
     async fn report(&mut self, operations: &Operations, revision: i64) -> OperationResult<DrainReport> {
         let mut report = DrainReport {
             revision,
-            is_told: false,
+            is_notified: false,
             consumers: DrainConsumers::default(),
             without_provider: Vec::new(),
         };
@@ -125,7 +125,7 @@ impl FollowedDrain {
         };
         // The members of this site need not answer if none of their clients can have had the instance.
         if arrived.directories.is_empty() {
-            report.is_told = true;
+            report.is_notified = true;
             return Ok(report);
         }
         let Operations { catalog, member, .. } = operations;
@@ -139,7 +139,7 @@ impl FollowedDrain {
         report.without_provider = services_without_provider(&catalog.snapshot().await?, &followed);
         let times = &mut self.times;
         let progress = times.progress(arrived, subscribers, Vec::new(), member.has_quorum(), unix_ms());
-        report.is_told = progress.is_told();
+        report.is_notified = progress.is_notified();
         report.consumers = operations.describe_consumers(arrived, &progress).await?;
         Ok(report)
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::changes::{ApplyIntent, ChangeDetails, ChangeResult, GetChange, IntentKind, UndoChange};
+use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
@@ -11,10 +11,10 @@ use orana_member::unix_ms;
 use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
 
-use super::RuleBook;
+use super::RuleIndex;
 use super::configs::next_version;
-use super::intents::plan_intent;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
+use super::rule_templates::plan_rule_template;
 use super::undo::{find_change, plan_undo, unknown_change};
 use super::versions::editable_text;
 use crate::expiry::{REQUESTS, REVERTS, Timer};
@@ -27,7 +27,7 @@ const MAX_ATTEMPTS: usize = 16;
 const MAX_SERVICES: usize = 1_000;
 
 /// The services that an intent concerns. All are Dubbo interfaces of one namespace.
-struct IntentScope {
+struct RuleTemplateScope {
     /// For the audit log.
     subject: String,
     namespace: Arc<str>,
@@ -55,7 +55,7 @@ fn provided_interfaces(
     services.retain(|service| service.involves(name));
     if services.is_empty() {
         return Err(OperationError::not_found(message!(
-            "intent-unknown-application",
+            "rule-template-unknown-application",
             "no process of the application `{name}` is registered in the namespace `{namespace}`",
             name = name,
             namespace = namespace
@@ -68,7 +68,7 @@ fn provided_interfaces(
     });
     if services.is_empty() {
         let reason = message!(
-            "intent-only-consumer",
+            "rule-template-only-consumer",
             "`{name}` provides no Dubbo interface; specify the `service` that it calls, or use a drain",
             name = name
         );
@@ -77,8 +77,8 @@ fn provided_interfaces(
     Ok(services)
 }
 
-impl IntentScope {
-    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyIntent) -> OperationResult<IntentScope> {
+impl RuleTemplateScope {
+    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyRuleTemplate) -> OperationResult<RuleTemplateScope> {
         let ids = request.service.as_ref().map_or(&[][..], |ids| &ids.0);
         let (subject, services) = match &request.application {
             Some(name) if ids.is_empty() => (
@@ -103,7 +103,7 @@ impl IntentScope {
             _ => {
                 return Err(OperationError::invalid(
                     "service",
-                    message!("intent-no-scope", "specify either `service` or `application`"),
+                    message!("rule-template-no-scope", "specify either `service` or `application`"),
                 ));
             }
         };
@@ -115,7 +115,7 @@ impl IntentScope {
                 return Err(OperationError::invalid(
                     "service",
                     message!(
-                        "intent-no-interface",
+                        "rule-template-no-interface",
                         "rule templates apply to Dubbo interfaces; a drain works for all services"
                     ),
                 ));
@@ -127,20 +127,20 @@ impl IntentScope {
                 "the services are in several namespaces; specify one",
             ));
         }
-        Ok(IntentScope {
+        Ok(RuleTemplateScope {
             subject,
             namespace,
             services,
         })
     }
 
-    fn plan(&self, book: &RuleBook, request: &ApplyIntent, now: i64) -> OperationResult<PlannedChange> {
+    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: i64) -> OperationResult<PlannedChange> {
         let services: Vec<_> = self
             .services
             .iter()
             .filter_map(|service| book.routed(service, now))
             .collect();
-        let plan = plan_intent(request, &services, &book.texts(&self.namespace))?;
+        let plan = plan_rule_template(request, &services, &book.texts(&self.namespace))?;
         let mut writes = Vec::new();
         for (key, text) in plan.texts {
             let present = Config::read(&book.state, &ConfigId::of_rule(&self.namespace, &key)?)?;
@@ -149,7 +149,7 @@ impl IntentScope {
             let after = (!text.is_empty()).then(|| next_version(present.version(), text.into()));
             writes.push(PlannedWrite::new(&present, after));
         }
-        let mut change = PlannedChange::new(&request.intent.to_string(), &self.subject, writes);
+        let mut change = PlannedChange::new(&request.template.to_string(), &self.subject, writes);
         change.warnings = plan.warnings;
         Ok(change)
     }
@@ -193,10 +193,10 @@ fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationR
 
 impl Operations {
     /// Writes the rules for an intent.
-    pub async fn apply_intent(
+    pub async fn apply_rule_template(
         self: &Arc<Self>,
         caller: &Caller,
-        request: ApplyIntent,
+        request: ApplyRuleTemplate,
     ) -> OperationResult<ChangeResult> {
         let user = caller.account().map_or("", |_| caller.name());
         let key = request
@@ -205,7 +205,8 @@ impl Operations {
             .map(|key| shorten(&format!("{user} {key}")));
         let options = ChangeOptions {
             method: request.method.clone().filter(|method| !method.is_empty()),
-            sets_weights: matches!(request.intent, IntentKind::Weight | IntentKind::Share) && !request.remove,
+            sets_weights: matches!(request.template, RuleTemplateKind::Weight | RuleTemplateKind::Share)
+                && !request.remove,
             ..ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone())
         };
         for _ in 0..MAX_ATTEMPTS {
@@ -220,13 +221,13 @@ impl Operations {
                     writes: details.writes,
                     effect: None,
                     warnings: Vec::new(),
-                    findings: Vec::new(),
+                    validation_warnings: Vec::new(),
                 });
             }
-            let scope = IntentScope::find(&snapshot, caller, &request)?;
-            let book = self.rule_book(&snapshot).await?;
-            let intent = request.clone();
-            let mut change = self.blocking(move |_| scope.plan(&book, &intent, unix_ms())).await?;
+            let scope = RuleTemplateScope::find(&snapshot, caller, &request)?;
+            let book = self.rule_index(&snapshot).await?;
+            let template = request.clone();
+            let mut change = self.blocking(move |_| scope.plan(&book, &template, unix_ms())).await?;
             if let Some(key) = &key {
                 change
                     .records

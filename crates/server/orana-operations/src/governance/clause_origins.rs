@@ -7,11 +7,11 @@ use orana_api::services::BlockingRule;
 use orana_catalog::{ConfigId, history};
 use orana_state::State;
 
-use super::RuleBook;
+use super::RuleIndex;
 use super::clauses::{self, PlacedClause};
 use super::dry_run::MAX_LISTED;
 use super::routed_service::RoutedService;
-use super::rule_book::ROUTING_KINDS;
+use super::rule_index::ROUTING_KINDS;
 use super::versions::text_of;
 use crate::audit::unless_empty;
 
@@ -20,7 +20,7 @@ const MAX_SEARCHED_BYTES: usize = 256 << 10;
 
 /// The clauses of all rules that can apply to one service.
 pub(crate) struct ServiceClauses<'a> {
-    book: &'a RuleBook,
+    book: &'a RuleIndex,
     namespace: &'a str,
     service: &'a RoutedService,
     clauses: Vec<PlacedClause>,
@@ -53,7 +53,7 @@ pub(super) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
 }
 
 impl<'a> ServiceClauses<'a> {
-    pub(crate) fn read(book: &'a RuleBook, namespace: &'a str, service: &'a RoutedService) -> ServiceClauses<'a> {
+    pub(crate) fn read(book: &'a RuleIndex, namespace: &'a str, service: &'a RoutedService) -> ServiceClauses<'a> {
         let texts = book.texts(namespace);
         let mut clauses = clauses::of_urls(&service.rule_urls);
         for subject in service.rule_subjects() {

@@ -131,14 +131,14 @@ impl Operations {
         if !config.exists() {
             return Err(missing(&id));
         }
-        let mut findings = match config.version() {
+        let mut validation_warnings = match config.version() {
             Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
             None => vec![message!(
                 "config-only-gray",
                 "only the clients of a canary release get this configuration"
             )],
         };
-        findings.extend(validation::check_encoding(&id, None, config.version()));
+        validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
         let shown = |version: Option<&Version>| visible_content(version, sees_secrets(caller));
         let current = describe_current(&snapshot.state, &config)?;
         let release = gray::open_release(&config);
@@ -159,8 +159,8 @@ impl Operations {
             syntax: validation::syntax_of(&id.shown_key(), format).to_owned(),
             etag: etag(config.changed),
             revision: config.changed.0,
-            warnings: findings.iter().map(Message::to_string).collect(),
-            findings,
+            warnings: validation_warnings.iter().map(Message::to_string).collect(),
+            validation_warnings,
             listeners: self.describe_listeners(&config).await,
             gray,
             gray_addresses: addresses.filter(|addresses| !addresses.is_empty()),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use orana::explain::{Explanation, RegistrySnapshot};
-use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnjudgedConsumers};
+use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
 use orana_core::ServiceUrl;
@@ -25,23 +25,23 @@ const ANY_CONSUMER: &str = "any";
 
 /// Why a dry run has not tried the calls of a consumer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Omission {
+enum UnevaluatedReason {
     OldDubbo,
     Limit,
     Unnamed,
 }
 
-impl Omission {
-    fn describe(self, count: usize) -> UnjudgedConsumers {
+impl UnevaluatedReason {
+    fn describe(self, count: usize) -> UnevaluatedConsumers {
         let (code, why) = match self {
-            Omission::OldDubbo => ("old-dubbo", "Dubbo 2.6 reads only copies of the rules of services"),
-            Omission::Limit => ("limit", "a dry run ends after 1,000 consumers or 3 seconds"),
-            Omission::Unnamed => (
+            UnevaluatedReason::OldDubbo => ("old-dubbo", "Dubbo 2.6 reads only copies of the rules of services"),
+            UnevaluatedReason::Limit => ("limit", "a dry run ends after 1,000 consumers or 3 seconds"),
+            UnevaluatedReason::Unnamed => (
                 "unnamed",
                 "a route asks for their application, which they have not named",
             ),
         };
-        UnjudgedConsumers {
+        UnevaluatedConsumers {
             why: why.to_owned(),
             code: code.to_owned(),
             count,
@@ -51,7 +51,7 @@ impl Omission {
 
 /// What the present rules do to a service.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct RuleVerdict {
+pub(crate) struct RuleEvaluation {
     /// The addresses that overrides disable for all consumers, each with its override.
     pub(crate) disabled: BTreeMap<String, String>,
     /// The consumers that have no provider for some method, by the rule that removes the last one.
@@ -71,10 +71,10 @@ pub(super) struct RuleComparison<'a> {
     runs: usize,
     instances: BTreeSet<String>,
     remaining: BTreeSet<String>,
-    judged: BTreeSet<String>,
+    evaluated: BTreeSet<String>,
     affected: BTreeSet<String>,
     stranded: BTreeSet<String>,
-    not_judged: BTreeMap<Omission, usize>,
+    not_evaluated: BTreeMap<UnevaluatedReason, usize>,
     callers: CallerEffects,
     /// Also counts the effect on a consumer that stands in.
     pub(super) has_effect: bool,
@@ -168,14 +168,14 @@ fn blocking_rule(explanation: &Explanation) -> Option<&str> {
 }
 
 /// Applies the present rules to the registered consumers. The first one is judged even after `deadline`.
-pub(crate) async fn judge(
+pub(crate) async fn evaluate(
     service: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,
-) -> OperationResult<RuleVerdict> {
+) -> OperationResult<RuleEvaluation> {
     let registry = service.registry(rules);
     let methods = tried_methods(service, &[&registry]);
-    let mut verdict = RuleVerdict::default();
+    let mut decision = RuleEvaluation::default();
     let mut disabled_for_all: Option<BTreeMap<String, String>> = None;
     let needs_names = service.routes_by_application(rules);
     let mut known: Vec<_> = service.consumers.iter().collect();
@@ -194,7 +194,7 @@ pub(crate) async fn judge(
             if let Some(rule) = blocking_rule(&explanation)
                 && !known.is_empty()
             {
-                verdict
+                decision
                     .blocked
                     .entry(rule.to_owned())
                     .or_default()
@@ -206,8 +206,8 @@ pub(crate) async fn judge(
             break;
         }
     }
-    verdict.disabled = disabled_for_all.unwrap_or_default();
-    Ok(verdict)
+    decision.disabled = disabled_for_all.unwrap_or_default();
+    Ok(decision)
 }
 
 /// Whether a consumer would have no provider with the providers of `drained`, because rules exclude all
@@ -245,10 +245,10 @@ impl<'a> RuleComparison<'a> {
             runs: 0,
             instances: BTreeSet::new(),
             remaining: BTreeSet::new(),
-            judged: BTreeSet::new(),
+            evaluated: BTreeSet::new(),
             affected: BTreeSet::new(),
             stranded: BTreeSet::new(),
-            not_judged: BTreeMap::new(),
+            not_evaluated: BTreeMap::new(),
             callers: CallerEffects::default(),
             has_effect: false,
             ignores_weights: false,
@@ -262,12 +262,12 @@ impl<'a> RuleComparison<'a> {
     /// Counts a service for which there is no time.
     pub(super) fn skip(&mut self, consumers: usize) {
         self.services += 1;
-        self.leave_out(Omission::Limit, consumers.max(1));
+        self.leave_out(UnevaluatedReason::Limit, consumers.max(1));
     }
 
-    fn leave_out(&mut self, reason: Omission, consumers: usize) {
+    fn leave_out(&mut self, reason: UnevaluatedReason, consumers: usize) {
         if consumers > 0 {
-            *self.not_judged.entry(reason).or_default() += consumers;
+            *self.not_evaluated.entry(reason).or_default() += consumers;
         }
     }
 
@@ -282,9 +282,9 @@ impl<'a> RuleComparison<'a> {
         let mut recent = Vec::new();
         for consumer in &service.consumers {
             if consumer.reads_only_urls {
-                self.leave_out(Omission::OldDubbo, 1);
+                self.leave_out(UnevaluatedReason::OldDubbo, 1);
             } else if needs_names && consumer.application().is_empty() {
-                self.leave_out(Omission::Unnamed, 1);
+                self.leave_out(UnevaluatedReason::Unnamed, 1);
             } else {
                 recent.push(consumer);
             }
@@ -302,7 +302,7 @@ impl<'a> RuleComparison<'a> {
         let mut shortest_list = Vec::new();
         for consumer in consumers {
             if self.is_over() {
-                self.leave_out(Omission::Limit, 1);
+                self.leave_out(UnevaluatedReason::Limit, 1);
                 continue;
             }
             self.runs += 1;
@@ -332,9 +332,9 @@ impl<'a> RuleComparison<'a> {
             }
             self.callers.add(&rows);
             if !is_complete {
-                self.leave_out(Omission::Limit, 1);
+                self.leave_out(UnevaluatedReason::Limit, 1);
             } else if are_registered {
-                self.judged.insert(consumer.name);
+                self.evaluated.insert(consumer.name);
             }
         }
         self.remaining
@@ -358,7 +358,7 @@ impl<'a> RuleComparison<'a> {
     }
 
     pub(super) fn into_effect(self) -> ChangeEffect {
-        let not_judged = self.not_judged.into_iter().map(|(why, count)| why.describe(count));
+        let not_evaluated = self.not_evaluated.into_iter().map(|(why, count)| why.describe(count));
         let (callers, shares) = self.callers.finish();
         ChangeEffect {
             services: self.services,
@@ -367,12 +367,12 @@ impl<'a> RuleComparison<'a> {
                 remain: self.remaining.len(),
             },
             consumers: ConsumerEffect {
-                judged: self.judged.len(),
+                evaluated: self.evaluated.len(),
                 affected: self.affected.len(),
                 without_provider: self.stranded.len(),
                 names: self.stranded.into_iter().take(MAX_LISTED).collect(),
             },
-            not_judged: not_judged.collect(),
+            not_evaluated: not_evaluated.collect(),
             callers,
             shares,
         }

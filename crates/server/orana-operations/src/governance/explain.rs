@@ -110,7 +110,7 @@ impl Operations {
         let snapshot = self.catalog.snapshot().await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
-        let book = self.rule_book(&snapshot).await?;
+        let book = self.rule_index(&snapshot).await?;
         let sees_secrets = sees_secrets(caller);
         self.blocking(move |_| {
             let routed = book.routed(&service, unix_ms()).ok_or_else(not_a_dubbo_interface)?;
@@ -136,7 +136,7 @@ impl Operations {
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
-        let book = self.rule_book(&snapshot).await?;
+        let book = self.rule_index(&snapshot).await?;
         let Some(routed) = self.routed_with_subscribers(&book, &service).await else {
             return Err(not_a_dubbo_interface());
         };

@@ -292,13 +292,13 @@ impl Operations {
             return Err(OperationError::missing("text"));
         }
         let version = next_version(config.version(), request.text.into());
-        let mut findings = match validation::check_version(&id, &version) {
+        let mut validation_warnings = match validation::check_version(&id, &version) {
             Err(error) if request.force => vec![error.into_message()],
             checked => checked?,
         };
-        findings.extend(unmatched_selectors(&audience, &receivers));
+        validation_warnings.extend(unmatched_selectors(&audience, &receivers));
         if sees_secrets(caller) {
-            findings.extend(find_added_mask(
+            validation_warnings.extend(find_added_mask(
                 &id.shown_key(),
                 &text_of(config.version()),
                 &version.text.display(),
@@ -317,8 +317,8 @@ impl Operations {
         }
         Ok(GrayResult {
             revision,
-            warnings: findings.iter().map(Message::to_string).collect(),
-            findings,
+            warnings: validation_warnings.iter().map(Message::to_string).collect(),
+            validation_warnings,
             receivers,
         })
     }
@@ -342,7 +342,7 @@ impl Operations {
         Ok(GrayResult {
             revision: self.catalog.commit(Author::Client(caller), note, plan).await?.0,
             warnings: Vec::new(),
-            findings: Vec::new(),
+            validation_warnings: Vec::new(),
             receivers,
         })
     }

@@ -1,7 +1,7 @@
 //! Rules and configurations.
 //!
 //! ```text
-//!  intent ─▶ intents/ ───┐
+//!  intent ─▶ rule_templates/ ───┐
 //!  text   ─▶ configs.rs ─┼▶ planned_change.rs: validation.rs, dry_run.rs ─▶ ConfigPlan of the catalog
 //!  undo   ─▶ undo.rs ────┘
 //! ```
@@ -18,14 +18,14 @@ pub(crate) mod dry_run;
 mod example_arguments;
 mod explain;
 pub(crate) mod gray;
-mod intents;
 mod legacy_rules;
 mod planned_change;
 mod routed_service;
-mod rule_book;
 mod rule_editor;
+mod rule_index;
 pub(crate) mod rule_list;
 mod rule_switch;
+mod rule_templates;
 mod rule_value;
 pub(crate) mod shares;
 mod syntax;
@@ -40,6 +40,6 @@ mod versions;
 pub(crate) use changed_lines::ChangedLines;
 pub(crate) use clause_origins::ServiceClauses;
 pub(crate) use routed_service::{subscriber_name, unresponsive_consumers};
-pub(crate) use rule_book::{RuleBook, RuleRevisions, governs, rule_subject_of};
+pub(crate) use rule_index::{RuleIndex, RuleRevisions, governs, rule_subject_of};
 pub use transfer::ConfigPreload;
 pub(crate) use versions::describe_config_id;

@@ -240,7 +240,7 @@ impl Operations {
                 .collect(),
             effect,
             warnings: change.warnings.iter().map(Message::to_string).collect(),
-            findings: change.warnings,
+            validation_warnings: change.warnings,
         })
     }
 
@@ -256,7 +256,7 @@ impl Operations {
         if rules.is_empty() {
             return Ok(None);
         }
-        let book = self.rule_book(snapshot).await?;
+        let book = self.rule_index(snapshot).await?;
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
         let services = visible_services(snapshot, caller, None);
         for rule in &rules {

@@ -17,7 +17,7 @@ const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
 pub(super) enum EditRefusal {
     Syntax { line: u32, reason: String },
     IndentedKeys,
-    UnusualLineEnds,
+    UnusualLineEndings,
     NoDashes { list: String },
 }
 
@@ -26,7 +26,7 @@ impl fmt::Display for EditRefusal {
         match self {
             EditRefusal::Syntax { line, reason } => write!(formatter, "line {line}: {reason}"),
             EditRefusal::IndentedKeys => formatter.write_str("its keys do not begin their lines"),
-            EditRefusal::UnusualLineEnds => formatter.write_str("its line endings are unusual"),
+            EditRefusal::UnusualLineEndings => formatter.write_str("its line endings are unusual"),
             EditRefusal::NoDashes { list } => write!(formatter, "`{list}` is not written with one dash for each item"),
         }
     }
@@ -100,9 +100,9 @@ pub(super) fn replace_items(
     };
     let lines: Vec<&str> = text.lines().collect();
     let end = from_list.next().map_or(lines.len(), line_of);
-    let (up_to_end, after) = lines.split_at_checked(end).ok_or(EditRefusal::UnusualLineEnds)?;
+    let (up_to_end, after) = lines.split_at_checked(end).ok_or(EditRefusal::UnusualLineEndings)?;
     let Some((before, [head, body @ ..])) = up_to_end.split_at_checked(line_of(list)) else {
-        return Err(EditRefusal::UnusualLineEnds);
+        return Err(EditRefusal::UnusualLineEndings);
     };
 
     let list = RuleValue::of(&list.value);

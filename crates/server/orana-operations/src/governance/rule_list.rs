@@ -11,7 +11,7 @@ use orana_catalog::{ConfigId, Service};
 use super::clause_origins::add_authors;
 use super::rule_value::RuleValue;
 use super::versions::summarize_config;
-use super::{RuleBook, clauses, describe_config_id, governs, rule_subject_of, validation};
+use super::{RuleIndex, clauses, describe_config_id, governs, rule_subject_of, validation};
 use crate::inventory::{ServiceRef, find_service, visible_services};
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
@@ -68,7 +68,7 @@ fn count_by_subject(services: &[Arc<Service>]) -> HashMap<(&str, String), Subjec
 
 /// All rules that the caller may see, in one namespace or in all. `services` are those that it sees.
 pub(crate) fn summarize_rules(
-    book: &RuleBook,
+    book: &RuleIndex,
     services: &[Arc<Service>],
     caller: &Caller,
     namespace: Option<&str>,
@@ -116,7 +116,7 @@ pub(crate) fn summarize_rules(
 }
 
 /// Adds the clauses, unless an ACL hides the text from the caller.
-fn add_clauses(rule: &mut RuleSummary, book: &RuleBook, caller: &Caller) {
+fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
     let name = &rule.config.name;
     let Ok(id) = ConfigId::of_rule(&name.namespace, &name.key) else {
         return;
@@ -155,7 +155,7 @@ impl Operations {
         };
         let caller = caller.clone();
         self.blocking(move |operations| {
-            let book = RuleBook::read(snapshot.state);
+            let book = RuleIndex::read(snapshot.state);
             let words = SearchWords::new(request.q.as_deref());
             let is_in_scope = |rule: &RuleSummary, scope: &[Arc<Service>]| {
                 let id = ConfigId::of_rule(&rule.config.name.namespace, &rule.config.name.key);

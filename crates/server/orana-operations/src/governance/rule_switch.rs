@@ -11,8 +11,8 @@ use orana_catalog::{Access, Config, ConfigId, check_permissions};
 
 use super::configs::next_version;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
-use super::rule_book::ROUTING_KINDS;
 use super::rule_editor::set_field;
+use super::rule_index::ROUTING_KINDS;
 use super::rule_subject_of;
 use super::versions::editable_text;
 use crate::{OperationError, OperationResult, Operations};

@@ -51,7 +51,7 @@ pub(super) fn find(state: &State, services: &[Arc<Service>], rule: &PlannedWrite
         return Vec::new();
     };
     let available = Vec::from_iter(known.iter().take(MAX_LISTED).map(String::as_str)).join(", ");
-    let finding = |method: &String| {
+    let warning = |method: &String| {
         message!(
             "unknown-method",
             "no provider has a method `{method}`; available: {available}",
@@ -59,5 +59,5 @@ pub(super) fn find(state: &State, services: &[Arc<Service>], rule: &PlannedWrite
             available = available
         )
     };
-    added.difference(&known).take(MAX_LISTED).map(finding).collect()
+    added.difference(&known).take(MAX_LISTED).map(warning).collect()
 }

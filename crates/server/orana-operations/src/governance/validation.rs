@@ -12,7 +12,7 @@ use super::{rule_subject_of, syntax};
 use crate::OperationResult;
 
 /// `problems` finds what only shows when a program compiles the rule.
-fn remarks<T>(
+fn warnings<T>(
     parsed: Result<ParsedRule<T>, RuleError>,
     problems: fn(&T) -> Vec<String>,
 ) -> Result<Vec<Message>, TextError> {
@@ -24,13 +24,13 @@ fn remarks<T>(
     let mut problems = parsed.rule().map(problems).unwrap_or_default();
     // An item becomes one override for each of its addresses.
     problems.dedup();
-    problems.truncate(rule::limits::REMARKS);
+    problems.truncate(rule::limits::WARNINGS);
     let unsupported = match parsed.outcome {
-        RuleOutcome::KeepPrevious(remark) | RuleOutcome::Unsupported(remark) => Some(remark),
+        RuleOutcome::KeepPrevious(warning) | RuleOutcome::Unsupported(warning) => Some(warning),
         RuleOutcome::Rule(_) => None,
     };
     Ok(parsed
-        .remarks
+        .warnings
         .iter()
         .chain(&unsupported)
         .map(ToString::to_string)
@@ -82,7 +82,7 @@ pub(super) fn syntax_of<'a>(key: &'a str, format: &'a str) -> &'a str {
 
 /// Only warns, because clients may fill in placeholders before they parse a text.
 fn warn(syntax: &str, checked: Result<(), TextError>) -> Vec<Message> {
-    let finding = |error: TextError| {
+    let warning = |error: TextError| {
         message!(
             "invalid-syntax",
             "line {line} is not valid {syntax}: {reason}",
@@ -91,17 +91,17 @@ fn warn(syntax: &str, checked: Result<(), TextError>) -> Vec<Message> {
             reason = error.message.replace('`', "'")
         )
     };
-    Vec::from_iter(checked.err().map(finding))
+    Vec::from_iter(checked.err().map(warning))
 }
 
 /// Returns the findings about a text that may be written.
 pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<Message>> {
     let (_, kind) = rule_subject_of(key);
     let checked = match (kind, syntax_of(key, format)) {
-        ("configurators", _) => remarks(rule::parse_override_rule(key, text), override_problems),
-        ("condition-router", _) => remarks(rule::parse_condition_rule(key, text), |_| Vec::new()),
-        ("tag-router", _) => remarks(rule::parse_tag_rule(key, text), tag_problems),
-        ("migration", _) => remarks(rule::parse_migration_rule(key, text), |_| Vec::new()),
+        ("configurators", _) => warnings(rule::parse_override_rule(key, text), override_problems),
+        ("condition-router", _) => warnings(rule::parse_condition_rule(key, text), |_| Vec::new()),
+        ("tag-router", _) => warnings(rule::parse_tag_rule(key, text), tag_problems),
+        ("migration", _) => warnings(rule::parse_migration_rule(key, text), |_| Vec::new()),
         (_, "json") => Ok(warn("JSON", syntax::check_json(text))),
         (_, "properties") => Ok(warn("Properties", syntax::check_properties(text))),
         (_, "yaml" | "xml" | "toml") if text.len() > syntax::MAX_CHECKED_BYTES => Ok(vec![message!(

@@ -71,28 +71,31 @@ impl Operations {
                 && may_read_details(service, caller)
                 && words.occur_in(&service.id.to_string())
         });
-        let standings = self.standings(&self.rule_book(&snapshot).await?, services).await?;
+        let standings = self.standings(&self.rule_index(&snapshot).await?, services).await?;
         let drains = self
             .drains_at(caller, &snapshot, &address, request.namespace.as_deref())
             .await?;
 
         let mut found = Vec::new();
-        for standing in &standings {
+        for service_health in &standings {
             found.extend(
-                registrations_at(&standing.service, &address).map(|(side, instance)| (standing, side, instance)),
+                registrations_at(&service_health.service, &address)
+                    .map(|(side, instance)| (service_health, side, instance)),
             );
         }
         let now = unix_ms();
-        let selected = self.pages(&request).describing(&found, |(standing, side, instance)| {
-            let lease = instance.primary().lease;
-            let remaining = lease.and_then(|lease| self.member.lease_remaining(lease, Instant::now()));
-            AddressRegistration {
-                process: describe_process(instance, *side, standing.disabling_rule(instance), now),
-                service: standing.service.id.to_string(),
-                namespace: standing.service.id.namespace.to_string(),
-                expires_in_ms: remaining.map(|time| time.as_millis() as u64),
-            }
-        })?;
+        let selected = self
+            .pages(&request)
+            .describing(&found, |(service_health, side, instance)| {
+                let lease = instance.primary().lease;
+                let remaining = lease.and_then(|lease| self.member.lease_remaining(lease, Instant::now()));
+                AddressRegistration {
+                    process: describe_process(instance, *side, service_health.disabling_rule(instance), now),
+                    service: service_health.service.id.to_string(),
+                    namespace: service_health.service.id.namespace.to_string(),
+                    expires_in_ms: remaining.map(|time| time.as_millis() as u64),
+                }
+            })?;
         Ok(AddressDetails {
             page: selected.page,
             address: address.to_string(),

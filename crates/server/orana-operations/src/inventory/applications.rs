@@ -15,7 +15,7 @@ use orana_catalog::{Instance, Service, ServiceKind};
 use orana_member::unix_ms;
 
 use super::processes::describe_process;
-use super::standing::ServiceStanding;
+use super::service_health::ServiceHealth;
 use super::{may_read_details, visible_services};
 use crate::monitor::{CallRates, CallTotals, GroupBy};
 use crate::search_words::SearchWords;
@@ -111,12 +111,12 @@ struct GraphEdge {
 }
 
 /// The applications on the other side of the services that `name` provides or calls, the busiest one first.
-fn neighbours(standings: &[ServiceStanding], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbour> {
+fn neighbours(standings: &[ServiceHealth], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbour> {
     let mut edges: BTreeMap<&str, GraphEdge> = BTreeMap::new();
-    for standing in standings {
+    for service_health in standings {
         let (own, others) = match own_side {
-            Side::Provider => (&standing.service.provided_by, &standing.called_by),
-            Side::Consumer => (&standing.called_by, &standing.service.provided_by),
+            Side::Provider => (&service_health.service.provided_by, &service_health.called_by),
+            Side::Consumer => (&service_health.called_by, &service_health.service.provided_by),
         };
         if !own.contains(name) {
             continue;
@@ -126,8 +126,8 @@ fn neighbours(standings: &[ServiceStanding], name: &str, own_side: Side, rates: 
             edge.services += 1;
             let calling = if own_side == Side::Provider { &**neighbour } else { name };
             if let Some(calls) = rates.get(
-                &standing.service.id.namespace,
-                &format!("{calling} {}", standing.service.id.short_name()),
+                &service_health.service.id.namespace,
+                &format!("{calling} {}", service_health.service.id.short_name()),
             ) {
                 edge.calls.get_or_insert_default().add(calls);
             }
@@ -191,7 +191,7 @@ impl Operations {
         let caller = caller.clone();
         self.blocking(move |operations| {
             let name = request.name.as_str();
-            let services = standings.iter().map(|standing| &standing.service);
+            let services = standings.iter().map(|service_health| &service_health.service);
             let mut summaries = summarize(services.clone().filter(|service| may_read_details(service, &caller)));
             summaries.retain(|key, _| key.name == name);
 
@@ -215,8 +215,8 @@ impl Operations {
                 .describing(&processes, |(namespace, side, instance)| {
                     let mut of_namespace = standings
                         .iter()
-                        .filter(|standing| *standing.service.id.namespace == **namespace);
-                    let rule = of_namespace.find_map(|standing| standing.disabling_rule(instance));
+                        .filter(|service_health| *service_health.service.id.namespace == **namespace);
+                    let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
                     ApplicationInstance {
                         process: describe_process(instance, *side, rule, now),
                         namespace: (*namespace).to_owned(),
@@ -224,16 +224,18 @@ impl Operations {
                     }
                 })?;
 
-            let ids = |is_wanted: &dyn Fn(&ServiceStanding) -> bool| {
-                let wanted = standings.iter().filter(|standing| is_wanted(standing));
-                wanted.map(|standing| standing.service.id.to_string()).collect()
+            let ids = |is_wanted: &dyn Fn(&ServiceHealth) -> bool| {
+                let wanted = standings.iter().filter(|service_health| is_wanted(service_health));
+                wanted
+                    .map(|service_health| service_health.service.id.to_string())
+                    .collect()
             };
             Ok(ApplicationDetails {
                 page: selected.page,
                 name: name.to_owned(),
                 namespaces: texts(services.map(|service| &*service.id.namespace)),
-                provides: ids(&|standing| standing.service.provided_by.contains(name)),
-                calls: ids(&|standing| standing.called_by.contains(name)),
+                provides: ids(&|service_health| service_health.service.provided_by.contains(name)),
+                calls: ids(&|service_health| service_health.called_by.contains(name)),
                 releases: texts(summaries.values().flat_map(|summary| &summary.releases).copied()),
                 instances: selected.rows,
             })
@@ -266,13 +268,13 @@ impl Operations {
         caller: &Caller,
         name: &str,
         namespace: Option<&str>,
-    ) -> OperationResult<Vec<ServiceStanding>> {
+    ) -> OperationResult<Vec<ServiceHealth>> {
         let snapshot = self.catalog.snapshot().await?;
-        let book = self.rule_book(&snapshot).await?;
+        let book = self.rule_index(&snapshot).await?;
         let mut standings = self
             .standings(&book, visible_services(&snapshot, caller, namespace))
             .await?;
-        standings.retain(|standing| standing.involves(name));
+        standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
             return Err(OperationError::not_found(message!(
                 "no-such-application",

@@ -127,13 +127,13 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
-        let standing = self.standing(&snapshot, service.clone()).await?;
+        let service_health = self.service_health(&snapshot, service.clone()).await?;
         let drains = self
             .drains_at(caller, &snapshot, &address, Some(&*service.id.namespace))
             .await?;
 
         let now = unix_ms();
-        let rule = standing.disabling_rule(provider);
+        let rule = service_health.disabling_rule(provider);
         let cause = cause_of(&provider.health(now), rule.is_some());
         let primary = provider.primary();
         let registered = primary.record(&address);
@@ -148,8 +148,9 @@ impl Operations {
             .zip(remaining)
             .map(|(period, left)| period.saturating_sub(left.as_millis() as u64));
         let mut others: Vec<&Instance> = service.providers().collect();
-        others
-            .retain(|other| other.address != address && other.is_serving() && standing.disabling_rule(other).is_none());
+        others.retain(|other| {
+            other.address != address && other.is_serving() && service_health.disabling_rule(other).is_none()
+        });
         let weight_of_others: f64 = others.iter().map(|other| other.record().weight).sum();
         Ok(InstanceDetails {
             process: describe_process(provider, Side::Provider, rule, now),

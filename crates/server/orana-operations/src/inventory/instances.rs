@@ -17,7 +17,7 @@ use orana_state::InstanceAddress;
 use orana_state::setting::{CheckMethod, HealthCheck};
 
 use super::processes::{describe_consumer, describe_process, parameters};
-use super::standing::ServiceStanding;
+use super::service_health::ServiceHealth;
 use super::{ServiceRef, find_service, parse_address};
 use crate::masking::sees_secrets;
 use crate::monitor::{CallRates, GroupBy};
@@ -32,16 +32,16 @@ const MAX_WEIGHT: f64 = 1_000_000.0;
 const MAX_CHECK_PATH_BYTES: usize = 1_000;
 
 fn describe(
-    standing: &ServiceStanding,
+    service_health: &ServiceHealth,
     provider: &Instance,
     caller: &Caller,
     rates: &CallRates,
     now: i64,
 ) -> ServiceInstance {
     ServiceInstance {
-        process: describe_process(provider, Side::Provider, standing.disabling_rule(provider), now),
-        namespace: standing.service.id.namespace.to_string(),
-        parameters: parameters(&standing.service, provider, sees_secrets(caller)),
+        process: describe_process(provider, Side::Provider, service_health.disabling_rule(provider), now),
+        namespace: service_health.service.id.namespace.to_string(),
+        parameters: parameters(&service_health.service, provider, sees_secrets(caller)),
         calls: rates.of(&provider.address.to_string()),
     }
 }
@@ -160,22 +160,22 @@ impl Operations {
         caller: &Caller,
         request: ListInstances,
     ) -> OperationResult<ServiceInstanceList> {
-        let standing = self
-            .find_standing(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
+        let service_health = self
+            .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
             .await?;
         let rates = CallRates::read(self, GroupBy::Host).await;
         let caller = caller.clone();
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
-            let mut providers: Vec<&Instance> = standing.service.providers().collect();
+            let mut providers: Vec<&Instance> = service_health.service.providers().collect();
             providers.retain(|provider| words.occur_in(&format!("{} {}", provider.address, provider.application())));
             providers.sort_by_cached_key(|provider| {
-                let is_serving = provider.is_serving() && standing.disabling_rule(provider).is_none();
+                let is_serving = provider.is_serving() && service_health.disabling_rule(provider).is_none();
                 (is_serving, provider.address.host.len(), provider.address.to_string())
             });
             let now = unix_ms();
             let selected = operations.pages(&request).describing(&providers, |provider| {
-                describe(&standing, provider, &caller, &rates, now)
+                describe(&service_health, provider, &caller, &rates, now)
             })?;
             Ok(ServiceInstanceList {
                 page: selected.page,
@@ -191,10 +191,10 @@ impl Operations {
         caller: &Caller,
         request: ListConsumers,
     ) -> OperationResult<ConsumerList> {
-        let standing = self
-            .find_standing(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
+        let service_health = self
+            .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
             .await?;
-        let service = &standing.service;
+        let service = &service_health.service;
         let words = SearchWords::new(request.q.as_deref());
         let has_words = |row: &Consumer| {
             let known =
@@ -206,7 +206,7 @@ impl Operations {
                 known.join(" ")
             ))
         };
-        let consumers = service.consumers(&standing.subscribers).into_iter();
+        let consumers = service.consumers(&service_health.subscribers).into_iter();
         let rows = consumers.filter_map(|consumer| describe_consumer(service, consumer));
         let selected = self.pages(&request).of(&Vec::from_iter(rows.filter(has_words)))?;
         Ok(ConsumerList {
@@ -267,25 +267,25 @@ impl Operations {
             .change_setting(caller, &owner, &provider.key(), &change)
             .await?;
 
-        let standing = self.find_standing(caller, wanted).await?;
+        let service_health = self.find_service_health(caller, wanted).await?;
         let rates = CallRates::read(self, GroupBy::Host).await;
         Ok(describe(
-            &standing,
-            provider_at(&standing.service, &address)?,
+            &service_health,
+            provider_at(&service_health.service, &address)?,
             caller,
             &rates,
             unix_ms(),
         ))
     }
 
-    async fn find_standing(
+    async fn find_service_health(
         self: &Arc<Self>,
         caller: &Caller,
         wanted: ServiceRef<'_>,
-    ) -> OperationResult<ServiceStanding> {
+    ) -> OperationResult<ServiceHealth> {
         let snapshot = self.catalog.snapshot().await?;
         let service = find_service(&snapshot, caller, wanted)?;
-        self.standing(&snapshot, service).await
+        self.service_health(&snapshot, service).await
     }
 }
 

@@ -1,7 +1,7 @@
 //! Namespaces, services, applications and addresses: views of one snapshot of the catalog.
 //!
 //! ```text
-//!  Snapshot ─▶ lookup.rs: what the caller sees ─▶ standing.rs: with subscribers and rules ─▶ rows of the API
+//!  Snapshot ─▶ lookup.rs: what the caller sees ─▶ service_health.rs: with subscribers and rules ─▶ rows of the API
 //! ```
 
 mod addresses;
@@ -15,10 +15,10 @@ mod persistent_instances;
 mod problems;
 mod processes;
 mod search;
+mod service_health;
 mod services;
 mod site_policies;
 mod site_reasons;
-mod standing;
 mod traffic;
 mod urgency;
 
@@ -26,4 +26,4 @@ pub(crate) use addresses::{parse_address, runs_at};
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};
 pub(crate) use namespaces::{check_label, check_namespace_id};
 pub(crate) use processes::{describe_health, describe_protocol_kind};
-pub(crate) use standing::VerdictCache;
+pub(crate) use service_health::EvaluationCache;

@@ -14,9 +14,9 @@ use super::problems::{ProblemSources, find_problems};
 use super::visible_services;
 use crate::audit::{self, AuditQuery};
 use crate::drains::DrainRecord;
+use crate::events::{self, EventQuery};
 use crate::governance::gray::open_gray_releases;
 use crate::governance::rule_list::summarize_rules;
-use crate::journal::{self, JournalQuery};
 use crate::{OperationResult, Operations};
 
 const LATEST_CHANGES: usize = 6;
@@ -37,17 +37,17 @@ impl Operations {
     pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> OperationResult<Overview> {
         let snapshot = self.catalog.snapshot().await?;
         let services = visible_services(&snapshot, caller, request.namespace.as_deref());
-        let book = self.rule_book(&snapshot).await?;
-        let departures = JournalQuery {
+        let book = self.rule_index(&snapshot).await?;
+        let departures = EventQuery {
             namespace: request.namespace.clone(),
             events: DEPARTURES.into(),
             limit: 500,
             max_files: Some(2),
-            ..JournalQuery::default()
+            ..EventQuery::default()
         };
         let (standings, departures, of_server, error_jumps) = tokio::join!(
             self.standings(&book, services.clone()),
-            self.search_journal(caller, departures),
+            self.search_events(caller, departures),
             self.server_problems(caller),
             self.error_jumps(caller, request.namespace.as_deref()),
         );
@@ -67,7 +67,7 @@ impl Operations {
                 error_jumps,
                 gray_releases: open_gray_releases(state, &caller, namespace),
                 services: &standings,
-                departures: departures.iter().map(journal::describe).collect(),
+                departures: departures.iter().map(events::describe).collect(),
                 rules: summarize_rules(&book, &services, &caller, namespace),
                 drains: drains.map(DrainRecord::describe).collect(),
                 damaged: Vec::new(),
@@ -89,10 +89,13 @@ impl Operations {
             Ok(Overview {
                 revision: snapshot.revision,
                 services: services.len(),
-                failing_services: standings.iter().filter(|standing| standing.is_failing()).count(),
+                failing_services: standings
+                    .iter()
+                    .filter(|service_health| service_health.is_failing())
+                    .count(),
                 healthy_services: standings
                     .iter()
-                    .filter(|standing| standing.state == ServiceState::Ok)
+                    .filter(|service_health| service_health.state == ServiceState::Ok)
                     .count(),
                 instances: applications
                     .values()

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::configs::{ConfigName, RuleState, RuleSummary};
 use orana_api::drains::Drain;
-use orana_api::journal::{EventOrigin, JournalEntry, JournalEvent};
+use orana_api::events::{EventEntry, EventKind, EventOrigin};
 use orana_api::overview::{ErrorShares, OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_api::{Message, Side, message};
 use orana_catalog::{DamagedRecord, Health, Instance, Service, UnhealthyCause};
 
-use super::standing::ServiceStanding;
+use super::service_health::ServiceHealth;
 use crate::monitor::jumps::ErrorJump;
 
 const MAX_PROBLEMS_OF_A_KIND: usize = 12;
@@ -27,9 +27,9 @@ pub(super) struct ProblemSources<'a> {
     pub(super) now: i64,
     /// Those of the members and of the cluster.
     pub(super) of_server: Vec<OpenProblem>,
-    pub(super) services: &'a [ServiceStanding],
+    pub(super) services: &'a [ServiceHealth],
     /// The latest events after which an instance took no calls, the newest one first.
-    pub(super) departures: Vec<JournalEntry>,
+    pub(super) departures: Vec<EventEntry>,
     pub(super) error_jumps: Vec<ErrorJump>,
     /// Each with its start.
     pub(super) gray_releases: Vec<(ConfigName, i64)>,
@@ -40,11 +40,11 @@ pub(super) struct ProblemSources<'a> {
 
 /// The most urgent kind comes first.
 pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
-    let is_advice = |problem: &OpenProblem| {
+    let is_hint = |problem: &OpenProblem| {
         use OpenProblemKind::{BackupFailed, CertificateExpiry, NoAdministrator};
         matches!(problem.kind, BackupFailed | CertificateExpiry | NoAdministrator)
     };
-    let (advice, faults) = sources.of_server.iter().cloned().partition(is_advice);
+    let (hint, faults) = sources.of_server.iter().cloned().partition(is_hint);
     let remote_only: Vec<OpenProblem> = sources
         .services
         .iter()
@@ -63,7 +63,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         sources.rules.iter().filter_map(of_rule).collect(),
         sources.drains.iter().map(of_drain).collect(),
         sources.gray_releases.iter().map(of_gray_release).collect(),
-        advice,
+        hint,
     ];
     kinds
         .into_iter()
@@ -71,11 +71,11 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         .collect()
 }
 
-fn of_service(kind: OpenProblemKind, standing: &ServiceStanding) -> OpenProblem {
-    let service = &standing.service;
+fn of_service(kind: OpenProblemKind, service_health: &ServiceHealth) -> OpenProblem {
+    let service = &service_health.service;
     OpenProblem {
         namespaces: vec![service.id.namespace.to_string()],
-        called_by: standing.called_by.iter().map(ToString::to_string).collect(),
+        called_by: service_health.called_by.iter().map(ToString::to_string).collect(),
         total: Some(service.provider_count()),
         ..OpenProblem::new(kind, &service.id.to_string())
     }
@@ -83,19 +83,19 @@ fn of_service(kind: OpenProblemKind, standing: &ServiceStanding) -> OpenProblem 
 
 /// The service with the most consumers comes first.
 fn of_failing_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
-    let mut failing: Vec<&ServiceStanding> = sources.services.iter().filter(|one| one.is_failing()).collect();
-    failing.sort_by_key(|standing| Reverse(standing.consumers));
+    let mut failing: Vec<&ServiceHealth> = sources.services.iter().filter(|one| one.is_failing()).collect();
+    failing.sort_by_key(|service_health| Reverse(service_health.consumers));
     failing.truncate(MAX_PROBLEMS_OF_A_KIND);
-    let describe = |standing: &ServiceStanding| {
-        let service = &standing.service;
-        if let Some(rule) = standing.blocked_by() {
+    let describe = |service_health: &ServiceHealth| {
+        let service = &service_health.service;
+        if let Some(rule) = service_health.blocked_by() {
             return OpenProblem {
                 count: Some(rule.count),
                 reason: Some(rule.rule.clone()),
                 at: rule.at,
                 by: rule.by.clone(),
                 blocked_by: Some(rule),
-                ..of_service(OpenProblemKind::Blocked, standing)
+                ..of_service(OpenProblemKind::Blocked, service_health)
             };
         }
         let kind = if service.provider_count() > 0 {
@@ -104,19 +104,19 @@ fn of_failing_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
             OpenProblemKind::NoProvider
         };
         OpenProblem {
-            count: Some(standing.consumers),
+            count: Some(service_health.consumers),
             at: last_departure(service, &sources.departures),
             cause: service.providers().find_map(|provider| fault_of(provider, sources.now)),
-            ..of_service(kind, standing)
+            ..of_service(kind, service_health)
         }
     };
     failing.into_iter().map(describe).collect()
 }
 
 /// A service that has always lived at another site is no problem.
-fn of_remote_only(standing: &ServiceStanding, sources: &ProblemSources<'_>) -> Option<OpenProblem> {
-    let service = &standing.service;
-    if standing.is_failing() || !service.providers().any(Instance::is_remote) {
+fn of_remote_only(service_health: &ServiceHealth, sources: &ProblemSources<'_>) -> Option<OpenProblem> {
+    let service = &service_health.service;
+    if service_health.is_failing() || !service.providers().any(Instance::is_remote) {
         return None;
     }
     if service.providers().any(Instance::serves_locally) {
@@ -135,22 +135,22 @@ fn of_remote_only(standing: &ServiceStanding, sources: &ProblemSources<'_>) -> O
         at,
         reason: Some(Vec::from_iter(BTreeSet::from_iter(sites)).join(", ")),
         cause: local.find_map(|provider| fault_of(provider, sources.now)),
-        ..of_service(OpenProblemKind::RemoteOnly, standing)
+        ..of_service(OpenProblemKind::RemoteOnly, service_health)
     })
 }
 
 /// An instance that starts, or that an operator has taken out, is no problem.
 fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
-    let describe = |standing: &ServiceStanding| {
-        let service = &standing.service;
+    let describe = |service_health: &ServiceHealth| {
+        let service = &service_health.service;
         let cause = service
             .providers()
             .find_map(|provider| fault_of(provider, sources.now))?;
         Some(OpenProblem {
-            count: Some(standing.serving),
+            count: Some(service_health.serving),
             at: last_departure(service, &sources.departures),
             cause: Some(cause),
-            ..of_service(OpenProblemKind::Degraded, standing)
+            ..of_service(OpenProblemKind::Degraded, service_health)
         })
     };
     let degraded = sources
@@ -194,10 +194,10 @@ fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
 
 /// When the latest instance stopped serving. A change of its status or its setting is no departure in the
 /// event log, but its registration has the time.
-fn last_departure(service: &Service, departures: &[JournalEntry]) -> Option<i64> {
+fn last_departure(service: &Service, departures: &[EventEntry]) -> Option<i64> {
     let key = service.id.key();
     let name = key.as_ref().map_or(&*service.id.name, |key| key.interface());
-    let is_own = |entry: &&JournalEntry| {
+    let is_own = |entry: &&EventEntry| {
         let is_named = entry.service == name || service.mapped_applications.contains(&entry.service);
         let is_local = entry.origin != EventOrigin::OtherSite;
         is_named && is_local && entry.side == Side::Provider && entry.namespace == *service.id.namespace
@@ -233,11 +233,11 @@ fn of_gray_release((config, since): &(ConfigName, i64)) -> OpenProblem {
 
 /// One problem for each host, with its newest event.
 fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
-    let mut by_host: BTreeMap<String, Vec<&JournalEntry>> = BTreeMap::new();
-    let is_recent_expiry = |entry: &&JournalEntry| {
+    let mut by_host: BTreeMap<String, Vec<&EventEntry>> = BTreeMap::new();
+    let is_recent_expiry = |entry: &&EventEntry| {
         // A minority holds back each client that it does not hear. Its problem is the missing majority.
-        let is_preserved = entry.event == JournalEvent::SelfPreservation && entry.origin != EventOrigin::Provisional;
-        let is_expiry = entry.event == JournalEvent::Expired || is_preserved;
+        let is_preserved = entry.event == EventKind::SelfPreservation && entry.origin != EventOrigin::Provisional;
+        let is_expiry = entry.event == EventKind::Expired || is_preserved;
         let is_local_provider = entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite;
         is_expiry && is_local_provider && entry.at >= sources.now - RECENT_MS
     };
@@ -245,9 +245,9 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         let host = orana_state::InstanceAddress::parse(&entry.address).host.into_owned();
         by_host.entry(host).or_default().push(entry);
     }
-    let describe = |(host, entries): (&String, &Vec<&JournalEntry>)| {
+    let describe = |(host, entries): (&String, &Vec<&EventEntry>)| {
         let newest = entries.first()?;
-        let kind = if newest.event == JournalEvent::SelfPreservation {
+        let kind = if newest.event == EventKind::SelfPreservation {
             OpenProblemKind::SelfPreservation
         } else {
             OpenProblemKind::Expired
@@ -304,10 +304,10 @@ mod tests {
 
     use super::*;
     use crate::fixture::snapshot_of;
-    use crate::governance::dry_run::RuleVerdict;
+    use crate::governance::dry_run::RuleEvaluation;
 
-    fn expiry(address: &str, side: Side, event: JournalEvent) -> JournalEntry {
-        JournalEntry {
+    fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
+        EventEntry {
             revision: 1,
             at: 1,
             event,
@@ -332,25 +332,25 @@ mod tests {
             "consumer://c1/a.Missing?category=consumers",
             "consumer://c2/a.Missing?category=consumers",
         ]);
-        let standing = |service: &Arc<orana_catalog::Service>| {
-            let mut verdict = RuleVerdict::default();
+        let service_health = |service: &Arc<orana_catalog::Service>| {
+            let mut decision = RuleEvaluation::default();
             if service.id.to_string() == "a.Routed::" {
-                verdict
+                decision
                     .blocked
                     .insert("a route".to_owned(), BTreeSet::from(["web@c1".to_owned()]));
             }
-            ServiceStanding::new(service.clone(), Vec::new(), Vec::new(), verdict.into())
+            ServiceHealth::new(service.clone(), Vec::new(), Vec::new(), decision.into())
         };
         let sources = ProblemSources {
             of_server: vec![
                 OpenProblem::new(OpenProblemKind::NoAdministrator, "m:7711"),
                 OpenProblem::new(OpenProblemKind::Unreachable, "m:7711"),
             ],
-            services: &Vec::from_iter(snapshot.services.iter().map(standing)),
+            services: &Vec::from_iter(snapshot.services.iter().map(service_health)),
             departures: vec![
-                expiry("h:1", Side::Provider, JournalEvent::SelfPreservation),
-                expiry("h:2", Side::Provider, JournalEvent::Expired),
-                expiry("c1", Side::Consumer, JournalEvent::Expired),
+                expiry("h:1", Side::Provider, EventKind::SelfPreservation),
+                expiry("h:2", Side::Provider, EventKind::Expired),
+                expiry("c1", Side::Consumer, EventKind::Expired),
             ],
             damaged: vec![DamagedRecord {
                 name: "drains/h".to_owned(),

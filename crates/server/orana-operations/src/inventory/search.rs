@@ -160,13 +160,13 @@ impl Operations {
         let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
-        for standing in self.standings(&self.rule_book(&snapshot).await?, first).await? {
-            let id = &standing.service.id;
+        for service_health in self.standings(&self.rule_index(&snapshot).await?, first).await? {
+            let id = &service_health.service.id;
             hits.push(SearchHit {
                 namespace: Some(id.namespace.to_string()),
                 group: Some(id.group.to_string()),
-                count: Some(standing.service.provider_count()),
-                state: Some(standing.state),
+                count: Some(service_health.service.provider_count()),
+                state: Some(service_health.state),
                 ..hit(SearchHitKind::Service, id.to_string())
             });
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::journal::JournalEntry;
+use orana_api::events::EventEntry;
 use orana_api::services::{
     self as api, GetService, IgnoredEntry, ListServices, OtherService, RemoveService, ServiceDetails, ServiceFilter,
     ServiceList, ServiceState,
@@ -16,11 +16,11 @@ use orana_state::{InstanceEvent, ServiceDirectory};
 
 use super::lookup::{has_words, interface_of, nearest_service};
 use super::processes::describe_protocol;
-use super::standing::ServiceStanding;
+use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
 use super::{ServiceRef, find_service, may_read_details, visible_services};
+use crate::events::{self, EventQuery};
 use crate::governance::test_calls;
-use crate::journal::{self, JournalQuery};
 use crate::monitor::{CallRates, GroupBy};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations, shorten};
@@ -55,19 +55,19 @@ fn registered_through(service: &Service) -> BTreeSet<Protocol> {
 }
 
 /// The providers that an operator, a rule or their own client has taken out.
-fn count_withdrawn(standing: &ServiceStanding) -> usize {
-    if standing.serving == standing.service.provider_count() {
+fn count_withdrawn(service_health: &ServiceHealth) -> usize {
+    if service_health.serving == service_health.service.provider_count() {
         return 0;
     }
     let is_withdrawn = |provider: &&Instance| {
         matches!(provider.health(i64::MAX), Health::Drained | Health::Disabled(_))
-            || standing.disabling_rule(provider).is_some()
+            || service_health.disabling_rule(provider).is_some()
     };
-    standing.service.providers().filter(is_withdrawn).count()
+    service_health.service.providers().filter(is_withdrawn).count()
 }
 
-pub(super) fn describe(standing: &ServiceStanding, caller: &Caller, rates: &CallRates) -> api::Service {
-    let service = &standing.service;
+pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &CallRates) -> api::Service {
+    let service = &service_health.service;
     let id = &service.id;
     // The name of an entry is a URL, which can have a token or a password.
     let ignored = service.ignored.iter().map(|entry| IgnoredEntry {
@@ -91,69 +91,64 @@ pub(super) fn describe(standing: &ServiceStanding, caller: &Caller, rates: &Call
         dubbo_group: id.key().and_then(ServiceKey::group).map(str::to_owned),
         version: id.key().and_then(ServiceKey::version).map(str::to_owned),
         providers: service.provider_count(),
-        serving: standing.serving,
-        withdrawn: count_withdrawn(standing),
+        serving: service_health.serving,
+        withdrawn: count_withdrawn(service_health),
         remote: service.providers().filter(|provider| provider.is_remote()).count(),
         protocols: protocols.into_iter().map(str::to_owned).collect(),
         registered_through: Vec::from_iter(registered_through(service)),
         calls_fail: calls_fail(&calls),
-        consumers: standing.consumers,
+        consumers: service_health.consumers,
         provided_by: service.provided_by.iter().map(ToString::to_string).collect(),
-        called_by: standing.called_by.iter().map(ToString::to_string).collect(),
-        state: standing.state,
-        blocked_by: standing.blocked_by().filter(|_| has_details),
+        called_by: service_health.called_by.iter().map(ToString::to_string).collect(),
+        state: service_health.state,
+        blocked_by: service_health.blocked_by().filter(|_| has_details),
         ignored: if has_details { ignored.collect() } else { Vec::new() },
-        rules: standing.rule_keys.clone(),
+        rules: service_health.rule_keys.clone(),
         calls,
     }
 }
 
 /// `neighbours` is the number of services in its directory.
-fn passes(standing: &ServiceStanding, filter: ServiceFilter, neighbours: usize, rates: &CallRates) -> bool {
-    let service = &standing.service;
+fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbours: usize, rates: &CallRates) -> bool {
+    let service = &service_health.service;
     match filter {
-        ServiceFilter::Ok => standing.state == ServiceState::Ok,
-        ServiceFilter::Degraded => standing.state == ServiceState::Degraded,
-        ServiceFilter::Blocked => standing.state == ServiceState::Blocked,
-        ServiceFilter::NoProvider => standing.state == ServiceState::NoProvider,
-        ServiceFilter::Unused => standing.state == ServiceState::Unused,
-        ServiceFilter::Unknown => standing.state == ServiceState::Unknown,
-        ServiceFilter::Failing => standing.is_failing(),
-        ServiceFilter::Problem => Urgency::of(standing, rates).is_problem(),
+        ServiceFilter::Ok => service_health.state == ServiceState::Ok,
+        ServiceFilter::Degraded => service_health.state == ServiceState::Degraded,
+        ServiceFilter::Blocked => service_health.state == ServiceState::Blocked,
+        ServiceFilter::NoProvider => service_health.state == ServiceState::NoProvider,
+        ServiceFilter::Unused => service_health.state == ServiceState::Unused,
+        ServiceFilter::Unknown => service_health.state == ServiceState::Unknown,
+        ServiceFilter::Failing => service_health.is_failing(),
+        ServiceFilter::Problem => Urgency::of(service_health, rates).is_problem(),
         ServiceFilter::NoConsumer => {
-            service.kind == ServiceKind::Interface && standing.serving > 0 && standing.consumers == 0
+            service.kind == ServiceKind::Interface && service_health.serving > 0 && service_health.consumers == 0
         }
         ServiceFilter::OnlyDrained => service.provider_count() > 0 && service.serving == 0,
-        ServiceFilter::UnderRule => !standing.rule_keys.is_empty(),
+        ServiceFilter::UnderRule => !service_health.rule_keys.is_empty(),
         ServiceFilter::SeveralVersions => neighbours > 1,
     }
 }
 
-fn retain_wanted(
-    standings: &mut Vec<ServiceStanding>,
-    all: &[Arc<Service>],
-    request: &ListServices,
-    rates: &CallRates,
-) {
+fn retain_wanted(standings: &mut Vec<ServiceHealth>, all: &[Arc<Service>], request: &ListServices, rates: &CallRates) {
     let mut by_directory: HashMap<&ServiceDirectory, usize> = HashMap::new();
     for service in all {
         *by_directory.entry(service.id.directory()).or_default() += 1;
     }
-    standings.retain(|standing| {
+    standings.retain(|service_health| {
         let neighbours = by_directory
-            .get(standing.service.id.directory())
+            .get(service_health.service.id.directory())
             .copied()
             .unwrap_or_default();
-        request.app.as_ref().is_none_or(|name| standing.involves(name))
+        request.app.as_ref().is_none_or(|name| service_health.involves(name))
             && request
                 .state
-                .is_none_or(|filter| passes(standing, filter, neighbours, rates))
+                .is_none_or(|filter| passes(service_health, filter, neighbours, rates))
             && request
                 .kind
-                .is_none_or(|kind| describe_kind(standing.service.kind) == kind)
+                .is_none_or(|kind| describe_kind(service_health.service.kind) == kind)
             && request
                 .through
-                .is_none_or(|protocol| registered_through(&standing.service).contains(&protocol))
+                .is_none_or(|protocol| registered_through(&service_health.service).contains(&protocol))
     });
 }
 
@@ -182,7 +177,7 @@ impl Operations {
                     .is_none_or(|name| dubbo_group == Some(name))
         });
 
-        let book = self.rule_book(&snapshot).await?;
+        let book = self.rule_index(&snapshot).await?;
         let rates = CallRates::read(self, GroupBy::Service).await;
         let has_filter =
             request.state.is_some() || request.app.is_some() || request.kind.is_some() || request.through.is_some();
@@ -190,7 +185,9 @@ impl Operations {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
             let standings = self.standings(&book, selected.rows).await?;
-            let services = standings.iter().map(|standing| describe(standing, caller, &rates));
+            let services = standings
+                .iter()
+                .map(|service_health| describe(service_health, caller, &rates));
             return Ok(ServiceList {
                 page: selected.page,
                 services: services.collect(),
@@ -206,12 +203,14 @@ impl Operations {
             let totals = Some(totals(&standings, &rates));
             retain_wanted(&mut standings, &visible, &request, &rates);
             let pages = if is_worst_first {
-                standings.sort_by_cached_key(|standing| (Urgency::of(standing, &rates), shown_name(&standing.service)));
+                standings.sort_by_cached_key(|service_health| {
+                    (Urgency::of(service_health, &rates), shown_name(&service_health.service))
+                });
                 pages.unsorted()
             } else {
                 pages
             };
-            let selected = pages.describing(&standings, |standing| describe(standing, &caller, &rates))?;
+            let selected = pages.describing(&standings, |service_health| describe(service_health, &caller, &rates))?;
             let failed_search = request.q.filter(|_| standings.is_empty());
             Ok(ServiceList {
                 page: selected.page,
@@ -236,7 +235,7 @@ impl Operations {
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
-        let standing = self.standing(&snapshot, service.clone()).await?;
+        let service_health = self.service_health(&snapshot, service.clone()).await?;
         let rates = CallRates::read(self, GroupBy::Service).await;
         let mut elsewhere = visible_services(&snapshot, caller, None);
         elsewhere.retain(|other| {
@@ -248,7 +247,7 @@ impl Operations {
             providers: other.provider_count(),
         });
         Ok(ServiceDetails {
-            service: describe(&standing, caller, &rates),
+            service: describe(&service_health, caller, &rates),
             revision: snapshot.revision,
             methods: test_calls::methods(&snapshot.state, &service)?,
             mapped_applications: service.mapped_applications.clone(),
@@ -276,13 +275,13 @@ impl Operations {
     }
 
     /// How the last provider went, if none is serving.
-    async fn last_departure(&self, caller: &Caller, service: &Service) -> Option<JournalEntry> {
+    async fn last_departure(&self, caller: &Caller, service: &Service) -> Option<EventEntry> {
         if service.serving > 0 {
             return None;
         }
         let mut subjects = service.mapped_applications.clone();
         subjects.push(interface_of(&service.id).to_owned());
-        let query = JournalQuery {
+        let query = EventQuery {
             subjects,
             namespace: Some(service.id.namespace.to_string()),
             events: vec![
@@ -293,12 +292,12 @@ impl Operations {
                 InstanceEvent::Hidden,
             ],
             limit: MAX_DEPARTURES,
-            ..JournalQuery::default()
+            ..EventQuery::default()
         };
-        let departures = self.search_journal(caller, query).await;
+        let departures = self.search_events(caller, query).await;
         departures
             .iter()
             .find(|entry| entry.is_local_provider())
-            .map(journal::describe)
+            .map(events::describe)
     }
 }

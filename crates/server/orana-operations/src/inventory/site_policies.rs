@@ -212,7 +212,7 @@ impl Operations {
             if !is_only_list && let Some(detour) = find_detour(snapshot, service, &links) {
                 // The first reason says that the calls stay, which holds only for the list of the interface.
                 match own.reasons.first_mut() {
-                    Some(verdict) => *verdict = detour,
+                    Some(decision) => *decision = detour,
                     None => own.reasons.push(detour),
                 }
             }

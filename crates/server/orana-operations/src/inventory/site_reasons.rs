@@ -73,7 +73,7 @@ pub(super) fn explain_selection(selection: &SiteSelection, mut absences: Vec<Loc
         SitePolicy::Both => true,
         SitePolicy::Local => false,
     };
-    let mut reasons = vec![verdict(selection, wants_remote)];
+    let mut reasons = vec![decision(selection, wants_remote)];
     if selection.local_serving == 0 {
         absences.sort_unstable();
         let kinds = absences.chunk_by(|one, other| one == other);
@@ -81,7 +81,7 @@ pub(super) fn explain_selection(selection: &SiteSelection, mut absences: Vec<Loc
     }
     if wants_remote {
         let of_sites = selection.sites.iter();
-        reasons.extend(of_sites.filter_map(|remote| remark(&selection.service, remote)));
+        reasons.extend(of_sites.filter_map(|remote| note(&selection.service, remote)));
     }
     reasons
 }
@@ -120,7 +120,7 @@ fn site_names(selection: &SiteSelection, is_wanted: impl Fn(&RemoteInstances) ->
     names.join(", ")
 }
 
-fn verdict(selection: &SiteSelection, wants_remote: bool) -> Message {
+fn decision(selection: &SiteSelection, wants_remote: bool) -> Message {
     let service = &selection.service;
     let shown = site_names(selection, |remote| remote.shown > 0);
     match selection.policy {
@@ -162,7 +162,7 @@ fn verdict(selection: &SiteSelection, wants_remote: bool) -> Message {
 }
 
 /// What is remarkable about a site whose instances the service wants.
-fn remark(service: &str, remote: &RemoteInstances) -> Option<Message> {
+fn note(service: &str, remote: &RemoteInstances) -> Option<Message> {
     let site = &remote.site;
     Some(match remote.link {
         _ if remote.is_excluded => message!(
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_comes_first_and_a_site_without_instances_differs_from_one_without_an_answer() {
+    fn the_decision_comes_first_and_a_site_without_instances_differs_from_one_without_an_answer() {
         let excluded = RemoteInstances {
             is_excluded: true,
             ..west(Following, 0, 0)

@@ -14,8 +14,8 @@ use orana_catalog::{Instance, Service, ServiceKind};
 use orana_member::unix_ms;
 
 use super::processes::{describe_consumer, parameters};
+use super::service_health::ServiceHealth;
 use super::services::describe;
-use super::standing::ServiceStanding;
 use super::urgency::Urgency;
 use super::{ServiceRef, find_service, visible_services};
 use crate::governance::shares::{RoutedShare, routed_shares};
@@ -47,15 +47,15 @@ fn calls_from<'a>(applications: impl Iterator<Item = &'a str>, service: &Service
     sum.map(|totals| totals.describe(1)).unwrap_or_default()
 }
 
-fn callers(standing: &ServiceStanding, rates: &CallRates) -> Vec<CallerGroup> {
-    let service = &standing.service;
+fn callers(service_health: &ServiceHealth, rates: &CallRates) -> Vec<CallerGroup> {
+    let service = &service_health.service;
     let mut groups: BTreeMap<String, CallerGroup> = BTreeMap::new();
-    for consumer in service.consumers(&standing.subscribers) {
+    for consumer in service.consumers(&service_health.subscribers) {
         let Some(row) = describe_consumer(service, consumer) else {
             continue;
         };
         let application = row.application.unwrap_or_default();
-        let is_cut_off = standing.serving == 0 || standing.blocks(&consumer);
+        let is_cut_off = service_health.serving == 0 || service_health.blocks(&consumer);
         let group = groups.entry(application).or_default();
         group.consumers += 1;
         group.without_provider += usize::from(is_cut_off);
@@ -148,7 +148,7 @@ fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
 
 /// Keeps the services that these applications call. Dubbo 3 also follows the application behind an interface,
 /// which is no further callee.
-fn retain_callees(standings: &mut Vec<ServiceStanding>, applications: &BTreeSet<Arc<str>>) {
+fn retain_callees(standings: &mut Vec<ServiceHealth>, applications: &BTreeSet<Arc<str>>) {
     standings.retain(|other| !other.called_by.is_disjoint(applications));
     let interfaces = standings
         .iter()
@@ -172,12 +172,14 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         let namespace = service.id.namespace.clone();
-        let book = self.rule_book(&snapshot).await?;
+        let book = self.rule_index(&snapshot).await?;
         // Only their subscribers tell which services an application without Dubbo calls.
         let neighbours = visible_services(&snapshot, caller, Some(&namespace));
         let mut standings = self.standings(&book, neighbours).await?;
-        let position = standings.iter().position(|standing| standing.service.id == service.id);
-        let Some(standing) = position.map(|position| standings.remove(position)) else {
+        let position = standings
+            .iter()
+            .position(|service_health| service_health.service.id == service.id);
+        let Some(service_health) = position.map(|position| standings.remove(position)) else {
             return Ok(ServiceTraffic::default());
         };
 
@@ -188,7 +190,7 @@ impl Operations {
         let mut of_rules = None;
         let mut weighted = BTreeSet::new();
         if let Some(routed) = book.routed(&service, unix_ms()) {
-            let routed = routed.with_consumers(&unresponsive_consumers(&service, &standing.subscribers));
+            let routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
             let texts = book.texts(&namespace);
             of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
             let clauses = ServiceClauses::read(&book, &namespace, &routed);
@@ -207,7 +209,7 @@ impl Operations {
             }
             traffic.shares.sort_by(|one, other| one.address.cmp(&other.address));
             traffic.parameters = dividing_parameters(&service);
-            traffic.callers = callers(&standing, &by_caller);
+            traffic.callers = callers(&service_health, &by_caller);
 
             let applications = &service.provided_by;
             retain_callees(&mut standings, applications);

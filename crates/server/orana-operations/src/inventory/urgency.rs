@@ -4,7 +4,7 @@ use orana_api::monitor::CallStatistics;
 use orana_api::services::{ServiceState, ServiceTotals};
 use orana_catalog::{Service, ServiceKind};
 
-use super::standing::ServiceStanding;
+use super::service_health::ServiceHealth;
 use crate::monitor::CallRates;
 
 /// Fewer errors in a minute can be chance.
@@ -33,12 +33,12 @@ pub(super) fn calls_fail(calls: &CallStatistics) -> bool {
 }
 
 impl Urgency {
-    pub(super) fn of(standing: &ServiceStanding, rates: &CallRates) -> Urgency {
-        match standing.state {
+    pub(super) fn of(service_health: &ServiceHealth, rates: &CallRates) -> Urgency {
+        match service_health.state {
             ServiceState::Blocked => Urgency::Blocked,
             ServiceState::NoProvider => Urgency::NoProvider,
             ServiceState::Unused => Urgency::Unused,
-            _ if calls_fail(&calls_of(&standing.service, rates)) => Urgency::CallsFail,
+            _ if calls_fail(&calls_of(&service_health.service, rates)) => Urgency::CallsFail,
             ServiceState::Degraded => Urgency::Degraded,
             ServiceState::Unknown => Urgency::Unknown,
             ServiceState::Ok => Urgency::Healthy,
@@ -50,15 +50,15 @@ impl Urgency {
     }
 }
 
-pub(super) fn totals(standings: &[ServiceStanding], rates: &CallRates) -> ServiceTotals {
+pub(super) fn totals(standings: &[ServiceHealth], rates: &CallRates) -> ServiceTotals {
     let mut totals = ServiceTotals::default();
-    for standing in standings {
+    for service_health in standings {
         totals.services += 1;
-        totals.problems += usize::from(Urgency::of(standing, rates).is_problem());
-        totals.interfaces += usize::from(standing.service.kind == ServiceKind::Interface);
-        totals.applications += usize::from(standing.service.kind == ServiceKind::Application);
-        totals.providers += standing.service.provider_count();
-        totals.serving += standing.serving;
+        totals.problems += usize::from(Urgency::of(service_health, rates).is_problem());
+        totals.interfaces += usize::from(service_health.service.kind == ServiceKind::Interface);
+        totals.applications += usize::from(service_health.service.kind == ServiceKind::Application);
+        totals.providers += service_health.service.provider_count();
+        totals.serving += service_health.serving;
     }
     totals
 }

@@ -16,8 +16,8 @@ use super::chart_scope::ChartScope;
 use super::query::minute_of;
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
 use crate::audit::AuditQuery;
+use crate::events::EventQuery;
 use crate::inventory::{ServiceRef, find_service, visible_services};
-use crate::journal::JournalQuery;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -201,7 +201,7 @@ impl Operations {
         let Some(subject) = interface.or(query.host.as_deref()).or(query.application.as_deref()) else {
             return Vec::new();
         };
-        let starts = JournalQuery {
+        let starts = EventQuery {
             subjects: vec![subject.to_owned()],
             namespace: query.namespace.clone(),
             events: vec![InstanceEvent::Registered],
@@ -210,7 +210,7 @@ impl Operations {
             limit: MAX_RELEASE_MARKS,
             max_files: Some(4),
         };
-        let entries = self.search_journal(caller, starts).await.into_iter();
+        let entries = self.search_events(caller, starts).await.into_iter();
         let of_providers = entries.filter(|entry| entry.is_local_provider());
         of_providers
             .map(|entry| SeriesMark {

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery, minute_of};
-use crate::journal::numbered_files;
+use crate::events::numbered_files;
 
 /// Minutes per cell, and number of cells.
 const TIERS: [(u32, u32); 2] = [(1, 125), (10, 288)];

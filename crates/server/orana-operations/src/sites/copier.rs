@@ -12,7 +12,9 @@ use orana_state::site::SitePolicy;
 use orana_state::{Command, CommandAction, LeaseId, RefusalReason, State};
 
 use super::connection::LinkFailure;
-use super::copy_plan::{ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, Shortfall, location};
+use super::copy_plan::{
+    ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, SkippedCopies, location,
+};
 use super::settings::link_filter;
 use crate::Operations;
 use crate::operations::audit_note;
@@ -30,7 +32,7 @@ pub(super) struct SiteCopier {
     confirmed: Option<HashSet<u64>>,
     /// The services whose policy `local` has kept a mapping or a document from being written.
     kept_local: BTreeSet<ServiceId>,
-    pub(super) shortfall: Shortfall,
+    pub(super) shortfall: SkippedCopies,
 }
 
 impl SiteCopier {
@@ -52,7 +54,7 @@ impl SiteCopier {
             tally: CopyTally::default(),
             confirmed: Some(HashSet::new()),
             kept_local: BTreeSet::new(),
-            shortfall: Shortfall::default(),
+            shortfall: SkippedCopies::default(),
         };
         copier.tally = copier.with_state(|planner, state| planner.tally(state)).await?;
         Ok(copier)
@@ -114,7 +116,7 @@ impl SiteCopier {
                 Err(CatalogError::Unavailable(error)) if !is_full(&error) => return Err(LinkFailure::local(error)),
                 Err(error) => {
                     let reason = format!("the mapping and the metadata of {application} are not copied: {error}");
-                    self.shortfall.add(Shortfall::new(0, reason));
+                    self.shortfall.add(SkippedCopies::new(0, reason));
                 }
             }
         }
@@ -154,16 +156,16 @@ impl SiteCopier {
             }
             Ok(Err(RefusalReason::NoAuth)) => {
                 let reason = not_copied("an ACL of this site protects the directory");
-                self.shortfall.add(Shortfall::new(count, reason));
+                self.shortfall.add(SkippedCopies::new(count, reason));
             }
             Ok(Err(refusal)) if refusal != RefusalReason::LeaseGone && count > 0 => {
                 self.shortfall
-                    .add(Shortfall::new(count, not_copied(&refusal.to_string())));
+                    .add(SkippedCopies::new(count, not_copied(&refusal.to_string())));
             }
             Ok(Err(refusal)) => return Err(LinkFailure::local(refusal)),
             Err(error) if is_full(&error) => {
                 self.shortfall
-                    .add(Shortfall::over_limit(count, not_copied(&error.to_string())));
+                    .add(SkippedCopies::over_limit(count, not_copied(&error.to_string())));
             }
             Err(error) => return Err(LinkFailure::local(error)),
         }
@@ -199,7 +201,7 @@ impl SiteCopier {
                      specify it with `--service` if consumers here shall call it",
                     location(&description.directory)
                 );
-                self.shortfall.add(Shortfall::new(0, reason));
+                self.shortfall.add(SkippedCopies::new(0, reason));
             }
             if plan.writes.is_empty() {
                 return Ok(Ok(()));

@@ -48,7 +48,7 @@ pub(super) struct ApplicationDescription {
 
 /// What a link has not copied.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Shortfall {
+pub(super) struct SkippedCopies {
     /// The number of instances.
     pub(super) count: usize,
     pub(super) reason: Option<String>,
@@ -64,7 +64,7 @@ pub(super) struct CopyPlan {
     pub(super) writes: Vec<PlannedWrite>,
     /// The keys of the copies that are right already.
     pub(super) unchanged: Vec<u64>,
-    pub(super) shortfall: Shortfall,
+    pub(super) shortfall: SkippedCopies,
 }
 
 /// What a page wants of one copy, and what the state has.
@@ -86,24 +86,24 @@ impl CopyTally {
     }
 }
 
-impl Shortfall {
-    pub(super) fn new(count: usize, reason: String) -> Shortfall {
-        Shortfall {
+impl SkippedCopies {
+    pub(super) fn new(count: usize, reason: String) -> SkippedCopies {
+        SkippedCopies {
             count,
             reason: Some(reason),
             is_over_limit: false,
         }
     }
 
-    pub(super) fn over_limit(count: usize, reason: String) -> Shortfall {
-        Shortfall {
+    pub(super) fn over_limit(count: usize, reason: String) -> SkippedCopies {
+        SkippedCopies {
             is_over_limit: true,
-            ..Shortfall::new(count, reason)
+            ..SkippedCopies::new(count, reason)
         }
     }
 
     /// Keeps the first reason, unless the other one is a limit.
-    pub(super) fn add(&mut self, other: Shortfall) {
+    pub(super) fn add(&mut self, other: SkippedCopies) {
         self.count = self.count.saturating_add(other.count);
         if self.reason.is_none() || (other.is_over_limit && !self.is_over_limit) {
             self.reason = other.reason;
@@ -193,7 +193,7 @@ impl CopyPlanner {
         directory: &ServiceDirectory,
         instances: Vec<OfferedInstance>,
         removed: &[String],
-        shortfall: &mut Shortfall,
+        shortfall: &mut SkippedCopies,
     ) -> BTreeMap<String, CopyChange> {
         let mut changes = BTreeMap::new();
         for name in removed {
@@ -217,7 +217,7 @@ impl CopyPlanner {
             });
             if let Err(reason) = accepted {
                 let reason = format!("an instance of {} is not copied: {reason}", location(directory));
-                shortfall.add(Shortfall::new(1, reason));
+                shortfall.add(SkippedCopies::new(1, reason));
             }
         }
         changes
@@ -229,7 +229,7 @@ impl CopyPlanner {
         changes: &mut BTreeMap<String, CopyChange>,
         count: &mut usize,
         has_room: bool,
-        shortfall: &mut Shortfall,
+        shortfall: &mut SkippedCopies,
     ) {
         let is_removal = |change: &&CopyChange| change.wanted.is_none() && change.present.is_some();
         *count = count.saturating_sub(changes.values().filter(is_removal).count());
@@ -252,7 +252,7 @@ impl CopyPlanner {
                 continue;
             };
             change.wanted = None;
-            shortfall.add(Shortfall::over_limit(1, reason));
+            shortfall.add(SkippedCopies::over_limit(1, reason));
         }
     }
 

@@ -33,7 +33,7 @@ impl SpokenProtocol {
 
     /// Checks that a port serves this protocol. The error is for the log.
     pub(super) fn check(self, port: PortKind, has_tls: bool) -> Result<(), String> {
-        let (is_served, name, advice) = match self {
+        let (is_served, name, hint) = match self {
             SpokenProtocol::Tls => (has_tls, "TLS", "disable it in the client, or enable it for this port"),
             SpokenProtocol::Http1 => (port.speaks_http1(), "HTTP", "use the port `http`, `nacos` or `eureka`"),
             SpokenProtocol::Http2 => (
@@ -56,6 +56,6 @@ impl SpokenProtocol {
         if is_served {
             return Ok(());
         }
-        Err(format!("it speaks {name} on the port `{}`; {advice}", port.setting()))
+        Err(format!("it speaks {name} on the port `{}`; {hint}", port.setting()))
     }
 }

@@ -70,7 +70,7 @@ fn read_flat(directory: &Path) -> io::Result<Option<ConfigPreload>> {
 fn report(source: &Path, parsed: OperationResult<ConfigPreload>) -> io::Result<ConfigPreload> {
     let source = source.display();
     let preload = parsed.map_err(|error| io::Error::other(format!("`{source}`: {error}")))?;
-    for file in preload.left_out() {
+    for file in preload.skipped() {
         tracing::warn!(%source, file = file.path, reason = %file.reason, "`load-configs` skips a file");
     }
     Ok(preload)

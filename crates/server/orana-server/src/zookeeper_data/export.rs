@@ -15,7 +15,7 @@ use orana_wire::zookeeper::data::{AclList, Database, NodeKind, PersistedStat, St
 
 use super::files::write_database;
 use super::import::needs_login;
-use super::{AffectedNodes, MoveError, MoveReport, MoveWarning};
+use super::{AffectedNodes, MigrationError, MigrationReport, MigrationWarning};
 
 /// The default of `jute.maxbuffer`. ZooKeeper cannot read a snapshot with larger data.
 const MAX_ZOOKEEPER_DATA_BYTES: usize = 0xf_ffff;
@@ -33,7 +33,7 @@ pub struct ExportedKinds {
 /// The data of Orana, ready to become the data directory of a ZooKeeper.
 pub struct ZooKeeperExport {
     database: Database,
-    report: MoveReport,
+    report: MigrationReport,
 }
 
 impl ZooKeeperExport {
@@ -41,7 +41,7 @@ impl ZooKeeperExport {
     ///
     /// # Errors
     /// If the directory is missing, in use or corrupted.
-    pub fn of_directory(directory: &Path, kinds: ExportedKinds) -> Result<ZooKeeperExport, MoveError> {
+    pub fn of_directory(directory: &Path, kinds: ExportedKinds) -> Result<ZooKeeperExport, MigrationError> {
         let state = StoppedMember::open(directory)?.final_state()?;
         Ok(ZooKeeperExport::convert(&state, kinds))
     }
@@ -50,7 +50,7 @@ impl ZooKeeperExport {
     ///
     /// # Errors
     /// If the backup is corrupted.
-    pub fn of_backup(backup: &[u8], kinds: ExportedKinds) -> Result<ZooKeeperExport, MoveError> {
+    pub fn of_backup(backup: &[u8], kinds: ExportedKinds) -> Result<ZooKeeperExport, MigrationError> {
         let (_, state) = read_backup(&mut Cursor::new(backup))?;
         Ok(ZooKeeperExport::convert(&state, kinds))
     }
@@ -73,13 +73,13 @@ impl ZooKeeperExport {
         let mut warnings = find_changed_nodes(state, kinds);
         warnings.extend(find_left_behind(state));
         ZooKeeperExport {
-            report: MoveReport::new(&database, state.zxid().0, warnings),
+            report: MigrationReport::new(&database, state.zxid().0, warnings),
             database,
         }
     }
 
     /// What the export takes along.
-    pub fn report(&self) -> &MoveReport {
+    pub fn report(&self) -> &MigrationReport {
         &self.report
     }
 
@@ -87,7 +87,7 @@ impl ZooKeeperExport {
     ///
     /// # Errors
     /// If the directory has data of a ZooKeeper, or cannot be written.
-    pub fn write(&self, data_dir: &Path) -> Result<(), MoveError> {
+    pub fn write(&self, data_dir: &Path) -> Result<(), MigrationError> {
         write_database(&self.database, data_dir)
     }
 }
@@ -138,7 +138,7 @@ fn convert_node(image: &NodeImage<'_>, acl: AclList, kinds: ExportedKinds) -> St
     }
 }
 
-fn find_changed_nodes(state: &State, kinds: ExportedKinds) -> Vec<MoveWarning> {
+fn find_changed_nodes(state: &State, kinds: ExportedKinds) -> Vec<MigrationWarning> {
     let find = |is_affected: &dyn Fn(&NodeImage<'_>) -> bool| {
         let affected = state.node_images().filter(|image| is_affected(image));
         AffectedNodes::of(affected.map(|image| image.path))
@@ -148,15 +148,15 @@ fn find_changed_nodes(state: &State, kinds: ExportedKinds) -> Vec<MoveWarning> {
     let large = find(&|image| image.data.unwrap_or_default().len() > MAX_ZOOKEEPER_DATA_BYTES);
     let unprotected = find(&|image| needs_login(&image.path) && image.acl == [AclEntry::open()]);
     let warnings = [
-        containers.map(MoveWarning::PersistentContainers),
-        ttl_nodes.map(MoveWarning::PersistentTtlNodes),
-        large.map(MoveWarning::LargeForZooKeeper),
-        unprotected.map(MoveWarning::UnprotectedConfigs),
+        containers.map(MigrationWarning::PersistentContainers),
+        ttl_nodes.map(MigrationWarning::PersistentTtlNodes),
+        large.map(MigrationWarning::LargeForZooKeeper),
+        unprotected.map(MigrationWarning::UnprotectedConfigs),
     ];
     warnings.into_iter().flatten().collect()
 }
 
-fn find_left_behind(state: &State) -> Vec<MoveWarning> {
+fn find_left_behind(state: &State) -> Vec<MigrationWarning> {
     let mut registrations: BTreeMap<ClientProtocol, usize> = BTreeMap::new();
     for namespace in state.registration_namespaces() {
         for directory in state.registration_directories(namespace) {
@@ -195,6 +195,6 @@ fn find_left_behind(state: &State) -> Vec<MoveWarning> {
     ];
     let found = registrations.chain(others).filter(|(count, _)| *count > 0);
     found
-        .map(|(count, what)| MoveWarning::LeftBehind { count, what })
+        .map(|(count, what)| MigrationWarning::LeftBehind { count, what })
         .collect()
 }

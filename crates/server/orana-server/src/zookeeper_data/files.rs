@@ -12,7 +12,7 @@ use orana_wire::zookeeper::data::{
 };
 
 use super::open_files::find_log_writer;
-use super::{MoveError, MoveWarning};
+use super::{MigrationError, MigrationWarning};
 
 /// The files are in this subdirectory of `dataDir` and of `dataLogDir`.
 const VERSION_DIRECTORY: &str = "version-2";
@@ -49,7 +49,7 @@ struct DataFiles {
 pub(super) struct LoadedDatabase {
     pub(super) database: Database,
     pub(super) digest: DigestCheck,
-    pub(super) warnings: Vec<MoveWarning>,
+    pub(super) warnings: Vec<MigrationWarning>,
 }
 
 impl ZooKeeperDirectories {
@@ -63,28 +63,28 @@ impl ZooKeeperDirectories {
     }
 
     /// Like [`ZooKeeperDirectories::load`], but fails if the server seems to run.
-    pub(super) fn load_stopped(&self) -> Result<LoadedDatabase, MoveError> {
+    pub(super) fn load_stopped(&self) -> Result<LoadedDatabase, MigrationError> {
         if let Some(writer) = find_log_writer(&self.logs) {
             let evidence = format!("the process {} has `{}` open", writer.process, writer.file.display());
-            return Err(MoveError::StillRunning(evidence));
+            return Err(MigrationError::StillRunning(evidence));
         }
         let before = self.list()?;
         let loaded = self.load();
         if self.list()? != before {
             let evidence = format!("the files in `{}` change", self.logs.display());
-            return Err(MoveError::StillRunning(evidence));
+            return Err(MigrationError::StillRunning(evidence));
         }
         loaded
     }
 
     /// Reads the newest valid snapshot, and applies the transactions after it.
-    pub(super) fn load(&self) -> Result<LoadedDatabase, MoveError> {
+    pub(super) fn load(&self) -> Result<LoadedDatabase, MigrationError> {
         let files = self.list()?;
         if files.logs.is_empty() && files.snapshots.is_empty() {
-            return Err(MoveError::NoData(self.snapshots.clone()));
+            return Err(MigrationError::NoData(self.snapshots.clone()));
         }
         if files.logs.is_empty() && !self.has_log_directory {
-            return Err(MoveError::NoLog(self.logs.clone()));
+            return Err(MigrationError::NoLog(self.logs.clone()));
         }
         let mut warnings = Vec::new();
         let mut replay = start_replay(&files, &mut warnings)?;
@@ -95,7 +95,7 @@ impl ZooKeeperDirectories {
         for log in files.logs.iter().skip(earlier_logs.saturating_sub(1)) {
             let is_incomplete = apply_log(&read(&log.path)?, &mut replay).map_err(damaged(&log.path))?;
             if is_incomplete {
-                warnings.push(MoveWarning::IncompleteTransaction(log.path.clone()));
+                warnings.push(MigrationWarning::IncompleteTransaction(log.path.clone()));
             }
         }
         let (database, digest) = replay.finish().map_err(damaged(&self.logs))?;
@@ -106,7 +106,7 @@ impl ZooKeeperDirectories {
         })
     }
 
-    fn list(&self) -> Result<DataFiles, MoveError> {
+    fn list(&self) -> Result<DataFiles, MigrationError> {
         Ok(DataFiles {
             snapshots: list_files(&self.snapshots, "snapshot.").map_err(failure("list", &self.snapshots))?,
             logs: list_files(&self.logs, "log.").map_err(failure("list", &self.logs))?,
@@ -145,7 +145,7 @@ fn parse_name(name: &str, prefix: &str) -> Option<(i64, SnapshotCompression)> {
 }
 
 /// A server that is stopped while it writes a snapshot leaves an invalid one behind.
-fn start_replay(files: &DataFiles, warnings: &mut Vec<MoveWarning>) -> Result<Replay, MoveError> {
+fn start_replay(files: &DataFiles, warnings: &mut Vec<MigrationWarning>) -> Result<Replay, MigrationError> {
     let mut replay = Replay::without_snapshot();
     for (older_files, file) in files.snapshots.iter().enumerate().rev() {
         let content = file.compression.decompress(read(&file.path)?, MAX_SNAPSHOT_BYTES);
@@ -155,7 +155,7 @@ fn start_replay(files: &DataFiles, warnings: &mut Vec<MoveWarning>) -> Result<Re
                 break;
             }
             Err(error) if older_files == 0 && files.logs.is_empty() => return Err(damaged(&file.path)(error)),
-            Err(error) => warnings.push(MoveWarning::SkippedSnapshot(file.path.clone(), error)),
+            Err(error) => warnings.push(MigrationWarning::SkippedSnapshot(file.path.clone(), error)),
         }
     }
     if let Some(newest) = files.snapshots.last() {
@@ -175,10 +175,10 @@ fn apply_log(file: &[u8], replay: &mut Replay) -> Result<bool, DataError> {
 
 /// Creates `version-2` in `data_dir`, with the snapshot and the epoch that the member of an ensemble needs. The
 /// directory appears in one step, because a ZooKeeper would start from a part of it without an error.
-pub(super) fn write_database(database: &Database, data_dir: &Path) -> Result<(), MoveError> {
+pub(super) fn write_database(database: &Database, data_dir: &Path) -> Result<(), MigrationError> {
     let target = data_dir.join(VERSION_DIRECTORY);
     if fs::read_dir(&target).is_ok_and(|mut entries| entries.next().is_some()) {
-        return Err(MoveError::NotEmpty(target));
+        return Err(MigrationError::NotEmpty(target));
     }
     let partial = data_dir.join(format!("{VERSION_DIRECTORY}.{}.part", std::process::id()));
     let write = || {
@@ -206,16 +206,16 @@ fn write_durably(path: &Path, content: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, MoveError> {
+fn read(path: &Path) -> Result<Vec<u8>, MigrationError> {
     fs::read(path).map_err(failure("read", path))
 }
 
-fn failure(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> MoveError {
+fn failure(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> MigrationError {
     let path = path.to_owned();
-    move |source| MoveError::Io { action, path, source }
+    move |source| MigrationError::Io { action, path, source }
 }
 
-fn damaged(path: &Path) -> impl FnOnce(DataError) -> MoveError {
+fn damaged(path: &Path) -> impl FnOnce(DataError) -> MigrationError {
     let path = path.to_owned();
-    move |source| MoveError::Damaged { path, source }
+    move |source| MigrationError::Damaged { path, source }
 }

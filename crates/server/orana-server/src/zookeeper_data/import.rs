@@ -10,7 +10,7 @@ use orana_wire::zookeeper::Acl;
 use orana_wire::zookeeper::data::{Database, DigestCheck, NodeKind, StoredNode, session_password};
 
 use super::files::{LoadedDatabase, ZooKeeperDirectories};
-use super::{AffectedNodes, MoveError, MoveReport, MoveWarning};
+use super::{AffectedNodes, MigrationError, MigrationReport, MigrationWarning};
 use crate::config::ServerConfig;
 
 /// A client may have seen the beginning of a later epoch than the last transaction has, since an election writes
@@ -21,7 +21,7 @@ const KNOWN_SCHEMES: [&str; 4] = ["world", "digest", "ip", "sasl"];
 /// The data of a ZooKeeper, ready to become a data directory.
 pub struct ZooKeeperImport {
     state: State,
-    report: MoveReport,
+    report: MigrationReport,
     is_verified: bool,
 }
 
@@ -30,7 +30,7 @@ impl ZooKeeperImport {
     ///
     /// # Errors
     /// If the server seems to run, if files are corrupted or missing, or if a node cannot be stored.
-    pub fn read(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MoveError> {
+    pub fn read(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MigrationError> {
         ZooKeeperImport::convert(directories.load_stopped()?, unix_ms())
     }
 
@@ -38,30 +38,30 @@ impl ZooKeeperImport {
     ///
     /// # Errors
     /// If files are corrupted or missing, or if a node cannot be stored.
-    pub fn rehearse(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MoveError> {
+    pub fn rehearse(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MigrationError> {
         ZooKeeperImport::convert(directories.load()?, unix_ms())
     }
 
-    fn convert(loaded: LoadedDatabase, now: i64) -> Result<ZooKeeperImport, MoveError> {
+    fn convert(loaded: LoadedDatabase, now: i64) -> Result<ZooKeeperImport, MigrationError> {
         let LoadedDatabase {
             mut database,
             digest,
             mut warnings,
         } = loaded;
         if digest == DigestCheck::Different {
-            warnings.push(MoveWarning::DigestDiffers);
+            warnings.push(MigrationWarning::DigestDiffers);
         }
-        warnings.extend(remove_orphans(&mut database).map(MoveWarning::Orphans));
+        warnings.extend(remove_orphans(&mut database).map(MigrationWarning::Orphans));
         warnings.extend(find_differences(&database));
         Ok(ZooKeeperImport {
             state: build_state(&database, now)?,
-            report: MoveReport::new(&database, database.zxid, warnings),
+            report: MigrationReport::new(&database, database.zxid, warnings),
             is_verified: digest == DigestCheck::Equal,
         })
     }
 
     /// What the import takes along.
-    pub fn report(&self) -> &MoveReport {
+    pub fn report(&self) -> &MigrationReport {
         &self.report
     }
 
@@ -74,7 +74,7 @@ impl ZooKeeperImport {
     ///
     /// # Errors
     /// If `directory` is not empty or cannot be written.
-    pub fn write(self, directory: &Path) -> Result<(), MoveError> {
+    pub fn write(self, directory: &Path) -> Result<(), MigrationError> {
         create_data_directory(directory, self.state)?;
         Ok(())
     }
@@ -94,7 +94,7 @@ fn remove_orphans(database: &mut Database) -> Option<AffectedNodes> {
 }
 
 /// What works in another way, or only with a setting.
-fn find_differences(database: &Database) -> Vec<MoveWarning> {
+fn find_differences(database: &Database) -> Vec<MigrationWarning> {
     let find = |is_affected: &dyn Fn(&str, &StoredNode) -> bool| {
         let affected = database.nodes.iter().filter(|(path, node)| is_affected(path, node));
         AffectedNodes::of(affected.map(|(path, _)| path))
@@ -109,12 +109,12 @@ fn find_differences(database: &Database) -> Vec<MoveWarning> {
     let longest_timeout_ms = database.sessions.values().copied().max();
     let long_timeout = longest_timeout_ms.filter(|longest| *longest > max_timeout_ms);
     let warnings = [
-        unknown.map(MoveWarning::UnknownScheme),
-        sasl.map(MoveWarning::SaslUsers),
-        quotas.map(MoveWarning::Quotas),
-        closed.map(MoveWarning::ClosedToGuests),
-        large.map(MoveWarning::LargeForOrana),
-        long_timeout.map(MoveWarning::LongTimeout),
+        unknown.map(MigrationWarning::UnknownScheme),
+        sasl.map(MigrationWarning::SaslUsers),
+        quotas.map(MigrationWarning::Quotas),
+        closed.map(MigrationWarning::ClosedToGuests),
+        large.map(MigrationWarning::LargeForOrana),
+        long_timeout.map(MigrationWarning::LongTimeout),
     ];
     warnings.into_iter().flatten().collect()
 }
@@ -133,9 +133,9 @@ fn schemes_of(node: &StoredNode) -> impl Iterator<Item = &str> {
     entries.map(|entry| entry.scheme.as_deref().unwrap_or_default())
 }
 
-fn build_state(database: &Database, now: i64) -> Result<State, MoveError> {
+fn build_state(database: &Database, now: i64) -> Result<State, MigrationError> {
     let builder = StateBuilder::new(Zxid(database.zxid.saturating_add(ZXID_DISTANCE)), now);
-    let mut builder = builder.ok_or(MoveError::ZxidTooHigh(database.zxid))?;
+    let mut builder = builder.ok_or(MigrationError::ZxidTooHigh(database.zxid))?;
     for (&session, &timeout_ms) in &database.sessions {
         builder.add_lease(LeaseId(session), timeout_ms.max(0) as u32, session_password(session));
     }
@@ -164,7 +164,7 @@ fn build_state(database: &Database, now: i64) -> Result<State, MoveError> {
             aversion: stat.aversion,
             created_children: stat.created_children,
         };
-        builder.add_node(&image).map_err(|source| MoveError::Node {
+        builder.add_node(&image).map_err(|source| MigrationError::Node {
             path: image.path.to_string(),
             source,
         })?;

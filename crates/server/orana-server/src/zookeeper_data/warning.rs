@@ -16,7 +16,7 @@ pub struct AffectedNodes {
 
 /// A finding that does not stop a move.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum MoveWarning {
+pub enum MigrationWarning {
     /// An older snapshot and the log have replaced this file.
     SkippedSnapshot(PathBuf, DataError),
     /// ZooKeeper was stopped while it wrote the last record of this file.
@@ -76,71 +76,73 @@ impl fmt::Display for AffectedNodes {
     }
 }
 
-impl fmt::Display for MoveWarning {
+impl fmt::Display for MigrationWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MoveWarning::SkippedSnapshot(path, error) => write!(
+            MigrationWarning::SkippedSnapshot(path, error) => write!(
                 f,
                 "cannot use `{}`: {error}; older data and the transaction log replace it",
                 path.display()
             ),
-            MoveWarning::IncompleteTransaction(path) => write!(
+            MigrationWarning::IncompleteTransaction(path) => write!(
                 f,
                 "the last transaction in `{}` is incomplete and is skipped, as ZooKeeper would skip it",
                 path.display()
             ),
-            MoveWarning::DigestDiffers => f.write_str(
+            MigrationWarning::DigestDiffers => f.write_str(
                 "the tree differs from the digest in ZooKeeper's last transaction; look for `digest` in the log of \
                  ZooKeeper, and prefer a member whose data has no such warning",
             ),
-            MoveWarning::Orphans(nodes) => write!(
+            MigrationWarning::Orphans(nodes) => write!(
                 f,
                 "ephemeral nodes without a session are skipped, as ZooKeeper deletes them at its start: {nodes}"
             ),
-            MoveWarning::UnknownScheme(nodes) => write!(
+            MigrationWarning::UnknownScheme(nodes) => write!(
                 f,
                 "ACLs have other schemes than `world`, `digest`, `ip` and `sasl`, and these entries grant \
                  nothing in Orana; change them before the migration, or later with `super-digest`: {nodes}"
             ),
-            MoveWarning::SaslUsers(nodes) => write!(
+            MigrationWarning::SaslUsers(nodes) => write!(
                 f,
                 "ACLs have the scheme `sasl`, which needs users of Orana with the same names and DIGEST-MD5; \
                  Kerberos is not supported: {nodes}"
             ),
-            MoveWarning::Quotas(nodes) => write!(f, "Orana keeps ZooKeeper's quotas but does not apply them: {nodes}"),
-            MoveWarning::ClosedToGuests(nodes) => write!(
+            MigrationWarning::Quotas(nodes) => {
+                write!(f, "Orana keeps ZooKeeper's quotas but does not apply them: {nodes}")
+            }
+            MigrationWarning::ClosedToGuests(nodes) => write!(
                 f,
                 "while Nacos clients need a login, ZooKeeper clients need one, too, for configurations outside of \
                  Dubbo's own groups: {nodes}"
             ),
-            MoveWarning::LongTimeout(ms) => write!(
+            MigrationWarning::LongTimeout(ms) => write!(
                 f,
                 "a session has a timeout of {ms} ms, which is shortened when its client returns; set \
                  `max-session-timeout` to `{ms}ms` to keep it"
             ),
-            MoveWarning::LargeForOrana(nodes) => write!(
+            MigrationWarning::LargeForOrana(nodes) => write!(
                 f,
                 "nodes are larger than a request may be by default; raise `max-request-bytes` to the \
                  `jute.maxbuffer` of ZooKeeper: {nodes}"
             ),
-            MoveWarning::LargeForZooKeeper(nodes) => write!(
+            MigrationWarning::LargeForZooKeeper(nodes) => write!(
                 f,
                 "ZooKeeper starts only if `jute.maxbuffer` is raised above the size of these nodes: {nodes}"
             ),
-            MoveWarning::PersistentContainers(nodes) => write!(
+            MigrationWarning::PersistentContainers(nodes) => write!(
                 f,
                 "containers become persistent nodes; add `--keep-containers` for ZooKeeper 3.5 or later: {nodes}"
             ),
-            MoveWarning::PersistentTtlNodes(nodes) => write!(
+            MigrationWarning::PersistentTtlNodes(nodes) => write!(
                 f,
                 "nodes with a time to live become persistent; add `--keep-ttl` if ZooKeeper runs with \
                  `extendedTypesEnabled`: {nodes}"
             ),
-            MoveWarning::UnprotectedConfigs(nodes) => write!(
+            MigrationWarning::UnprotectedConfigs(nodes) => write!(
                 f,
                 "every client of ZooKeeper can read configurations that may have needed a login: {nodes}"
             ),
-            MoveWarning::LeftBehind { count, what } => write!(f, "not exported: {count} {what}"),
+            MigrationWarning::LeftBehind { count, what } => write!(f, "not exported: {count} {what}"),
         }
     }
 }

@@ -160,7 +160,7 @@ impl SnapshotDecoder {
             ephemerals: header.ephemerals,
             bytes: header.bytes,
             reapable_nodes: header.reapable_nodes,
-            verdicts: Default::default(),
+            decisions: Default::default(),
             log_format: self.log_format.unwrap_or(FIRST_LOG_FORMAT),
         };
         state.audit()?;

@@ -171,7 +171,7 @@ pub struct GrayResult {
     pub warnings: Vec<String>,
     /// The same with codes and arguments.
     #[serde(default)]
-    pub findings: Vec<Message>,
+    pub validation_warnings: Vec<Message>,
     /// The listeners that get the canary content; at the end of a release, those that had it.
     #[serde(default)]
     pub receivers: Vec<ConfigListener>,

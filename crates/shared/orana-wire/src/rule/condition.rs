@@ -8,7 +8,7 @@ use orana_core::rule::{
 use super::clauses::{self, ClauseSide, ConditionDialect, is_blank};
 use super::document::{HEADER_KEYS, RouterHeader, RuleDocument, truncate};
 use super::yaml::{YamlNode, YamlValue};
-use super::{ParsedRule, RuleOutcome, RuleRemark, limits};
+use super::{ParsedRule, RuleOutcome, RuleWarning, limits};
 
 /// The weight of a destination without a positive weight.
 const DEFAULT_WEIGHT: u32 = 100;
@@ -21,11 +21,11 @@ pub fn parse_condition_rule(key: &str, text: &str) -> Result<ParsedRule<Conditio
     let mut document = RuleDocument::read(key, text)?;
     let root = document.take_root();
     document.expect_mapping(&root)?;
-    document.remark_unknown_keys(&root, &[&HEADER_KEYS, &["conditions"]]);
+    document.warn_about_unknown_keys(&root, &[&HEADER_KEYS, &["conditions"]]);
     let outcome = parse_outcome(&mut document, &root)?;
     Ok(ParsedRule {
         outcome,
-        remarks: document.remarks,
+        warnings: document.warnings,
     })
 }
 
@@ -37,7 +37,7 @@ fn parse_outcome(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Rul
     let several = version.starts_with("v3.1");
     if !several && &*version > "v3.1" {
         let node = root.get("configVersion").unwrap_or(root);
-        return Ok(RuleOutcome::Unsupported(RuleRemark {
+        return Ok(RuleOutcome::Unsupported(RuleWarning {
             location: document.at(node.at),
             text: format!("conditions of configVersion `{version}` are not supported; use v3.1 or lower"),
         }));
@@ -48,7 +48,7 @@ fn parse_outcome(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Rul
         .unwrap_or_default();
     let keep = |text: &str| {
         let node = root.get("conditions").unwrap_or(root);
-        Ok(RuleOutcome::KeepPrevious(RuleRemark {
+        Ok(RuleOutcome::KeepPrevious(RuleWarning {
             location: document.at(node.at),
             text: text.into(),
         }))
@@ -99,9 +99,9 @@ fn parse_string_condition(document: &mut RuleDocument<'_>, item: &YamlNode) -> R
             error.reason,
         )
     })?;
-    remark_clauses(document, item, &when, ClauseSide::When);
+    warn_about_clauses(document, item, &when, ClauseSide::When);
     if let ProviderSelection::Matching(clauses) = &then {
-        remark_clauses(document, item, clauses, ClauseSide::Then);
+        warn_about_clauses(document, item, clauses, ClauseSide::Then);
     }
     Ok(Condition {
         location: document.at(item.at),
@@ -121,11 +121,11 @@ fn parse_weighted_condition(document: &mut RuleDocument<'_>, item: &YamlNode) ->
         );
         return Err(document.error(item, reason));
     }
-    document.remark_unknown_keys(item, &[&["from", "to"]]);
+    document.warn_about_unknown_keys(item, &[&["from", "to"]]);
     let (from, when) = match item.get("from").filter(|from| !from.is_null()) {
         Some(from) => {
             document.expect_mapping(from)?;
-            document.remark_unknown_keys(from, &[&["match"]]);
+            document.warn_about_unknown_keys(from, &[&["match"]]);
             parse_match(document, from, ClauseSide::When)?
         }
         None => (String::new(), Vec::new()),
@@ -148,7 +148,7 @@ fn parse_weighted_condition(document: &mut RuleDocument<'_>, item: &YamlNode) ->
 
 fn parse_destination(document: &mut RuleDocument<'_>, to: &YamlNode) -> Result<WeightedDestination, RuleError> {
     document.expect_mapping(to)?;
-    document.remark_unknown_keys(to, &[&["match", "weight"]]);
+    document.warn_about_unknown_keys(to, &[&["match", "weight"]]);
     let weight = match to.get("weight").filter(|weight| !weight.is_null()) {
         Some(node) => {
             let weight = document.integer(node, "weight")?;
@@ -156,7 +156,7 @@ fn parse_destination(document: &mut RuleDocument<'_>, to: &YamlNode) -> Result<W
                 let text = format!(
                     "`weight: {weight}` counts as {DEFAULT_WEIGHT}, as in Dubbo; remove the destination instead"
                 );
-                document.remark(node.at, text);
+                document.warn(node.at, text);
             }
             weight
         }
@@ -189,7 +189,7 @@ fn parse_match(
         ClauseSide::Then => "false",
     };
     if side == ClauseSide::Then && &*text == always {
-        document.remark(
+        document.warn(
             node.at,
             "the destination `false` selects all providers, as in Dubbo".into(),
         );
@@ -211,12 +211,12 @@ fn parse_match(
             error.reason,
         )
     })?;
-    remark_clauses(document, node, &clauses, side);
+    warn_about_clauses(document, node, &clauses, side);
     Ok((text.trim().to_owned(), clauses))
 }
 
 /// Adds a remark for each clause that Dubbo accepts, but that does not compare what it names.
-fn remark_clauses(document: &mut RuleDocument<'_>, node: &YamlNode, clauses: &[MatchClause], side: ClauseSide) {
+fn warn_about_clauses(document: &mut RuleDocument<'_>, node: &YamlNode, clauses: &[MatchClause], side: ClauseSide) {
     for clause in clauses {
         let of_key = match &clause.key {
             MatchKey::Argument(_) | MatchKey::Attachment(_) if side == ClauseSide::Then => {
@@ -241,7 +241,7 @@ fn remark_clauses(document: &mut RuleDocument<'_>, node: &YamlNode, clauses: &[M
             _ => None,
         });
         for text in of_key.map(str::to_owned).into_iter().chain(of_values) {
-            document.remark(node.at, text);
+            document.warn(node.at, text);
         }
     }
 }

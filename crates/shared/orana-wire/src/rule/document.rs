@@ -8,7 +8,7 @@ use orana_core::ServiceKey;
 use orana_core::rule::{RuleError, RuleLocation, RuleScope};
 
 use super::yaml::{self, TextPosition, YamlNode, YamlScalar, YamlValue};
-use super::{RuleRemark, limits};
+use super::{RuleWarning, limits};
 
 /// A document that is being parsed.
 pub(super) struct RuleDocument<'a> {
@@ -19,7 +19,7 @@ pub(super) struct RuleDocument<'a> {
     /// The YAML tree: a mapping, or a list if the text starts with `[`.
     pub(super) root: YamlNode,
     /// Remarks for the author of the document.
-    pub(super) remarks: Vec<RuleRemark>,
+    pub(super) warnings: Vec<RuleWarning>,
 }
 
 /// The keys that the documents of all routers share.
@@ -63,10 +63,10 @@ impl<'a> RuleDocument<'a> {
             text,
             location,
             root: read.root,
-            remarks: Vec::new(),
+            warnings: Vec::new(),
         };
         for repeated in read.duplicate_keys {
-            document.remark(
+            document.warn(
                 repeated.at,
                 format!("duplicate key `{}`; only the last one is used", repeated.key),
             );
@@ -85,10 +85,10 @@ impl<'a> RuleDocument<'a> {
     }
 
     /// Adds a remark for the author of the document.
-    pub(super) fn remark(&mut self, position: TextPosition, text: String) {
-        if self.remarks.len() < limits::REMARKS {
+    pub(super) fn warn(&mut self, position: TextPosition, text: String) {
+        if self.warnings.len() < limits::WARNINGS {
             let location = self.at(position);
-            self.remarks.push(RuleRemark { location, text });
+            self.warnings.push(RuleWarning { location, text });
         }
     }
 
@@ -110,7 +110,7 @@ impl<'a> RuleDocument<'a> {
     }
 
     /// Adds a remark for each key of `node` that is not in `known`.
-    pub(super) fn remark_unknown_keys(&mut self, node: &YamlNode, known: &[&[&str]]) {
+    pub(super) fn warn_about_unknown_keys(&mut self, node: &YamlNode, known: &[&[&str]]) {
         let YamlValue::Mapping(entries) = &node.value else {
             return;
         };
@@ -118,7 +118,7 @@ impl<'a> RuleDocument<'a> {
             let name = match &entry.key {
                 YamlScalar::Text(name) => name,
                 other => {
-                    self.remark(
+                    self.warn(
                         entry.at,
                         format!("the key is {} instead of a text, ignored", other.kind()),
                     );
@@ -126,7 +126,7 @@ impl<'a> RuleDocument<'a> {
                 }
             };
             if !known.iter().any(|names| names.contains(&&**name)) {
-                self.remark(entry.at, format!("unknown key `{}`, ignored", truncate(name)));
+                self.warn(entry.at, format!("unknown key `{}`, ignored", truncate(name)));
             }
         }
     }
@@ -138,7 +138,7 @@ impl<'a> RuleDocument<'a> {
         };
         // A value that Java cannot convert is an error even if it is not used.
         self.text_at(root, "rawRule")?;
-        self.remark_other_key(root)?;
+        self.warn_about_other_key(root)?;
         flag(self, "runtime", true)?;
         flag(self, "dynamic", false)?;
         Ok(RouterHeader {
@@ -161,13 +161,13 @@ impl<'a> RuleDocument<'a> {
         if priority != 0 {
             let text = "`priority` is ignored, as in Dubbo: tags apply first, then the conditions of the service, of \
                         the providing and of the calling application, each in the order of their document";
-            self.remark(node.at, text.into());
+            self.warn(node.at, text.into());
         }
         Ok(priority)
     }
 
     /// Only the name under which a router's document is stored decides where it applies.
-    fn remark_other_key(&mut self, root: &YamlNode) -> Result<(), RuleError> {
+    fn warn_about_other_key(&mut self, root: &YamlNode) -> Result<(), RuleError> {
         let (Some(key), Some(node)) = (self.text_at(root, "key")?, root.get("key")) else {
             return Ok(());
         };
@@ -183,7 +183,7 @@ impl<'a> RuleDocument<'a> {
                 truncate(&key),
                 truncate(subject)
             );
-            self.remark(node.at, text);
+            self.warn(node.at, text);
         }
         Ok(())
     }
@@ -200,7 +200,7 @@ impl<'a> RuleDocument<'a> {
         };
         if let (None, Some(node)) = (scope, root.get("scope")) {
             let text = format!("unknown scope `{}`; use `service` or `application`", truncate(&name));
-            self.remark(node.at, text);
+            self.warn(node.at, text);
         }
         Ok(scope)
     }
@@ -267,7 +267,7 @@ impl<'a> RuleDocument<'a> {
                 "`{key}` is `{}`, which is read as false; use `true` or `false`",
                 truncate(&text)
             );
-            self.remark(value.at, text);
+            self.warn(value.at, text);
         }
         Ok(Some(flag))
     }

@@ -28,7 +28,7 @@ const TEXT_MATCHES: [(&str, TextMatchConstructor); 6] = [
 /// Parses `{exact: gray}`.
 fn parse_text_match(document: &mut RuleDocument<'_>, node: &YamlNode) -> Result<TextMatch, RuleError> {
     document.expect_mapping(node)?;
-    document.remark_unknown_keys(node, &[&TEXT_MATCHES.map(|(name, _)| name)]);
+    document.warn_about_unknown_keys(node, &[&TEXT_MATCHES.map(|(name, _)| name)]);
     let mut found = None;
     for (name, make) in TEXT_MATCHES {
         let (Some(value), Some(text)) = (node.get(name), document.java_text_at(node, name)?) else {
@@ -46,7 +46,7 @@ fn parse_text_match(document: &mut RuleDocument<'_>, node: &YamlNode) -> Result<
             None => found = Some((name, make(text))),
             Some((first, _)) => {
                 let text = format!("`{name}` is ignored because `{first}` is present");
-                document.remark(value.at, text);
+                document.warn(value.at, text);
             }
         }
     }
@@ -68,7 +68,7 @@ pub(super) fn parse_parameter_matches(
     let mut matches = Vec::with_capacity(items.len());
     for item in items {
         document.expect_mapping(item)?;
-        document.remark_unknown_keys(item, &[&["key", "value"]]);
+        document.warn_about_unknown_keys(item, &[&["key", "value"]]);
         let Some(key) = document.java_text_at(item, "key")? else {
             return Err(document.error(item, "a comparison needs a `key`, the name of a parameter"));
         };
@@ -93,7 +93,7 @@ pub(super) fn parse_one_of(
         return Ok(Vec::new());
     };
     document.expect_mapping(node)?;
-    document.remark_unknown_keys(node, &[&["oneof"]]);
+    document.warn_about_unknown_keys(node, &[&["oneof"]]);
     let items = document.list(node, "oneof", limits::MATCHES)?.unwrap_or_default();
     if items.is_empty() {
         return Err(document.error(node, format!("`{key}` needs `oneof`, a list of comparisons")));
@@ -118,7 +118,7 @@ pub(super) fn parse_address_match(
         return Err(document.error(node, reason));
     }
     // `cird` is Dubbo's spelling; `cidr` has no effect there.
-    document.remark_unknown_keys(node, &[&["cird", "wildcard", "exact"]]);
+    document.warn_about_unknown_keys(node, &[&["cird", "wildcard", "exact"]]);
     let cidr = document.java_text_at(node, "cird")?.map(AddressMatch::Cidr);
     let wildcard = document.java_text_at(node, "wildcard")?.map(AddressMatch::Wildcard);
     let exact = document.java_text_at(node, "exact")?.map(AddressMatch::Exact);
@@ -126,7 +126,7 @@ pub(super) fn parse_address_match(
         .into_iter()
         .filter(|name| node.get(name).is_some_and(|value| !value.is_null()));
     if let (Some(first), Some(second)) = (present.next(), present.next()) {
-        document.remark(node.at, format!("`{second}` is ignored because `{first}` is present"));
+        document.warn(node.at, format!("`{second}` is ignored because `{first}` is present"));
     }
     match cidr.or(wildcard).or(exact) {
         Some(address) => Ok(Some(address)),

@@ -23,13 +23,13 @@ pub fn parse_migration_rule(key: &str, text: &str) -> Result<ParsedRule<Migratio
     if matches!(text.trim(), "" | INITIAL_TEXT) {
         return Ok(ParsedRule {
             outcome: RuleOutcome::Rule(MigrationRule::default()),
-            remarks: Vec::new(),
+            warnings: Vec::new(),
         });
     }
     let mut document = RuleDocument::read(key, text)?;
     let root = document.take_root();
     document.expect_mapping(&root)?;
-    document.remark_unknown_keys(&root, &[&SETTINGS_KEYS, &["key", "interfaces", "applications"]]);
+    document.warn_about_unknown_keys(&root, &[&SETTINGS_KEYS, &["key", "interfaces", "applications"]]);
     let rule = MigrationRule {
         general: parse_settings(&mut document, &root)?,
         services: parse_entries(&mut document, &root, "interfaces")?,
@@ -37,7 +37,7 @@ pub fn parse_migration_rule(key: &str, text: &str) -> Result<ParsedRule<Migratio
     };
     Ok(ParsedRule {
         outcome: RuleOutcome::Rule(rule),
-        remarks: document.remarks,
+        warnings: document.warnings,
     })
 }
 
@@ -50,7 +50,7 @@ fn parse_entries(
     let mut entries = Vec::new();
     for item in document.list(root, list, limits::NAMES)?.unwrap_or_default() {
         document.expect_mapping(item)?;
-        document.remark_unknown_keys(item, &[&SETTINGS_KEYS, &["serviceKey"]]);
+        document.warn_about_unknown_keys(item, &[&SETTINGS_KEYS, &["serviceKey"]]);
         let Some(name) = document.text_at(item, "serviceKey")? else {
             return Err(document.error(item, format!("an entry of `{list}` needs a `serviceKey`")));
         };
@@ -87,7 +87,7 @@ fn parse_settings(document: &mut RuleDocument<'_>, node: &YamlNode) -> Result<Mi
         },
     };
     if let Some(delay) = node.get("delay").filter(|delay| !delay.is_null()) {
-        document.remark(
+        document.warn(
             delay.at,
             "Rust consumers ignore `delay`; they change their step at once".into(),
         );
@@ -106,7 +106,7 @@ mod tests {
 
     fn rule(text: &str) -> MigrationRule {
         let parsed = parse_migration_rule("shop.migration", text).unwrap();
-        assert_eq!(parsed.remarks, []);
+        assert_eq!(parsed.warnings, []);
         parsed.rule().unwrap().clone()
     }
 

@@ -24,7 +24,7 @@ pub mod yaml;
 #[cfg(test)]
 mod pitfall_tests;
 #[cfg(test)]
-mod remark_tests;
+mod warning_tests;
 
 use std::fmt;
 
@@ -62,7 +62,7 @@ pub mod limits {
     /// Total size of the override URLs that a document is expanded to.
     pub const OVERRIDE_BYTES: usize = 8 << 20;
     /// Remarks that are kept for one text.
-    pub const REMARKS: usize = 32;
+    pub const WARNINGS: usize = 32;
 }
 
 /// The result of parsing a valid text.
@@ -71,7 +71,7 @@ pub struct ParsedRule<T> {
     /// The outcome.
     pub outcome: RuleOutcome<T>,
     /// Remarks for the author, for example unknown keys and values with an unexpected meaning.
-    pub remarks: Vec<RuleRemark>,
+    pub warnings: Vec<RuleWarning>,
 }
 
 /// The outcome of a text.
@@ -80,14 +80,14 @@ pub enum RuleOutcome<T> {
     /// A rule, which replaces the previous one.
     Rule(T),
     /// A valid text without a rule. The previous rule stays in force, as in Java.
-    KeepPrevious(RuleRemark),
+    KeepPrevious(RuleWarning),
     /// An unsupported kind of rule. The previous rule stays in force.
-    Unsupported(RuleRemark),
+    Unsupported(RuleWarning),
 }
 
 /// A message about a location in a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RuleRemark {
+pub struct RuleWarning {
     /// The location.
     pub location: RuleLocation,
     /// The message.
@@ -105,7 +105,7 @@ impl<T> ParsedRule<T> {
 }
 
 /// Format: `key line 3: text`.
-impl fmt::Display for RuleRemark {
+impl fmt::Display for RuleWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.location, self.text)
     }

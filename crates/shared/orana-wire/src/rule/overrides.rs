@@ -7,9 +7,9 @@
 
 mod expand;
 mod override_url;
-mod remarks;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use orana_core::rule::{OverrideMatch, OverrideRule, RuleError, RuleScope};
 
 use super::document::{RuleDocument, truncate};
 use super::yaml::{YamlNode, YamlScalar, YamlValue};
-use super::{ParsedRule, RuleOutcome, RuleRemark, limits, matching};
+use super::{ParsedRule, RuleOutcome, RuleWarning, limits, matching};
 
 pub(super) use override_url::{has_parameters, parse_override_url};
 
@@ -44,7 +44,7 @@ pub fn parse_override_rule(key: &str, text: &str) -> Result<ParsedRule<OverrideR
     };
     Ok(ParsedRule {
         outcome,
-        remarks: document.remarks,
+        warnings: document.warnings,
     })
 }
 
@@ -126,14 +126,14 @@ struct OverrideItem {
 
 fn parse_configs(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<RuleOutcome<OverrideRule>, RuleError> {
     document.expect_mapping(root)?;
-    document.remark_unknown_keys(root, &[&["configVersion", "scope", "key", "enabled", "configs"]]);
+    document.warn_about_unknown_keys(root, &[&["configVersion", "scope", "key", "enabled", "configs"]]);
     let config = parse_header(document, root)?;
     let Some(items) = document.list(root, "configs", limits::OVERRIDES)? else {
         return Err(document.error(root, "`configs` is missing; it must be the list of changes"));
     };
     if items.is_empty() {
         let node = root.get("configs").unwrap_or(root);
-        return Ok(RuleOutcome::KeepPrevious(RuleRemark {
+        return Ok(RuleOutcome::KeepPrevious(RuleWarning {
             location: document.at(node.at),
             text: "`configs` is empty; running programs keep their previous rule until the document is deleted".into(),
         }));
@@ -142,7 +142,7 @@ fn parse_configs(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Rul
     let mut bytes = 0;
     for node in items {
         let item = parse_item(document, node, &config)?;
-        remarks::remark_item(document, node, &config, &item);
+        warnings::warn_about_item(document, node, &config, &item);
         expand::expand_item(document, node, &config, &item, &mut overrides, &mut bytes)?;
     }
     Ok(RuleOutcome::Rule(OverrideRule {
@@ -163,7 +163,7 @@ fn parse_header(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Over
         };
         return Err(document.error(root, format!("`key` is missing; {wanted}")));
     };
-    remarks::remark_key(document, root, scope, &key);
+    warnings::warn_about_key(document, root, scope, &key);
     Ok(OverrideHeader {
         version: version.unwrap_or_else(|| "null".into()),
         scope,
@@ -190,12 +190,12 @@ fn parse_item(
     config: &OverrideHeader,
 ) -> Result<OverrideItem, RuleError> {
     document.expect_mapping(node)?;
-    document.remark_unknown_keys(node, &[&ITEM_KEYS]);
+    document.warn_about_unknown_keys(node, &[&ITEM_KEYS]);
     let side = document.text_at(node, "side")?;
     // A parameter `side` replaces the side of the item in its URLs.
     let has_side_parameter = node.get("parameters").is_some_and(|node| node.get("side").is_some());
     if !matches!(side.as_deref(), Some("consumer" | "provider")) && !has_side_parameter && !config.version.is_empty() {
-        document.remark(
+        document.warn(
             node.at,
             "without `side: consumer` or `side: provider` the item has no effect".into(),
         );
@@ -208,18 +208,18 @@ fn parse_item(
              applies",
             !config.enabled, config.enabled
         );
-        document.remark(node.at, text);
+        document.warn(node.at, text);
     }
     if !general && !config.enabled && own == Some(true) {
         let text = "an item with a `type` and `enabled: true` applies although the document is disabled, as in Dubbo";
-        document.remark(node.at, text.into());
+        document.warn(node.at, text.into());
     }
     let counts = if general { Some(config.enabled) } else { own };
     let enabled = match counts {
         Some(true) => "true",
         Some(false) => "false",
         None => {
-            document.remark(
+            document.warn(
                 node.at,
                 "an item with a `type` has no effect without its own `enabled: true`".into(),
             );
@@ -281,12 +281,12 @@ fn parse_override_match(
         return Ok(None);
     };
     if !version.starts_with("v3.0") {
-        document.remark(node.at, "`match` requires `configVersion: v3.0`, ignored".into());
+        document.warn(node.at, "`match` requires `configVersion: v3.0`, ignored".into());
         return Ok(None);
     }
     document.expect_mapping(node)?;
-    document.remark_unknown_keys(node, &[&["address", "providerAddress", "service", "app", "param"]]);
-    remarks::remark_provider_network(document, node);
+    document.warn_about_unknown_keys(node, &[&["address", "providerAddress", "service", "app", "param"]]);
+    warnings::warn_about_provider_network(document, node);
     Ok(Some(OverrideMatch {
         address: matching::parse_address_match(document, node, "address")?,
         provider_address: matching::parse_address_match(document, node, "providerAddress")?,

@@ -98,7 +98,7 @@ fn the_key_in_a_router_document_is_ignored() {
     // dubbo-admin writes the name without a version, and `*` instead of `/`.
     let text = "key: g*com.foo.Bar\nscope: service\nconditions: ['=> a=b']\n";
     let parsed = parse_condition_rule("com.foo.Bar:1.0.0:g.condition-router", text).unwrap();
-    assert_eq!(parsed.remarks, []);
+    assert_eq!(parsed.warnings, []);
     assert_eq!(parsed.rule().unwrap().scope, Some(RuleScope::Service));
 }
 
@@ -108,7 +108,7 @@ fn numbers_and_booleans_may_be_texts() {
     let parsed = parse_condition_rule("a::.condition-router", text).unwrap();
     let rule = parsed.rule().unwrap();
     assert_eq!((rule.priority, rule.force, rule.enabled), (5, true, true));
-    assert_eq!(parsed.remarks.len(), 1, "only `priority` is ignored");
+    assert_eq!(parsed.warnings.len(), 1, "only `priority` is ignored");
 }
 
 #[test]

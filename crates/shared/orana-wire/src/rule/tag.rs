@@ -21,7 +21,7 @@ pub fn parse_tag_rule(key: &str, text: &str) -> Result<ParsedRule<TagRule>, Rule
     let mut document = RuleDocument::read(key, text)?;
     let root = document.take_root();
     document.expect_mapping(&root)?;
-    document.remark_unknown_keys(&root, &[&HEADER_KEYS, &["tags"]]);
+    document.warn_about_unknown_keys(&root, &[&HEADER_KEYS, &["tags"]]);
     let header = document.header(&root)?;
     let by_match = header
         .version
@@ -32,7 +32,7 @@ pub fn parse_tag_rule(key: &str, text: &str) -> Result<ParsedRule<TagRule>, Rule
         tags.extend(parse_tag(&mut document, item, by_match)?);
     }
     if !header.valid {
-        document.remark(root.at, "`valid` is false; the tags are ignored".into());
+        document.warn(root.at, "`valid` is false; the tags are ignored".into());
         tags.clear();
     }
     Ok(ParsedRule {
@@ -42,14 +42,14 @@ pub fn parse_tag_rule(key: &str, text: &str) -> Result<ParsedRule<TagRule>, Rule
             force: header.force,
             tags: deduplicate(&mut document, tags),
         }),
-        remarks: document.remarks,
+        warnings: document.warnings,
     })
 }
 
 /// Parses a tag. `None` if no provider can have it.
 fn parse_tag(document: &mut RuleDocument<'_>, item: &YamlNode, by_match: bool) -> Result<Option<Tag>, RuleError> {
     document.expect_mapping(item)?;
-    document.remark_unknown_keys(item, &[&["name", "addresses", "match"]]);
+    document.warn_about_unknown_keys(item, &[&["name", "addresses", "match"]]);
     let Some(name) = document.text_at(item, "name")? else {
         return Err(document.error(item, "a tag needs a `name`"));
     };
@@ -59,12 +59,12 @@ fn parse_tag(document: &mut RuleDocument<'_>, item: &YamlNode, by_match: bool) -
         false => None,
     };
     if let (false, Some(node)) = (by_match, item.get("match")) {
-        document.remark(node.at, "`match` requires `configVersion: v3.0`, ignored".into());
+        document.warn(node.at, "`match` requires `configVersion: v3.0`, ignored".into());
     }
     let source = match (addresses.is_empty(), matches) {
         (false, matches) => {
             if let (Some(_), Some(node)) = (matches, item.get("match")) {
-                document.remark(node.at, "`match` is ignored because `addresses` is present".into());
+                document.warn(node.at, "`match` is ignored because `addresses` is present".into());
             }
             TagSource::Addresses(addresses)
         }
@@ -74,7 +74,7 @@ fn parse_tag(document: &mut RuleDocument<'_>, item: &YamlNode, by_match: bool) -
                 "the rule gives no provider the tag `{}`: it has neither `addresses` nor a valid `match`",
                 truncate(&name)
             );
-            document.remark(item.at, text);
+            document.warn(item.at, text);
             return Ok(None);
         }
     };
@@ -97,7 +97,7 @@ fn deduplicate(document: &mut RuleDocument<'_>, tags: Vec<Tag>) -> Vec<Tag> {
                     column: tag.location.column,
                 };
                 let text = format!("duplicate tag `{}`; only the last one is used", truncate(&tag.name));
-                document.remark(position, text);
+                document.warn(position, text);
                 *earlier = tag;
             }
             None => {

@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use orana_core::rule::{RuleError, RuleLocation};
 
 use super::document::RuleDocument;
-use super::{ParsedRule, RuleOutcome, RuleRemark, yaml};
+use super::{ParsedRule, RuleOutcome, RuleWarning, yaml};
 
 /// Parses a document of `….script-router`.
 ///
@@ -50,11 +50,11 @@ fn recognize(key: &str, text: &str, telling: &str, reason: &str) -> Result<Parse
 
 fn unsupported(location: RuleLocation, reason: &str) -> ParsedRule<Infallible> {
     ParsedRule {
-        outcome: RuleOutcome::Unsupported(RuleRemark {
+        outcome: RuleOutcome::Unsupported(RuleWarning {
             location,
             text: reason.to_owned(),
         }),
-        remarks: Vec::new(),
+        warnings: Vec::new(),
     }
 }
 
@@ -66,7 +66,7 @@ mod tests {
 
     fn reason(parsed: &ParsedRule<Infallible>) -> String {
         match &parsed.outcome {
-            RuleOutcome::Unsupported(remark) => remark.to_string(),
+            RuleOutcome::Unsupported(warning) => warning.to_string(),
             other => panic!("{other:?}"),
         }
     }

@@ -8,7 +8,7 @@ use orana_core::{ServiceUrl, percent};
 
 use super::clauses::{self, ConditionDialect};
 use super::overrides::{has_parameters, parse_override_url};
-use super::{RuleRemark, limits};
+use super::{RuleWarning, limits};
 
 /// The meaning of a URL in the categories `routers` and `configurators`.
 #[derive(Clone, Debug, PartialEq)]
@@ -25,7 +25,7 @@ pub enum UrlRule {
     /// A copy of a document that a console created for clients that do not read documents.
     CompatibilityCopy,
     /// A script or another unsupported router. It is never executed.
-    Unsupported(RuleRemark),
+    Unsupported(RuleWarning),
 }
 
 /// Parses a URL of the categories `routers` and `configurators`.
@@ -67,7 +67,7 @@ fn parse_router(url: &ServiceUrl, location: RuleLocation) -> Result<UrlRule, Rul
             location,
             "the url has no parameter `router`; use `router=condition`",
         )),
-        Some(other) => Ok(UrlRule::Unsupported(RuleRemark {
+        Some(other) => Ok(UrlRule::Unsupported(RuleWarning {
             text: format!("routers of type `{other}` are not supported; the rule has no effect"),
             location,
         })),

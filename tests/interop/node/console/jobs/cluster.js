@@ -12,7 +12,7 @@ async function metric(shop, name) {
 
 module.exports = {
   async 'see whether the registry is well'(operator, shop) {
-    await shop.eventually(async () => assert.ok((await shop.api('GET', '/v1/centre/history')).samples.length));
+    await shop.eventually(async () => assert.ok((await shop.api('GET', '/v1/cluster/history')).samples.length));
     await operator.go('Cluster');
     await operator.sees('This server is up', 'Leader', 'Requests per second', 'Commit latency, p99', 'Push delay, p99');
     await operator.sees(/of the limit of/, 'There is no backup yet');

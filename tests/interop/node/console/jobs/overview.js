@@ -14,7 +14,7 @@ module.exports = {
     assert.ok(bytes > 0 && bytes <= 80_000, `${bytes} bytes`);
   },
   async 'read the verdict, and see what its action would do'(operator, shop) {
-    const { services, healthy_services } = await shop.api('GET', '/v1/now?namespace=public');
+    const { services, healthy_services } = await shop.api('GET', '/v1/overview?namespace=public');
     await operator.sees('cart-service cannot call StockService.', `${healthy_services} of ${services} services`, 'east-2');
     await operator.open('Undo rule');
     await operator.sees('production', 'cart-service');

@@ -68,8 +68,8 @@ fn extend_mapping(own: &NacosDocument, present: &NacosDocument) -> Option<NacosD
 }
 
 impl ExportPlan {
-    /// `left_out` names the configurations that exist here, but are not among `own`.
-    pub(super) fn new(own: Inventory, mut nacos: Inventory, left_out: &BTreeSet<DocumentId>) -> ExportPlan {
+    /// `skipped` names the configurations that exist here, but are not among `own`.
+    pub(super) fn new(own: Inventory, mut nacos: Inventory, skipped: &BTreeSet<DocumentId>) -> ExportPlan {
         let total = own.len();
         let mut differences = Vec::new();
         for (id, document) in own {
@@ -90,7 +90,7 @@ impl ExportPlan {
             });
         }
         let same = total - differences.len();
-        nacos.retain(|id, _| !is_mapping(id) && !is_description(id) && !left_out.contains(id));
+        nacos.retain(|id, _| !is_mapping(id) && !is_description(id) && !skipped.contains(id));
         differences.extend(nacos.into_values().map(|document| PlannedDocument {
             status: DocumentStatus::OnlyInNacos,
             document,
@@ -142,8 +142,8 @@ mod tests {
             (revision, Some("1"), None, Some((New, "1"))),
             (revision, None, Some("2"), None),
         ] {
-            let left_out = BTreeSet::from([id("G/protected")]);
-            let plan = ExportPlan::new(inventory(name, own), inventory(name, nacos), &left_out);
+            let skipped = BTreeSet::from([id("G/protected")]);
+            let plan = ExportPlan::new(inventory(name, own), inventory(name, nacos), &skipped);
             let planned = plan.differences.first();
             let found = planned.map(|planned| (planned.status, planned.document.text().unwrap()));
             assert_eq!(found, expected, "{name}: {own:?}, {nacos:?}");

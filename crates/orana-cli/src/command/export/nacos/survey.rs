@@ -20,7 +20,7 @@ pub(super) struct ExportSurvey {
     pub(super) own: Inventory,
     pub(super) nacos: Inventory,
     /// The configurations of this server that Nacos clients cannot read.
-    pub(super) left_out: BTreeSet<DocumentId>,
+    pub(super) skipped: BTreeSet<DocumentId>,
     /// The configurations of this server that have a canary release.
     pub(super) gray: BTreeSet<DocumentId>,
     /// For each service of Nacos that does not list all its instances, its name.
@@ -118,7 +118,7 @@ impl ExportSurvey {
             key: config.name.key.replace('$', "___"),
         };
         if !self.own.contains_key(&id) {
-            self.left_out.insert(id);
+            self.skipped.insert(id);
         } else if config.gray_since.is_some() {
             self.gray.insert(id);
         }

@@ -132,7 +132,7 @@ impl EurekaProtocol {
                 Err(failure) => {
                     if replies.is_some() {
                         self.registrar.mark_uncertain(&key);
-                    } else if !failure.ends_connection() {
+                    } else if !failure.closes_connection() {
                         tracing::warn!(
                             registry = &*self.settings.address,
                             application = &*key.application,
@@ -144,7 +144,7 @@ impl EurekaProtocol {
                     }
                     let reason = format!("cannot change the registration: {}", failure.reason);
                     let error = self.settings.error(failure.kind, reason);
-                    connection_failure = connection_failure.or(failure.ends_connection().then_some(failure));
+                    connection_failure = connection_failure.or(failure.closes_connection().then_some(failure));
                     Err(error)
                 }
             };

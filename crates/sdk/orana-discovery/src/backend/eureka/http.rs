@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::settings::EurekaSettings;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_advice::{demands_tls, with_tls_advice};
+use crate::backend::tls_hint::{demands_tls, with_tls_hint};
 use crate::error::RegistryErrorKind;
 
 /// Sends requests with the headers of Eureka.
@@ -58,7 +58,7 @@ impl EurekaFailure {
     }
 
     /// Whether further requests would fail as well.
-    pub(super) fn ends_connection(&self) -> bool {
+    pub(super) fn closes_connection(&self) -> bool {
         use RegistryErrorKind::{Refused, TimedOut, Unreachable};
         matches!(self.kind, Unreachable | TimedOut | Refused)
     }
@@ -152,7 +152,7 @@ impl EurekaHttpClient {
     fn failure(&self, error: HttpError) -> EurekaFailure {
         let mut failure = EurekaFailure::from(error);
         if failure.kind == RegistryErrorKind::Unreachable {
-            failure.reason = with_tls_advice(&failure.reason, self.settings.tls.as_ref());
+            failure.reason = with_tls_hint(&failure.reason, self.settings.tls.as_ref());
             if self.settings.tls.is_some() {
                 *self.client.lock() = None;
             }

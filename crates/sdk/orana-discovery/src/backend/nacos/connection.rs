@@ -20,7 +20,7 @@ use super::grpc_stream::GrpcStream;
 use super::settings::NacosSettings;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_advice::with_advice_after_close;
+use crate::backend::tls_hint::with_hint_after_close;
 
 /// Interval and timeout of the health checks.
 const HEALTH_CHECK: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(3));
@@ -83,7 +83,7 @@ impl NacosConnection {
             Ok(check) => check,
             Err(failure) => {
                 let cause = match failure {
-                    NacosRequestError::Lost(cause) => with_advice_after_close(&cause, settings.tls.as_ref()),
+                    NacosRequestError::Lost(cause) => with_hint_after_close(&cause, settings.tls.as_ref()),
                     other => other.to_string(),
                 };
                 let why = format!("{server} does not respond over gRPC: {cause}");

@@ -18,7 +18,7 @@ use super::grpc_stream::GrpcStream;
 use super::http2_connection::Http2Connection;
 use super::settings::NacosSettings;
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_advice::with_tls_advice;
+use crate::backend::tls_hint::with_tls_hint;
 
 /// Timeout for the connection, with the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -60,7 +60,7 @@ impl NacosGrpcClient {
             port: settings.grpc_port(server),
         };
         let cannot_connect = |cause: &str| {
-            let cause = with_tls_advice(cause, settings.tls.as_ref());
+            let cause = with_tls_hint(cause, settings.tls.as_ref());
             format!("cannot connect to {at} (gRPC): {cause}")
         };
         let origin = Uri::try_from(settings.origin(&at)).map_err(|error| cannot_connect(&error.to_string()))?;

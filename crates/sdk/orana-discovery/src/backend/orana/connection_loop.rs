@@ -179,7 +179,7 @@ impl OranaClient {
     }
 
     /// Opens a stream for all topics. The server refuses it if a new topic is invalid; that topic is dropped.
-    async fn follow(&self, subscriptions: &mut SessionSubscriptions) -> Result<EventStream, RequestFailure> {
+    async fn subscribe(&self, subscriptions: &mut SessionSubscriptions) -> Result<EventStream, RequestFailure> {
         let target = match self.lease() {
             Some(lease) => format!("/v1/events?deltas=true&lease={lease}"),
             None => "/v1/events?deltas=true".to_owned(),
@@ -380,7 +380,7 @@ async fn serve_events(
     on_connected: impl FnOnce(),
 ) -> Result<Infallible, RequestFailure> {
     let lost = |reason| RequestFailure::new(RegistryErrorKind::Unreachable, reason);
-    let mut events = client.follow(subscriptions).await?;
+    let mut events = client.subscribe(subscriptions).await?;
     on_connected();
     let mut maintenance = interval(MAINTENANCE_INTERVAL);
     loop {
@@ -402,7 +402,7 @@ async fn serve_events(
         }
         subscriptions.notify();
         if has_new_lease || subscriptions.has_new_topics() {
-            events = client.follow(subscriptions).await?;
+            events = client.subscribe(subscriptions).await?;
         }
     }
 }

@@ -20,7 +20,7 @@ use super::settings::{RedisSettings, RedisTopology};
 use super::subscription::RedisSubscription;
 use crate::backend::reconnect_loop::{SessionError, connect_first};
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_advice::{with_advice_after_close, with_tls_advice};
+use crate::backend::tls_hint::{with_hint_after_close, with_tls_hint};
 
 /// After an error, a connection stays unusable.
 pub(crate) struct RedisConnection {
@@ -233,9 +233,9 @@ fn advise(settings: &RedisSettings, reason: &str) -> String {
     let tls = settings.tls_files.as_ref();
     let signs_of_close = ["closed", "reset by peer", "Broken pipe"];
     if signs_of_close.iter().any(|words| reason.contains(words)) {
-        return with_advice_after_close(reason, tls);
+        return with_hint_after_close(reason, tls);
     }
-    with_tls_advice(reason, tls)
+    with_tls_hint(reason, tls)
 }
 
 fn connect_error(settings: &RedisSettings, text: &str) -> SessionError {

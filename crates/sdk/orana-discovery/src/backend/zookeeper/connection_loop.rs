@@ -12,7 +12,7 @@ use orana_zookeeper::{ResumableSession, ZooKeeperClient};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ensemble::follow_members;
+use super::ensemble::watch_members;
 use super::session_connector::{ResumeOutcome, SessionConnector};
 use super::settings::ZooKeeperSettings;
 use crate::backend::reconnect_loop::{
@@ -174,8 +174,8 @@ async fn keep_connected(
     loop {
         publish(Ok(&*client));
         let connected_at = Instant::now();
-        if connector.settings.follows_members {
-            follow_members(client, &mut connector.members).await;
+        if connector.settings.watches_members {
+            watch_members(client, &mut connector.members).await;
         }
         let reason = client.closed().await;
         publish(Err(format!("connection lost: {reason}")));

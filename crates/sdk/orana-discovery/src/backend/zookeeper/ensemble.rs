@@ -41,7 +41,7 @@ fn peer_host(peer: &str) -> &str {
 }
 
 /// Updates `members` at each change. Returns when the connection has ended, or if the server does not name them.
-pub(super) async fn follow_members(client: &ZooKeeperClient, members: &mut Vec<ServerAddress>) {
+pub(super) async fn watch_members(client: &ZooKeeperClient, members: &mut Vec<ServerAddress>) {
     loop {
         let (text, watch) = match client.watch_data(ENSEMBLE_PATH).await {
             Ok(read) => read,

@@ -14,7 +14,7 @@ use orana_zookeeper::{ConnectionError, ConnectionOptions, ResumableSession, ZooK
 use super::settings::ZooKeeperSettings;
 use crate::backend::reconnect_loop::{SessionError, connect_first};
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_advice::{with_advice_after_close, with_tls_advice};
+use crate::backend::tls_hint::{with_hint_after_close, with_tls_hint};
 
 /// The maximum silence of a server before the connection counts as lost, if the session timeout allows it.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(8);
@@ -166,13 +166,13 @@ fn session_error(error: &ConnectionError, tls: Option<&TlsClientFiles>, has_logi
     match error {
         ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => SessionError::Refused(cause),
         ConnectionError::ClosedByServer if has_login => {
-            let cause = with_advice_after_close(&cause, tls);
+            let cause = with_hint_after_close(&cause, tls);
             SessionError::Unreachable(format!("{cause}; {AFTER_FAILED_LOGINS}"))
         }
         ConnectionError::ClosedByServer | ConnectionError::OtherProtocol => {
-            SessionError::Unreachable(with_advice_after_close(&cause, tls))
+            SessionError::Unreachable(with_hint_after_close(&cause, tls))
         }
-        _ => SessionError::Unreachable(with_tls_advice(&cause, tls)),
+        _ => SessionError::Unreachable(with_tls_hint(&cause, tls)),
     }
 }
 

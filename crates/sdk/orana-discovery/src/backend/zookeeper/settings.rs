@@ -36,7 +36,7 @@ pub(crate) struct ZooKeeperSettings {
     /// The files for TLS; `None` for plain text.
     pub(crate) tls: Option<TlsClientFiles>,
     /// Whether to follow the members of the ensemble.
-    pub(crate) follows_members: bool,
+    pub(crate) watches_members: bool,
 }
 
 impl ZooKeeperSettings {
@@ -82,7 +82,7 @@ impl ZooKeeperSettings {
             },
             request_timeout: parameters.duration_or("timeout", DEFAULT_REQUEST_TIMEOUT)?,
             tls: parse_tls(&parameters)?,
-            follows_members: parameters.flag("zookeeper.ensemble.tracker"),
+            watches_members: parameters.flag("zookeeper.ensemble.tracker"),
             root: root.into(),
             credentials,
             address: parameters.address,
@@ -133,8 +133,8 @@ mod tests {
         assert_eq!(&*plain.address, "10.0.0.1:2181");
         assert_eq!(&*plain.root, "/dubbo");
         assert_eq!(plain.credentials, None);
-        assert!(plain.follows_members);
-        assert!(!settings("zookeeper://a?zookeeper.ensemble.tracker=false").follows_members);
+        assert!(plain.watches_members);
+        assert!(!settings("zookeeper://a?zookeeper.ensemble.tracker=false").watches_members);
         assert_eq!(
             (plain.session_timeout, plain.request_timeout),
             (Duration::from_secs(60), DEFAULT_REQUEST_TIMEOUT)

@@ -14,9 +14,9 @@ fn settings() -> BreakerSettings {
     }
 }
 
-fn call(breaker: &mut CircuitBreaker, verdict: HealthSignal, took: Duration, now: Instant) {
+fn call(breaker: &mut CircuitBreaker, decision: HealthSignal, took: Duration, now: Instant) {
     let session_token = breaker.try_acquire(now).unwrap();
-    breaker.record(session_token, verdict, took, now);
+    breaker.record(session_token, decision, took, now);
 }
 
 /// A breaker that has just opened.

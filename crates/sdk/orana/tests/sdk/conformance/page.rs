@@ -6,11 +6,11 @@ const PAGE: &str = include_str!("../../../../../../docs/guides/governance.md");
 
 /// Whether the text contains a rule and causes no remarks.
 fn plain<T>(parsed: &ParsedRule<T>) -> bool {
-    parsed.rule().is_some() && parsed.remarks.is_empty()
+    parsed.rule().is_some() && parsed.warnings.is_empty()
 }
 
 #[test]
-fn every_example_document_is_parsed_without_remarks() {
+fn every_example_document_is_parsed_without_warnings() {
     let blocks = PAGE.split("```yaml\n").skip(1);
     let documents: Vec<&str> = blocks.map(|rest| rest.split("```").next().unwrap()).collect();
     assert_eq!(documents.len(), 3);

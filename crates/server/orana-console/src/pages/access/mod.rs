@@ -5,7 +5,7 @@ mod forms;
 use askama::Template;
 use orana_api::Problem;
 use orana_api::accounts::{ChangePassword, ListTokens, ListUsers, Role, Token, TokenList, UserList};
-use orana_api::overview::{Finding, FindingLevel, GetSelfCheck};
+use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck};
 
 use crate::html::Html;
 use crate::link::Link;
@@ -54,7 +54,7 @@ struct PasswordTemplate<'a> {
 #[template(path = "access/self_check.html")]
 struct SelfCheckTemplate<'a> {
     request: &'a PageRequest,
-    findings: Vec<Finding>,
+    diagnostics: Vec<Diagnostic>,
 }
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
@@ -91,8 +91,8 @@ fn scope(request: &PageRequest, scopes: &[String]) -> Html {
 }
 
 /// The subject of a finding is a word of the API, an address, or a protocol adapter with its address.
-pub(super) fn finding_subject(request: &PageRequest, finding: &Finding) -> Html {
-    let (word, address) = finding.subject.split_once(' ').unwrap_or((&finding.subject, ""));
+pub(super) fn diagnostic_subject(request: &PageRequest, diagnostic: &Diagnostic) -> Html {
+    let (word, address) = diagnostic.subject.split_once(' ').unwrap_or((&diagnostic.subject, ""));
     let label = match word {
         "zookeeper" | "nacos" | "eureka" | "dubbo" | "http" => request.label("protocol", word).html(),
         "users" | "tokens" | "certificates" | "memory" | "cluster" | "monitor" => {
@@ -149,10 +149,10 @@ async fn password(request: &PageRequest) -> PageResult {
 }
 
 async fn self_check(request: &PageRequest) -> PageResult {
-    let findings = request.call(&GetSelfCheck {}).await?.findings;
+    let diagnostics = request.call(&GetSelfCheck {}).await?.diagnostics;
     Page::new(
         request.say("access-self-check"),
-        &SelfCheckTemplate { request, findings },
+        &SelfCheckTemplate { request, diagnostics },
     )
     .show()
 }
@@ -220,17 +220,17 @@ impl TokensTemplate<'_> {
 
 impl SelfCheckTemplate<'_> {
     fn warnings(&self) -> usize {
-        self.findings
+        self.diagnostics
             .iter()
-            .filter(|finding| finding.level != FindingLevel::Ok)
+            .filter(|diagnostic| diagnostic.level != DiagnosticLevel::Ok)
             .count()
     }
 
-    fn level(&self, finding: &Finding) -> Level {
-        match finding.level {
-            FindingLevel::Danger => Level::Down,
-            FindingLevel::Warning => Level::Warn,
-            FindingLevel::Ok => Level::Ok,
+    fn level(&self, diagnostic: &Diagnostic) -> Level {
+        match diagnostic.level {
+            DiagnosticLevel::Danger => Level::Down,
+            DiagnosticLevel::Warning => Level::Warn,
+            DiagnosticLevel::Ok => Level::Ok,
         }
     }
 }

@@ -8,13 +8,13 @@ mod whole_site;
 use askama::Template;
 use orana_api::Side;
 use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
-use orana_api::journal::{Journal, JournalEntry, ListJournal};
+use orana_api::events::{EventEntry, EventList, ListEvents};
 use orana_api::processes::InstanceState;
 use orana_api::site_drains::WHOLE_SITE;
 pub(super) use progress::drain_cards;
 pub(super) use whole_site::drained_name;
 
-use super::{instances, journal};
+use super::{events, instances};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageAnswer, PageResult};
@@ -26,7 +26,7 @@ use crate::ui::{self, Level};
 struct AddressTemplate<'a> {
     request: &'a PageRequest,
     found: &'a AddressDetails,
-    journal: &'a Journal,
+    events: &'a EventList,
 }
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
@@ -70,16 +70,16 @@ async fn show(request: &PageRequest, address: &str) -> PageResult {
         ..GetAddress::default()
     };
     let found = request.call(&query).await?;
-    let query = ListJournal {
+    let query = ListEvents {
         subject: Some(found.address.clone()),
         to: request.parsed("to")?,
-        ..ListJournal::default()
+        ..ListEvents::default()
     };
-    let journal = request.call(&query).await?;
+    let events = request.call(&query).await?;
     let template = AddressTemplate {
         request,
         found: &found,
-        journal: &journal,
+        events: &events,
     };
     Page::new(Html::text(&found.address), &template).show()
 }
@@ -126,16 +126,16 @@ impl AddressTemplate<'_> {
     }
 
     /// How the last registration went, if none is left.
-    fn departure(&self) -> Option<&JournalEntry> {
+    fn departure(&self) -> Option<&EventEntry> {
         let is_newest = self.request.value("to").is_empty();
-        self.journal
+        self.events
             .entries
             .first()
             .filter(|_| self.found.page.total == 0 && is_newest)
     }
 
-    fn level(&self, entry: &JournalEntry) -> Level {
-        journal::level(entry.event)
+    fn level(&self, entry: &EventEntry) -> Level {
+        events::level(entry.event)
     }
 
     fn service(&self, row: &AddressRegistration) -> Html {
@@ -166,10 +166,10 @@ impl AddressTemplate<'_> {
     }
 
     fn timeline(&self) -> Html {
-        journal::timeline(self.request, &self.journal.entries)
+        events::timeline(self.request, &self.events.entries)
     }
 
     fn earlier(&self) -> Option<Link> {
-        journal::earlier(self.request, self.journal)
+        events::earlier(self.request, self.events)
     }
 }

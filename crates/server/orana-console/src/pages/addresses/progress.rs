@@ -23,7 +23,7 @@ struct DrainStep {
     /// From 0 to 1.
     progress: f64,
     title: Sentence,
-    remark: Sentence,
+    note: Sentence,
 }
 
 /// A card for each drain. `next` is the page to which its end leads.
@@ -83,7 +83,7 @@ impl DrainsTemplate<'_> {
     }
 
     /// A process that serves another namespace or site is not safe to stop, however far this drain is.
-    fn verdict(&self, status: &DrainStatus) -> Sentence {
+    fn headline(&self, status: &DrainStatus) -> Sentence {
         if !status.safe {
             self.request.say("drains-not-yet")
         } else if has_other_callers(status) {
@@ -109,7 +109,7 @@ impl DrainsTemplate<'_> {
         let consumers = &status.consumers;
         let safe_at = status.safe_at.unwrap_or_default();
         let (applied, applying, safe) = match status.state {
-            DrainState::Telling => (
+            DrainState::Notifying => (
                 0.0,
                 request.say("drains-applying-later"),
                 request.say("drains-safe-later"),
@@ -129,23 +129,23 @@ impl DrainsTemplate<'_> {
         };
         [
             DrainStep {
-                level: level(DrainState::Telling),
+                level: level(DrainState::Notifying),
                 progress: if consumers.total == 0 {
                     1.0
                 } else {
-                    consumers.told as f64 / consumers.total as f64
+                    consumers.notified as f64 / consumers.total as f64
                 },
-                title: request.say("drains-step-telling"),
-                remark: request
-                    .say("drains-told")
-                    .number("told", consumers.told)
+                title: request.say("drains-step-notifying"),
+                note: request
+                    .say("drains-notified")
+                    .number("notified", consumers.notified)
                     .count(consumers.total),
             },
             DrainStep {
                 level: level(DrainState::Applying),
                 progress: applied,
                 title: request.say("drains-step-applying"),
-                remark: applying,
+                note: applying,
             },
             DrainStep {
                 level: level(DrainState::Safe),
@@ -157,7 +157,7 @@ impl DrainsTemplate<'_> {
                 } else {
                     request.say("drains-step-quiet")
                 },
-                remark: safe,
+                note: safe,
             },
         ]
     }
@@ -208,7 +208,7 @@ impl DrainsTemplate<'_> {
                     warnings.push(sentence.markup("time", ui::time(follower.waits_until)));
                 }
                 FollowerDrainState::Expired => warnings.push(about(request.say("drains-follower-expired"))),
-                FollowerDrainState::Telling | FollowerDrainState::Told => {}
+                FollowerDrainState::Notifying | FollowerDrainState::Notified => {}
             }
             if !follower.without_provider.is_empty() {
                 let sentence = about(request.say("drains-follower-emptied"));
@@ -222,11 +222,11 @@ impl DrainsTemplate<'_> {
     fn site_notes(&self, status: &DrainStatus) -> Vec<Sentence> {
         let request = self.request;
         let answers =
-            |one: &&FollowerDrain| matches!(one.state, FollowerDrainState::Telling | FollowerDrainState::Told);
+            |one: &&FollowerDrain| matches!(one.state, FollowerDrainState::Notifying | FollowerDrainState::Notified);
         let mut notes = Vec::new();
         for FollowerDrain { site, consumers, .. } in status.followers.iter().filter(answers) {
-            let sentence = request.say("drains-follower-told").with("site", site);
-            notes.push(sentence.number("told", consumers.told).count(consumers.total));
+            let sentence = request.say("drains-follower-notified").with("site", site);
+            notes.push(sentence.number("notified", consumers.notified).count(consumers.total));
         }
         if !status.taken_over_by.is_empty() {
             let sites = status.taken_over_by.join(", ");

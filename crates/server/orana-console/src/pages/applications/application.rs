@@ -5,23 +5,23 @@ use orana_api::Side;
 use orana_api::applications::{
     ApplicationDetails, ApplicationGraph, ApplicationInstance, GetApplication, GetApplicationGraph, Neighbour,
 };
-use orana_api::journal::{Journal, ListJournal};
+use orana_api::events::{EventList, ListEvents};
 use orana_api::monitor::CallStatistics;
 use orana_api::services::{ListServices, Service, ServiceKind, ServiceList};
 
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::{instances, journal, monitor, services};
+use crate::pages::{events, instances, monitor, services};
 use crate::request::PageRequest;
 use crate::ui;
 use crate::words::Sentence;
 
-const JOURNAL_ENTRIES: u32 = 10;
+const MAX_EVENTS: u32 = 10;
 /// The rules that the menu offers, by their intent.
-const INTENTS: [&str; 4] = ["timeout", "weight", "share", "route"];
+const RULE_TEMPLATES: [&str; 4] = ["timeout", "weight", "share", "route"];
 /// The rules for selected instances.
-const INSTANCE_INTENTS: [&str; 4] = ["weight", "share", "disable", "tag"];
+const INSTANCE_RULE_TEMPLATES: [&str; 4] = ["weight", "share", "disable", "tag"];
 
 #[derive(Template)]
 #[template(path = "applications/application.html")]
@@ -30,7 +30,7 @@ struct ApplicationTemplate<'a> {
     application: &'a ApplicationDetails,
     graph: &'a ApplicationGraph,
     services: &'a ServiceList,
-    journal: &'a Journal,
+    events: &'a EventList,
 }
 
 /// The callers or the callees.
@@ -61,20 +61,20 @@ pub(super) async fn show(request: &PageRequest, name: &str) -> PageResult {
         ..ListServices::default()
     };
     let services = request.call(&query).await?;
-    let query = ListJournal {
+    let query = ListEvents {
         subject: Some(format!("{name},{}", application.provides.join(","))),
         namespace,
         to: request.parsed("to")?,
-        size: Some(JOURNAL_ENTRIES),
-        ..ListJournal::default()
+        size: Some(MAX_EVENTS),
+        ..ListEvents::default()
     };
-    let journal = request.call_quietly(&query).await?;
+    let events = request.call_quietly(&query).await?;
     let template = ApplicationTemplate {
         request,
         application: &application,
         graph: &graph,
         services: &services,
-        journal: &journal,
+        events: &events,
     };
     Page::new(Html::text(name), &template).show()
 }
@@ -116,12 +116,12 @@ impl ApplicationTemplate<'_> {
         services.find(|service| service.kind == ServiceKind::Interface && self.provides(service))
     }
 
-    fn intents(&self) -> [&'static str; 4] {
-        INTENTS
+    fn rule_templates(&self) -> [&'static str; 4] {
+        RULE_TEMPLATES
     }
 
-    fn instance_intents(&self) -> [&'static str; 4] {
-        INSTANCE_INTENTS
+    fn instance_rule_templates(&self) -> [&'static str; 4] {
+        INSTANCE_RULE_TEMPLATES
     }
 
     fn sides(&self) -> [NeighbourList<'_>; 2] {
@@ -168,10 +168,10 @@ impl ApplicationTemplate<'_> {
     }
 
     fn timeline(&self) -> Html {
-        journal::timeline(self.request, &self.journal.entries)
+        events::timeline(self.request, &self.events.entries)
     }
 
     fn earlier(&self) -> Option<Link> {
-        journal::earlier(self.request, self.journal)
+        events::earlier(self.request, self.events)
     }
 }

@@ -132,7 +132,7 @@ impl Preview {
         if preview.lacks_receivers {
             preview.add_check(Level::Warn, request.say("configs-listeners-incomplete"));
         }
-        preview.add_findings(request, &change.findings);
+        preview.add_warnings(request, &change.validation_warnings);
         if let Some(effect) = &change.effect {
             preview.effect = rules::effect(request, effect);
             preview.cuts_off_consumers = effect.consumers.without_provider > 0;
@@ -157,18 +157,18 @@ impl Preview {
     }
 
     /// A text with an error in its syntax needs a tick.
-    pub(in crate::pages) fn add_findings(&mut self, request: &PageRequest, findings: &[Message]) {
-        for finding in findings {
-            let is_error = matches!(&*finding.code, "invalid-syntax" | "invalid-text");
+    pub(in crate::pages) fn add_warnings(&mut self, request: &PageRequest, validation_warnings: &[Message]) {
+        for warning in validation_warnings {
+            let is_error = matches!(&*warning.code, "invalid-syntax" | "invalid-text");
             if is_error {
                 self.warning = Some(request.say("changes-accept-invalid"));
-            } else if finding.code == "not-utf8" {
+            } else if warning.code == "not-utf8" {
                 self.warning
                     .get_or_insert_with(|| request.say("changes-accept-not-utf8"));
             }
             self.checks.push(Check {
                 level: if is_error { Level::Down } else { Level::Warn },
-                text: request.message(finding),
+                text: request.message(warning),
             });
         }
     }

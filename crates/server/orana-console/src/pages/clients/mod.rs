@@ -186,7 +186,7 @@ impl ClientTemplate<'_> {
         let sentence = match (client.kind, client.behind) {
             (ClientKind::Disconnected, _) => self.request.say("clients-is-disconnected"),
             (_, 1..) => self.request.say("clients-is-behind").count(client.behind),
-            _ if client.subscriptions + client.configs == 0 => self.request.say("clients-follows-nothing"),
+            _ if client.subscriptions + client.configs == 0 => self.request.say("clients-no-subscriptions"),
             _ => self.request.say("clients-is-current"),
         };
         sentence.html()

@@ -47,7 +47,7 @@ pub(super) fn draw(request: &PageRequest, history: &MetricHistory, mut marks: Ve
         Some(sample.requests)
     });
     if let Some(sample) = latest.filter(|sample| sample.errors > 0.0) {
-        requests.remark = request
+        requests.note = request
             .say("cluster-chart-errors")
             .number("errors", sample.errors)
             .html();
@@ -56,7 +56,7 @@ pub(super) fn draw(request: &PageRequest, history: &MetricHistory, mut marks: Ve
         sample.commit_p99_ms
     });
     if let Some(flush) = history.samples.iter().rev().find_map(|sample| sample.flush_p99_ms) {
-        commits.remark = request
+        commits.note = request
             .say("cluster-chart-flush")
             .with("time", ui::millis(flush))
             .html();
@@ -64,7 +64,7 @@ pub(super) fn draw(request: &PageRequest, history: &MetricHistory, mut marks: Ve
     let mut pushes = maker.single(request.say("cluster-chart-pushes"), ChartUnit::Millis, |sample| {
         sample.push_p99_ms
     });
-    pushes.remark = request.say("cluster-chart-push-remark").html();
+    pushes.note = request.say("cluster-chart-push-note").html();
     let charts = [requests, commits, pushes, maker.clients(request)];
     charts.iter().map(LineChart::html).collect()
 }
@@ -84,7 +84,7 @@ impl ChartMaker<'_> {
         }
         LineChart {
             value: points.last().map(|(_, value)| *value),
-            remark: Html::default(),
+            note: Html::default(),
             unit,
             period,
             lines: vec![ChartLine {

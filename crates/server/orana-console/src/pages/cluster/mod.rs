@@ -1,46 +1,46 @@
 //! The registry itself: whether writes work, its members, their last hour, storage and backups.
 
 mod charts;
+mod headline;
 mod sites;
-mod verdict;
 
 use std::collections::BTreeSet;
 
 use askama::Template;
 use orana_api::accounts::Role;
-use orana_api::cluster::{Centre, CentreMember, GetCentre, GetMetricHistory, MemberRole, MemberState};
-use orana_api::overview::{Finding, FindingLevel, GetSelfCheck, OpenProblem, OpenProblemKind};
+use orana_api::cluster::{ClusterHealth, GetClusterHealth, GetMetricHistory, MemberHealth, MemberRole, MemberState};
+use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck, OpenProblem, OpenProblemKind};
 
-use self::verdict::VoterCount;
+use self::headline::VoterCount;
 use crate::html::Html;
 use crate::page::{Page, PageAnswer, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, ChartMark, Level};
 
-const MAX_FINDINGS: usize = 4;
+const MAX_DIAGNOSTICS: usize = 4;
 
 #[derive(Template)]
 #[template(path = "cluster/cluster.html")]
 struct ClusterTemplate<'a> {
     request: &'a PageRequest,
-    centre: &'a Centre,
+    cluster_health: &'a ClusterHealth,
     voters: VoterCount,
     notices: Vec<MemberNotice>,
     sites: Html,
     /// The member whose charts are shown.
-    charted: Option<&'a CentreMember>,
+    charted: Option<&'a MemberHealth>,
     /// Empty if that member has no samples.
     charts: Vec<Html>,
     storage: Option<StorageUse>,
     /// Those that need a decision; `None` if the user may not see the self-check.
-    findings: Option<Vec<Finding>>,
+    diagnostics: Option<Vec<Diagnostic>>,
 }
 
 #[derive(Template)]
 #[template(path = "cluster/card.html")]
 struct CardTemplate<'a> {
     request: &'a PageRequest,
-    centre: &'a Centre,
+    cluster_health: &'a ClusterHealth,
 }
 
 struct MemberNotice {
@@ -59,56 +59,66 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     if !path.is_empty() {
         return PageAnswer::not_found();
     }
-    let centre = request.call(&GetCentre {}).await?;
-    let chosen = centre
+    let cluster_health = request.call(&GetClusterHealth {}).await?;
+    let chosen = cluster_health
         .members
         .iter()
         .find(|member| member.name == request.value("member"));
-    let charted = chosen.or_else(|| centre.members.iter().find(|member| member.id == centre.member));
+    let charted = chosen.or_else(|| {
+        cluster_health
+            .members
+            .iter()
+            .find(|member| member.id == cluster_health.member)
+    });
     let mut charts = Vec::new();
     if let Some(member) = charted.filter(|member| member.state != MemberState::Unreachable) {
         let query = GetMetricHistory {
-            member: (member.id != centre.member).then(|| member.id.clone()),
+            member: (member.id != cluster_health.member).then(|| member.id.clone()),
         };
         // A member that has just stopped must not take the page with it.
         if let Ok(history) = request.call(&query).await
             && !history.samples.is_empty()
         {
-            charts = charts::draw(request, &history, marks(request, &centre));
+            charts = charts::draw(request, &history, marks(request, &cluster_health));
         }
     }
     // It asks all members again, so it would double the wait for one that is silent.
-    let has_unresponsive_member = centre
+    let has_unresponsive_member = cluster_health
         .members
         .iter()
         .any(|member| member.state == MemberState::Unreachable);
-    let mut findings = None;
+    let mut diagnostics = None;
     if !has_unresponsive_member && let Ok(mut check) = request.call_quietly(&GetSelfCheck {}).await {
-        check.findings.retain(|finding| finding.level != FindingLevel::Ok);
-        findings = Some(check.findings);
+        check
+            .diagnostics
+            .retain(|diagnostic| diagnostic.level != DiagnosticLevel::Ok);
+        diagnostics = Some(check.diagnostics);
     }
     let sites = sites::card(request).await;
     let template = ClusterTemplate {
         request,
         sites,
-        centre: &centre,
-        voters: VoterCount::of(&centre),
-        notices: centre
+        cluster_health: &cluster_health,
+        voters: VoterCount::of(&cluster_health),
+        notices: cluster_health
             .problems
             .iter()
             .filter_map(|problem| notice(request, problem))
             .collect(),
         charted,
         charts,
-        storage: StorageUse::of(&centre),
-        findings,
+        storage: StorageUse::of(&cluster_health),
+        diagnostics,
     };
     Page::new(request.say("section-cluster"), &template).show()
 }
 
 /// The card "Cluster" of the overview.
-pub(super) fn summary_card(request: &PageRequest, centre: &Centre) -> Html {
-    Html::of(&CardTemplate { request, centre })
+pub(super) fn summary_card(request: &PageRequest, cluster_health: &ClusterHealth) -> Html {
+    Html::of(&CardTemplate {
+        request,
+        cluster_health,
+    })
 }
 
 fn notice(request: &PageRequest, problem: &OpenProblem) -> Option<MemberNotice> {
@@ -137,11 +147,11 @@ fn notice(request: &PageRequest, problem: &OpenProblem) -> Option<MemberNotice> 
     Some(MemberNotice {
         level,
         title: say("cluster-notice"),
-        text: say("cluster-advice"),
+        text: say("cluster-hint"),
     })
 }
 
-fn marks(request: &PageRequest, centre: &Centre) -> Vec<ChartMark> {
+fn marks(request: &PageRequest, cluster_health: &ClusterHealth) -> Vec<ChartMark> {
     let mark = |problem: &OpenProblem| {
         let label = match problem.kind {
             OpenProblemKind::Unreachable => request.say("cluster-mark-lost"),
@@ -153,10 +163,10 @@ fn marks(request: &PageRequest, centre: &Centre) -> Vec<ChartMark> {
             label: label.with("member", &problem.subject).html(),
         })
     };
-    centre.problems.iter().filter_map(mark).collect()
+    cluster_health.problems.iter().filter_map(mark).collect()
 }
 
-fn member_level(member: &CentreMember) -> Level {
+fn member_level(member: &MemberHealth) -> Level {
     match member.state {
         MemberState::Unreachable | MemberState::ReadOnly => Level::Down,
         MemberState::Ok if member.load.slow_flush_ms.is_some() => Level::Warn,
@@ -165,7 +175,7 @@ fn member_level(member: &CentreMember) -> Level {
     }
 }
 
-fn member_label(request: &PageRequest, member: &CentreMember) -> Html {
+fn member_label(request: &PageRequest, member: &MemberHealth) -> Html {
     match member.state {
         MemberState::Ok => request.label("cluster-role", member.role).html(),
         state => request.label("cluster-state", state).html(),
@@ -173,8 +183,8 @@ fn member_label(request: &PageRequest, member: &CentreMember) -> Html {
 }
 
 /// The members in the order of their addresses.
-fn sorted_members(centre: &Centre) -> Vec<&CentreMember> {
-    let mut members = Vec::from_iter(&centre.members);
+fn sorted_members(cluster_health: &ClusterHealth) -> Vec<&MemberHealth> {
+    let mut members = Vec::from_iter(&cluster_health.members);
     members.sort_by_key(|member| (member.name.len(), &member.name));
     members
 }
@@ -184,8 +194,8 @@ fn or_dash(value: Option<String>) -> String {
 }
 
 impl StorageUse {
-    fn of(centre: &Centre) -> Option<StorageUse> {
-        let uses = centre.members.iter().filter_map(|member| {
+    fn of(cluster_health: &ClusterHealth) -> Option<StorageUse> {
+        let uses = cluster_health.members.iter().filter_map(|member| {
             Some(StorageUse {
                 bytes: member.load.state_bytes?,
                 limit: member.load.state_limit_bytes,
@@ -215,13 +225,13 @@ impl StorageUse {
 }
 
 impl ClusterTemplate<'_> {
-    fn members(&self) -> Vec<&CentreMember> {
-        sorted_members(self.centre)
+    fn members(&self) -> Vec<&MemberHealth> {
+        sorted_members(self.cluster_health)
     }
 
     fn subtitle(&self) -> Html {
         let versions = self
-            .centre
+            .cluster_health
             .members
             .iter()
             .filter_map(|member| member.version.as_deref());
@@ -243,25 +253,30 @@ impl ClusterTemplate<'_> {
         session.role == Some(Role::Admin) || (session.needs_setup && self.request.may_operate())
     }
 
-    fn level(&self, member: &CentreMember) -> Level {
+    fn level(&self, member: &MemberHealth) -> Level {
         member_level(member)
     }
 
-    fn state(&self, member: &CentreMember) -> Html {
+    fn state(&self, member: &MemberHealth) -> Html {
         ui::state(member_level(member), member_label(self.request, member))
     }
 
-    fn is_charted(&self, member: &CentreMember) -> bool {
+    fn is_charted(&self, member: &MemberHealth) -> bool {
         self.charted.is_some_and(|charted| charted.id == member.id)
     }
 
     /// Label and value of the facts on the card of a member.
-    fn facts(&self, member: &CentreMember) -> Vec<(Html, Html)> {
+    fn facts(&self, member: &MemberHealth) -> Vec<(Html, Html)> {
         let request = self.request;
         let load = &member.load;
         let is_lost =
             |problem: &&OpenProblem| problem.kind == OpenProblemKind::Unreachable && problem.subject == member.name;
-        let lost_at = self.centre.problems.iter().find(is_lost).and_then(|problem| problem.at);
+        let lost_at = self
+            .cluster_health
+            .problems
+            .iter()
+            .find(is_lost)
+            .and_then(|problem| problem.at);
         let lag = member.lag.filter(|_| member.role != MemberRole::Leader);
         let facts = [
             ("missing", lost_at.map(ui::time)),
@@ -280,7 +295,7 @@ impl ClusterTemplate<'_> {
     }
 
     /// The cells of a member in the table of the load, each with the heading of its column.
-    fn load(&self, member: &CentreMember) -> Vec<(Html, String)> {
+    fn load(&self, member: &MemberHealth) -> Vec<(Html, String)> {
         let load = &member.load;
         let cells = [
             ("version", member.version.clone()),
@@ -300,16 +315,21 @@ impl ClusterTemplate<'_> {
     }
 
     fn load_headings(&self) -> Vec<Html> {
-        let cells = self.centre.members.iter().take(1).flat_map(|member| self.load(member));
+        let cells = self
+            .cluster_health
+            .members
+            .iter()
+            .take(1)
+            .flat_map(|member| self.load(member));
         cells.map(|(heading, _)| heading).collect()
     }
 
-    fn first_findings(&self) -> impl Iterator<Item = &Finding> {
-        self.findings.iter().flatten().take(MAX_FINDINGS)
+    fn first_diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
+        self.diagnostics.iter().flatten().take(MAX_DIAGNOSTICS)
     }
 
     fn backup(&self) -> Html {
-        match self.centre.last_backup_at {
+        match self.cluster_health.last_backup_at {
             Some(at) => self
                 .request
                 .say("cluster-last-backup")
@@ -322,15 +342,15 @@ impl ClusterTemplate<'_> {
 }
 
 impl CardTemplate<'_> {
-    fn members(&self) -> Vec<&CentreMember> {
-        sorted_members(self.centre)
+    fn members(&self) -> Vec<&MemberHealth> {
+        sorted_members(self.cluster_health)
     }
 
-    fn level(&self, member: &CentreMember) -> Level {
+    fn level(&self, member: &MemberHealth) -> Level {
         member_level(member)
     }
 
-    fn icon(&self, member: &CentreMember) -> Html {
+    fn icon(&self, member: &MemberHealth) -> Html {
         ui::icon(match member_level(member) {
             Level::Down => "x",
             Level::Warn => "alert",
@@ -338,14 +358,14 @@ impl CardTemplate<'_> {
         })
     }
 
-    fn label(&self, member: &CentreMember) -> Html {
+    fn label(&self, member: &MemberHealth) -> Html {
         member_label(self.request, member)
     }
 
     fn summary(&self) -> Html {
-        let voters = VoterCount::of(self.centre);
+        let voters = VoterCount::of(self.cluster_health);
         let clients: usize = self
-            .centre
+            .cluster_health
             .members
             .iter()
             .filter_map(|member| member.load.clients)
@@ -355,7 +375,7 @@ impl CardTemplate<'_> {
             members.count(voters.total),
             self.request.say("cluster-card-clients").count(clients),
         ];
-        if let Some(storage) = StorageUse::of(self.centre).filter(|storage| storage.limit.is_some()) {
+        if let Some(storage) = StorageUse::of(self.cluster_health).filter(|storage| storage.limit.is_some()) {
             parts.push(
                 self.request
                     .say("cluster-card-storage")

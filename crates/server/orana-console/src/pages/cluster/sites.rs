@@ -59,23 +59,23 @@ impl SitesTemplate<'_> {
     }
 
     /// What an operator must know about the links that are not as they should be.
-    fn remarks(&self) -> Vec<Html> {
+    fn notes(&self) -> Vec<Html> {
         let request = self.request;
-        let mut remarks = Vec::new();
+        let mut notes = Vec::new();
         for link in &self.links {
             let say = |id: &str| request.say(id).with("site", &link.name);
             if let Some(end) = link.copies_end_at {
-                remarks.push(say("sites-copies-end").markup("time", ui::time(end)).html());
+                notes.push(say("sites-copies-end").markup("time", ui::time(end)).html());
             }
             if link.skipped_count > 0 {
-                remarks.push(say("sites-skipped").count(link.skipped_count).html());
+                notes.push(say("sites-skipped").count(link.skipped_count).html());
             }
             if let Some(error) = &link.error {
                 let error = request.message(&error.as_str().into());
-                remarks.push(say("sites-error").markup("error", error).html());
+                notes.push(say("sites-error").markup("error", error).html());
             }
         }
-        remarks
+        notes
     }
 }
 

@@ -67,13 +67,13 @@ pub(super) fn is_checked(syntax: &str) -> bool {
 }
 
 /// The first finding about a text, or that it is valid.
-pub(super) fn syntax_status(request: &PageRequest, syntax: &str, findings: &[Message]) -> Html {
-    let error = findings
+pub(super) fn syntax_status(request: &PageRequest, syntax: &str, validation_warnings: &[Message]) -> Html {
+    let error = validation_warnings
         .iter()
-        .find_map(|finding| Some((finding, finding.arguments.get("line")?)));
-    let (level, line, text) = match (error, findings.first()) {
-        (Some((finding, line)), _) => (Level::Down, line.as_str(), request.message(finding)),
-        (None, Some(finding)) => (Level::Warn, "", request.message(finding)),
+        .find_map(|warning| Some((warning, warning.arguments.get("line")?)));
+    let (level, line, text) = match (error, validation_warnings.first()) {
+        (Some((warning, line)), _) => (Level::Down, line.as_str(), request.message(warning)),
+        (None, Some(warning)) => (Level::Warn, "", request.message(warning)),
         (None, None) if is_checked(syntax) => {
             let valid = request.say("configs-valid").with("syntax", type_name(syntax));
             (Level::Ok, "", valid.html())
@@ -128,7 +128,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
         text,
         is_plain: text.len() > MAX_COLOURED_BYTES,
         drafts,
-        status: syntax_status(request, &stored.syntax, &stored.findings),
+        status: syntax_status(request, &stored.syntax, &stored.validation_warnings),
         panel,
     };
     config.page(&template).filling_window().show()

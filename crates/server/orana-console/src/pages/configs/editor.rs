@@ -7,7 +7,7 @@ use orana_api::configs::{
 use orana_api::{Message, Problem, ProblemCode, message};
 
 use super::content::{self, MAX_COLOURED_BYTES};
-use super::line_ends::restore_line_ends;
+use super::line_endings::restore_line_endings;
 use super::{Choice, OpenConfig, TYPES, type_name};
 use crate::html::Html;
 use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
@@ -80,7 +80,7 @@ impl Edit {
     pub(super) fn posted(config: &OpenConfig<'_>) -> Option<Edit> {
         let request = config.request;
         Some(Edit {
-            text: restore_line_ends(request.form.get("text")?, &config.text()),
+            text: restore_line_endings(request.form.get("text")?, &config.text()),
             etag: request.value("etag").to_owned(),
             is_beside_draft: request.flag("beside_draft"),
         })
@@ -154,18 +154,20 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
         ..edit.to_write(config)
     };
     let syntax = write.format.as_deref().unwrap_or(config.syntax());
-    let mut findings = match &config.stored {
+    let mut validation_warnings = match &config.stored {
         _ if edit.text.is_empty() => return Html::default(),
         // A dry run does not look at a text that stays the same.
-        Some(stored) if stored.text == edit.text.as_str() && write.format.is_none() => stored.findings.clone(),
+        Some(stored) if stored.text == edit.text.as_str() && write.format.is_none() => {
+            stored.validation_warnings.clone()
+        }
         _ => match request.call_quietly(&write).await {
-            Ok(tried) => tried.change.findings,
+            Ok(tried) => tried.change.validation_warnings,
             Err(problem) => vec![problem.cause.map_or(Message::from(problem.detail), |cause| *cause)],
         },
     };
     // That is no fault of the text. The review says it.
-    findings.retain(|finding| finding.code != "ends-gray-release");
-    content::syntax_status(request, syntax, &findings)
+    validation_warnings.retain(|warning| warning.code != "ends-gray-release");
+    content::syntax_status(request, syntax, &validation_warnings)
 }
 
 /// `saved` has the time of the draft, in milliseconds since 1970.

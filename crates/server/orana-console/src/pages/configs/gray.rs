@@ -192,7 +192,7 @@ pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
     let mut preview = Preview::default();
     match request.call_quietly(&dry_run).await {
         Ok(tried) => {
-            preview.add_findings(request, &tried.findings);
+            preview.add_warnings(request, &tried.validation_warnings);
             preview.receivers = tried.receivers;
         }
         Err(problem) => preview = Preview::refused(problem)?,

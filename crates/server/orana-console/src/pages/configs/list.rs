@@ -56,15 +56,15 @@ impl Filter {
 
 impl ListTemplate<'_> {
     /// Whether the listeners of the rows are up to date.
-    fn verdict(&self) -> Sentence {
+    fn headline(&self) -> Sentence {
         let counts = || self.rows.iter().map(|row| &row.activity.listeners);
         let behind: usize = counts().map(|counts| counts.behind).sum();
         if behind > 0 {
-            self.request.say("configs-verdict-behind").count(behind)
+            self.request.say("configs-headline-behind").count(behind)
         } else if self.rows.len() < self.list.page.total || counts().all(|counts| counts.total() == 0) {
-            self.request.say("configs-verdict-count").count(self.list.page.total)
+            self.request.say("configs-headline-count").count(self.list.page.total)
         } else {
-            self.request.say("configs-verdict-current").count(self.list.page.total)
+            self.request.say("configs-headline-current").count(self.list.page.total)
         }
     }
 

@@ -11,7 +11,7 @@ mod editor;
 mod gray;
 mod header;
 mod history;
-mod line_ends;
+mod line_endings;
 mod list;
 mod listeners;
 mod merge;

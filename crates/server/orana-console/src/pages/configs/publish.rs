@@ -87,10 +87,10 @@ fn check_attributes(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Pr
     }
 }
 
-fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview, has_findings: bool) {
+fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview, has_warnings: bool) {
     let request = config.request;
     let syntax = write.format.as_deref().unwrap_or(config.syntax());
-    if is_checked(syntax) && !has_findings {
+    if is_checked(syntax) && !has_warnings {
         preview.add_check(
             Level::Ok,
             request.say("configs-check-valid").with("syntax", type_name(syntax)),
@@ -131,10 +131,12 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     let is_gray_text = config.gray_text() == Some(edit.text.as_str());
     if is_gray_text && let Ok(change) = &mut tried {
         // Nothing is lost, which a check of its own says.
-        change.findings.retain(|finding| finding.code != "ends-gray-release");
+        change
+            .validation_warnings
+            .retain(|warning| warning.code != "ends-gray-release");
     }
-    let has_findings = tried.as_ref().is_ok_and(|change| {
-        let mut codes = change.findings.iter().map(|finding| &finding.code);
+    let has_warnings = tried.as_ref().is_ok_and(|change| {
+        let mut codes = change.validation_warnings.iter().map(|warning| &warning.code);
         codes.any(|code| code.contains("syntax") || code == "invalid-text")
     });
     let mut preview = Preview::of(request, tried).await?;
@@ -146,7 +148,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     if is_gray_text {
         preview.receivers.retain(|listener| !listener.gray);
     }
-    add_checks(config, &write, &mut preview, has_findings);
+    add_checks(config, &write, &mut preview, has_warnings);
 
     let is_possible = preview.problem.is_none() && !preview.is_empty && request.may_operate();
     let mut fields = vec![edit.fields(request), request.posted_fields(&ATTRIBUTE_FIELDS)];

@@ -16,7 +16,7 @@ use crate::words::Sentence;
 pub(super) struct Figure {
     pub(super) label: Sentence,
     pub(super) value: Html,
-    pub(super) remark: Html,
+    pub(super) note: Html,
 }
 
 /// `share` is what consumers make of the instance.
@@ -41,7 +41,7 @@ fn nacos_status(is_enabled: bool, is_healthy: bool) -> &'static str {
 }
 
 fn own_status(request: &PageRequest, details: &InstanceDetails) -> Figure {
-    let (value, remark) = match details.process.registered_through {
+    let (value, note) = match details.process.registered_through {
         Protocol::Eureka => (Html::text(&details.status), request.say("instances-status-of-eureka")),
         Protocol::Nacos => {
             let status = request.label("instances-status", nacos_status(details.enabled, details.healthy));
@@ -63,7 +63,7 @@ fn own_status(request: &PageRequest, details: &InstanceDetails) -> Figure {
     Figure {
         label: request.say("instances-own-status"),
         value,
-        remark: remark.html(),
+        note: note.html(),
     }
 }
 
@@ -77,14 +77,14 @@ pub(super) fn check_name(request: &PageRequest, check: Option<&HealthCheck>) -> 
 
 fn sign_of_life(request: &PageRequest, details: &InstanceDetails) -> Figure {
     let Some(lease_ms) = details.lease_ms else {
-        let remark = match details.check {
+        let note = match details.check {
             Some(HealthCheck::None) | None => request.say("instances-check-never"),
             Some(_) => request.say("instances-check-interval"),
         };
         return Figure {
             label: request.say("instances-check"),
             value: check_name(request, details.check.as_ref()).html(),
-            remark: remark.html(),
+            note: note.html(),
         };
     };
     let value = match details.renewed_ms_ago {
@@ -99,7 +99,7 @@ fn sign_of_life(request: &PageRequest, details: &InstanceDetails) -> Figure {
     Figure {
         label,
         value: value.html(),
-        remark: request
+        note: request
             .say("instances-expires")
             .markup("duration", request.duration(lease_ms))
             .html(),
@@ -116,7 +116,7 @@ fn registration(request: &PageRequest, details: &InstanceDetails) -> Figure {
             .map(|protocol| request.label("protocol", protocol)),
         ", ",
     );
-    let (value, remark) = if let Some(site) = &process.site {
+    let (value, note) = if let Some(site) = &process.site {
         (
             request.say("sites-registered-at").with("site", site),
             request.say("sites-changed-there"),
@@ -137,7 +137,7 @@ fn registration(request: &PageRequest, details: &InstanceDetails) -> Figure {
     Figure {
         label: request.say("instances-registration"),
         value: value.markup("protocol", protocols).html(),
-        remark: remark.html(),
+        note: note.html(),
     }
 }
 
@@ -147,7 +147,7 @@ fn weight(request: &PageRequest, details: &InstanceDetails, share: Option<&Insta
         .or(details.process.weight)
         .unwrap_or_default();
     let registered = ui::number(details.registered_weight);
-    let remark = match details.process.weight {
+    let note = match details.process.weight {
         Some(set) if set != details.registered_weight => {
             request.say("instances-weight-set").with("set", ui::number(set))
         }
@@ -161,29 +161,29 @@ fn weight(request: &PageRequest, details: &InstanceDetails, share: Option<&Insta
     Figure {
         label: request.say("instances-effective-weight"),
         value: value.with("weight", ui::number(effective)).html(),
-        remark: remark.with("weight", registered).html(),
+        note: note.with("weight", registered).html(),
     }
 }
 
 fn running(request: &PageRequest, details: &InstanceDetails) -> Figure {
     let process = &details.process;
-    let mut remarks = Vec::new();
+    let mut notes = Vec::new();
     if let Some(build) = &process.build {
-        remarks.push(request.say("instances-revision").with("revision", build));
+        notes.push(request.say("instances-revision").with("revision", build));
     }
     if !process.release.is_empty() {
-        remarks.push(request.say("instances-release").with("release", &process.release));
+        notes.push(request.say("instances-release").with("release", &process.release));
     } else if process.registered_through == Protocol::Nacos {
-        remarks.push(
+        notes.push(
             request
                 .say("instances-in-cluster")
                 .with("cluster", process.zone.as_deref().unwrap_or("DEFAULT")),
         );
     } else if let Some(zone) = &process.zone {
-        remarks.push(request.say("instances-in-zone").with("zone", zone));
+        notes.push(request.say("instances-in-zone").with("zone", zone));
     }
     if let Some(port) = process.tls_port {
-        remarks.push(request.say("instances-tls-port").with("port", port));
+        notes.push(request.say("instances-tls-port").with("port", port));
     }
     let label = if details.persistent {
         request.say("instances-registered-for")
@@ -193,7 +193,7 @@ fn running(request: &PageRequest, details: &InstanceDetails) -> Figure {
     Figure {
         label,
         value: request.age(process.started_at).html(),
-        remark: Html::join(remarks, ", "),
+        note: Html::join(notes, ", "),
     }
 }
 

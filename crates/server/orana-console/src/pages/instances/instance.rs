@@ -2,8 +2,8 @@
 
 use askama::Template;
 use orana_api::changes::{AuditEntry, ListAudit};
+use orana_api::events::{EventEntry, EventKind, ListEvents};
 use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
-use orana_api::journal::{JournalEntry, JournalEvent, ListJournal};
 use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare};
@@ -14,7 +14,7 @@ use super::{level, link_of, read, service_link, service_name};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::{addresses, changes, journal, services};
+use crate::pages::{addresses, changes, events, services};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;
@@ -37,7 +37,7 @@ struct InstanceTemplate<'a> {
     /// Set after a change.
     delivery: Option<ListDelivery>,
     /// The newest one first.
-    entries: &'a [JournalEntry],
+    entries: &'a [EventEntry],
     /// Empty if operators have changed nothing.
     changes: Html,
 }
@@ -83,7 +83,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
     };
     let shares = request.call_quietly(&query).await?.shares;
     let share = shares.iter().find(|share| share.address == details.process.address);
-    let mut entries = journal_of(request, &details.process.address).await?;
+    let mut entries = events_of(request, &details.process.address).await?;
     // A provider of Dubbo 3 may have registered only its application.
     let has_own_entries = entries.iter().any(|entry| entry.service == service.interface);
     let name = if has_own_entries {
@@ -123,7 +123,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
 
 /// The page stays useful while its process restarts, and after it has ended.
 async fn show_gone(request: &PageRequest, service: &str, address: &str) -> PageResult {
-    let mut entries = journal_of(request, address).await?;
+    let mut entries = events_of(request, address).await?;
     entries.truncate(SHOWN_ENTRIES);
     let template = GoneTemplate {
         request,
@@ -133,17 +133,17 @@ async fn show_gone(request: &PageRequest, service: &str, address: &str) -> PageR
             service_name(service),
         ),
         everything: request.link("/addresses").segment(address),
-        timeline: journal::timeline(request, &entries),
+        timeline: events::timeline(request, &entries),
     };
     Page::new(Html::text(address), &template).show()
 }
 
-async fn journal_of(request: &PageRequest, address: &str) -> ApiResult<Vec<JournalEntry>> {
-    let query = ListJournal {
+async fn events_of(request: &PageRequest, address: &str) -> ApiResult<Vec<EventEntry>> {
+    let query = ListEvents {
         subject: Some(address.to_owned()),
         namespace: Some(request.namespace.clone()),
         size: Some(SEARCHED_ENTRIES),
-        ..ListJournal::default()
+        ..ListEvents::default()
     };
     let mut entries = request.call_quietly(&query).await?.entries;
     entries.retain(|entry| entry.side == Side::Provider);
@@ -167,13 +167,13 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
 }
 
 /// When a cause began, if the event log shows that. Its newest entry comes first.
-fn start_of(cause: StateCause, entries: &[JournalEntry]) -> Option<i64> {
+fn start_of(cause: StateCause, entries: &[EventEntry]) -> Option<i64> {
     let event = match cause {
-        StateCause::SelfPreservation => JournalEvent::SelfPreservation,
-        StateCause::Disconnected => JournalEvent::Disconnected,
-        StateCause::Hidden => JournalEvent::Hidden,
-        StateCause::MissedHeartbeats => JournalEvent::MissedHeartbeats,
-        StateCause::FailedCheck => JournalEvent::Changed,
+        StateCause::SelfPreservation => EventKind::SelfPreservation,
+        StateCause::Disconnected => EventKind::Disconnected,
+        StateCause::Hidden => EventKind::Hidden,
+        StateCause::MissedHeartbeats => EventKind::MissedHeartbeats,
+        StateCause::FailedCheck => EventKind::Changed,
         _ => return None,
     };
     // These entries come from the server, and a change by an operator has a client.
@@ -259,7 +259,7 @@ impl InstanceTemplate<'_> {
     }
 
     fn weight_rule_link(&self) -> Link {
-        let form = self.request.link("/change").with("intent", "weight");
+        let form = self.request.link("/change").with("template", "weight");
         form.with("service", &self.details.service)
             .with("address", &self.details.process.address)
     }
@@ -313,7 +313,7 @@ impl InstanceTemplate<'_> {
     }
 
     fn timeline(&self) -> Html {
-        journal::timeline_of_instance(self.request, self.entries)
+        events::timeline_of_instance(self.request, self.entries)
     }
 
     fn drains(&self) -> Html {

@@ -73,7 +73,7 @@ impl Measure {
         LineChart {
             title: title.html(),
             value: self.points(series).last().map(|(_, value)| *value),
-            remark: Html::default(),
+            note: Html::default(),
             unit,
             period: ChartPeriod {
                 from: series.from,
@@ -159,7 +159,7 @@ pub(super) fn method_charts(request: &PageRequest, total: &Series, methods: &[Me
     let chart = |measure: Measure| {
         let mut chart = measure.chart(request, total);
         chart.is_tall = measure == Measure::Calls;
-        chart.remark = request.say("monitor-of-all-methods").html();
+        chart.note = request.say("monitor-of-all-methods").html();
         for (method, class) in methods.iter().zip(METHOD_CLASSES) {
             chart.lines.push(ChartLine {
                 label: Html::text(&method.label),

@@ -64,9 +64,9 @@ impl TopListTemplate<'_> {
         }
     }
 
-    fn remark(&self, row: &TopRow) -> String {
-        let (_, remark) = self.names(row);
-        remark
+    fn note(&self, row: &TopRow) -> String {
+        let (_, note) = self.names(row);
+        note
     }
 
     fn narrowing_link(&self, row: &TopRow) -> Link {

@@ -4,7 +4,7 @@ mod first_run;
 mod problems;
 
 use askama::Template;
-use orana_api::cluster::{Centre, GetCentre, MemberState};
+use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberState};
 use orana_api::monitor::{GetSeries, StatisticsSource};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind, Overview};
 
@@ -44,10 +44,10 @@ struct NavigationCount {
 
 impl OverviewTemplate<'_> {
     /// The worst problem, if it harms calls or writes.
-    fn verdict(&self) -> Html {
+    fn headline(&self) -> Html {
         let worst = self.problems.first().filter(|row| row.level <= Level::Warn);
-        match worst.and_then(|row| row.verdict.clone()) {
-            Some(verdict) => verdict,
+        match worst.and_then(|row| row.headline.clone()) {
+            Some(headline) => headline,
             None if self.overview.services == 0 => self.request.say("overview-no-services").html(),
             None => self.request.say("overview-all-well").html(),
         }
@@ -55,7 +55,7 @@ impl OverviewTemplate<'_> {
 
     /// The number of the problems that the verdict does not name.
     fn further_problems(&self) -> Html {
-        let is_first_named = self.problems.first().is_some_and(|row| row.verdict.is_some());
+        let is_first_named = self.problems.first().is_some_and(|row| row.headline.is_some());
         match self.problems.len() - usize::from(is_first_named) {
             0 => Html::default(),
             count if is_first_named => self.request.say("overview-more-problems").count(count).html(),
@@ -73,7 +73,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
     let (drains, problems): (Vec<_>, Vec<_>) = overview.problems.iter().partition(|problem| is_drain(problem));
     let mut problems: Vec<_> = problems.into_iter().map(|one| ProblemRow::new(request, one)).collect();
     problems.sort_by_key(|row| row.level);
-    let centre = members(request).await;
+    let cluster_health = members(request).await;
     let template = OverviewTemplate {
         request,
         overview: &overview,
@@ -81,8 +81,8 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
         drains,
         charts: charts(request).await,
         changes: changes::list(request, &overview.changes),
-        cluster: centre
-            .map(|centre| cluster::summary_card(request, &centre))
+        cluster: cluster_health
+            .map(|cluster_health| cluster::summary_card(request, &cluster_health))
             .unwrap_or_default(),
     };
     Page::new(request.say("section-overview"), &template).show()
@@ -99,8 +99,8 @@ fn is_drain(problem: &OpenProblem) -> bool {
 }
 
 /// An account with grants may not see the cluster.
-async fn members(request: &PageRequest) -> Option<Centre> {
-    request.call_quietly(&GetCentre::default()).await.ok()
+async fn members(request: &PageRequest) -> Option<ClusterHealth> {
+    request.call_quietly(&GetClusterHealth::default()).await.ok()
 }
 
 /// This page must not wait for Prometheus. An account with grants may have no statistics of everything.
@@ -132,7 +132,7 @@ pub(super) async fn counts(request: &PageRequest) -> PageResult {
             &namespace.id,
         ));
     }
-    if let Some(Centre { members, quorum, .. }) = members(request).await {
+    if let Some(ClusterHealth { members, quorum, .. }) = members(request).await {
         let working = members.iter().filter(|member| member.state == MemberState::Ok).count();
         if working < members.len() {
             counts.push(NavigationCount {

@@ -22,7 +22,7 @@ pub(super) struct ProblemRow<'a> {
     pub(super) state: Html,
     pub(super) cause: Html,
     /// The heading of the page if this is the worst problem; `None` if calls and writes do not suffer.
-    pub(super) verdict: Option<Html>,
+    pub(super) headline: Option<Html>,
     pub(super) action: ProblemAction,
 }
 
@@ -81,7 +81,7 @@ impl<'a> ProblemRow<'a> {
             (None, Some(cause)) => request.message(cause),
             (None, None) => say("problem-cause"),
         };
-        let has_verdict = concerns_service(kind) || icon_of(kind) == "cluster";
+        let has_headline = concerns_service(kind) || icon_of(kind) == "cluster";
         let page = page_of(request, problem);
         ProblemRow {
             problem,
@@ -89,7 +89,7 @@ impl<'a> ProblemRow<'a> {
             icon: icon_of(kind),
             state: say("problem"),
             cause,
-            verdict: has_verdict.then(|| say("problem-verdict")),
+            headline: has_headline.then(|| say("problem-headline")),
             action: undo_of(request, problem).unwrap_or_else(|| ProblemAction {
                 label: say("problem-action"),
                 target: page.clone(),

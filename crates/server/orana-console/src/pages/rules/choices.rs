@@ -4,7 +4,7 @@
 use std::fmt::Display;
 
 use orana_api::applications::GetApplication;
-use orana_api::changes::IntentKind;
+use orana_api::changes::RuleTemplateKind;
 use orana_api::configs::ListRules;
 use orana_api::explain::ExplainCall;
 use orana_api::rules::RuleAction;
@@ -171,17 +171,19 @@ impl ServiceChoices {
     }
 
     /// What is in force now. The list of instances shows that for their weights.
-    pub(super) async fn present(&self, request: &PageRequest, kind: IntentKind) -> ApiResult<Vec<Html>> {
+    pub(super) async fn present(&self, request: &PageRequest, kind: RuleTemplateKind) -> ApiResult<Vec<Html>> {
         match kind {
-            IntentKind::Timeout | IntentKind::Retries | IntentKind::Balance => {
+            RuleTemplateKind::Timeout | RuleTemplateKind::Retries | RuleTemplateKind::Balance => {
                 Ok(vec![self.present_setting(request, kind).await?])
             }
-            IntentKind::Route | IntentKind::Access | IntentKind::Tag => self.present_rules(request, kind).await,
-            IntentKind::Weight | IntentKind::Share | IntentKind::Disable => Ok(Vec::new()),
+            RuleTemplateKind::Route | RuleTemplateKind::Access | RuleTemplateKind::Tag => {
+                self.present_rules(request, kind).await
+            }
+            RuleTemplateKind::Weight | RuleTemplateKind::Share | RuleTemplateKind::Disable => Ok(Vec::new()),
         }
     }
 
-    async fn present_setting(&self, request: &PageRequest, kind: IntentKind) -> ApiResult<Html> {
+    async fn present_setting(&self, request: &PageRequest, kind: RuleTemplateKind) -> ApiResult<Html> {
         let query = ExplainCall {
             id: self.service_id().to_owned(),
             method: Some(request.text("method").unwrap_or_else(|| NEUTRAL_METHOD.to_owned())),
@@ -189,14 +191,14 @@ impl ServiceChoices {
         };
         let call = request.call_quietly(&query).await?;
         let (value, source) = match kind {
-            IntentKind::Timeout => (ui::millis(call.timeout.value), call.timeout.source),
-            IntentKind::Retries => (ui::number(call.retries.value), call.retries.source),
+            RuleTemplateKind::Timeout => (ui::millis(call.timeout.value), call.timeout.source),
+            RuleTemplateKind::Retries => (ui::number(call.retries.value), call.retries.source),
             _ => (call.loadbalance.value, call.loadbalance.source),
         };
         Ok(request.label("rules-present", source).with("value", value).html())
     }
 
-    async fn present_rules(&self, request: &PageRequest, kind: IntentKind) -> ApiResult<Vec<Html>> {
+    async fn present_rules(&self, request: &PageRequest, kind: RuleTemplateKind) -> ApiResult<Vec<Html>> {
         let query = ListRules {
             service: Some(self.service_id().to_owned()),
             ..ListRules::default()
@@ -205,9 +207,9 @@ impl ServiceChoices {
         let mut sentences = Vec::new();
         for clause in list.rules.iter().flat_map(|rule| &rule.clauses) {
             let kind_of_clause = match &clause.action {
-                RuleAction::Route { then, .. } if then.is_empty() => IntentKind::Access,
-                RuleAction::Route { .. } => IntentKind::Route,
-                RuleAction::Tag { .. } => IntentKind::Tag,
+                RuleAction::Route { then, .. } if then.is_empty() => RuleTemplateKind::Access,
+                RuleAction::Route { .. } => RuleTemplateKind::Route,
+                RuleAction::Tag { .. } => RuleTemplateKind::Tag,
                 _ => continue,
             };
             if clause.enabled && kind_of_clause == kind {
@@ -233,7 +235,7 @@ async fn first_service(request: &PageRequest) -> ApiResult<String> {
     provided.sort_by_key(|id| !id.contains(':'));
     provided.into_iter().next().ok_or_else(|| {
         let cause = message!(
-            "intent-only-consumer",
+            "rule-template-only-consumer",
             "`{name}` provides no Dubbo interface",
             name = query.name
         );

@@ -26,7 +26,7 @@ struct EffectTemplate<'a> {
 struct OutcomeTemplate<'a> {
     request: &'a PageRequest,
     table: Html,
-    findings: Vec<Html>,
+    validation_warnings: Vec<Html>,
     asks_for_method: bool,
 }
 
@@ -44,7 +44,10 @@ fn cuts_off(effect: &ChangeEffect) -> bool {
 }
 
 fn names_unknown_method(result: &ChangeResult) -> bool {
-    result.findings.iter().any(|finding| finding.code == "unknown-method")
+    result
+        .validation_warnings
+        .iter()
+        .any(|warning| warning.code == "unknown-method")
 }
 
 /// Whether the change has no warning that needs a tick, or the user has given it.
@@ -119,15 +122,19 @@ pub(super) fn table(request: &PageRequest, effect: &ChangeEffect) -> Html {
 
 /// The findings and the table of a dry run.
 pub(super) fn outcome(request: &PageRequest, tried: &ChangeResult) -> Html {
-    let mut findings: Vec<Html> = tried.findings.iter().map(|one| request.message(one)).collect();
+    let mut validation_warnings: Vec<Html> = tried
+        .validation_warnings
+        .iter()
+        .map(|one| request.message(one))
+        .collect();
     if tried.writes.is_empty() {
-        findings.push(request.say("rules-nothing-changes").html());
+        validation_warnings.push(request.say("rules-nothing-changes").html());
     }
     let effect = tried.effect.as_ref();
     Html::of(&OutcomeTemplate {
         request,
         table: effect.map(|effect| table(request, effect)).unwrap_or_default(),
-        findings,
+        validation_warnings,
         asks_for_method: names_unknown_method(tried) && !effect.is_some_and(cuts_off),
     })
 }

@@ -15,7 +15,7 @@ use crate::ui;
 #[template(path = "rules/list.html")]
 struct ListTemplate<'a> {
     request: &'a PageRequest,
-    verdict: Html,
+    headline: Html,
     rows: Html,
     pager: Html,
     new_text: Link,
@@ -37,9 +37,9 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
         ..ListServices::default()
     };
     let blocked = request.call_quietly(&blocked).await?;
-    let verdict = match blocked.page.total {
-        0 => request.say("rules-verdict").count(list.page.total),
-        count => request.say("rules-verdict-blocked").count(count),
+    let headline = match blocked.page.total {
+        0 => request.say("rules-headline").count(list.page.total),
+        count => request.say("rules-headline-blocked").count(count),
     };
     let context = RuleContext {
         services: &blocked.services,
@@ -47,7 +47,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
     };
     let template = ListTemplate {
         request,
-        verdict: verdict.html(),
+        headline: headline.html(),
         rows: rule_rows(request, &list.rules, context),
         pager: request.pager(&list.page),
         new_text: request.link("/configs/new").with("group", "dubbo"),

@@ -3,9 +3,9 @@
 mod blocking;
 mod choices;
 mod effect;
-mod intent;
 mod list;
 mod rows;
+mod rule_template;
 mod sentences;
 mod switch;
 
@@ -27,8 +27,8 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
 }
 
 /// The form of an intent, such as a new timeout.
-pub(super) async fn intent(request: &PageRequest) -> PageResult {
-    intent::review(request).await
+pub(super) async fn rule_template(request: &PageRequest) -> PageResult {
+    rule_template::review(request).await
 }
 
 /// The before-and-after table of a change of rules, with a check box that is required if it cuts consumers off.

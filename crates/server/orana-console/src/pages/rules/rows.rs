@@ -60,7 +60,7 @@ struct ClauseLine {
 fn route_form(form: Link, when: &[RuleMatch], then: &[RuleMatch], force: bool) -> Option<Link> {
     match when {
         _ if !then.is_empty() => {
-            let form = form.with("intent", "route").with("force", force);
+            let form = form.with("template", "route").with("force", force);
             Some(
                 form.with("when", condition_text(when))
                     .with("then", condition_text(then)),
@@ -68,7 +68,7 @@ fn route_form(form: Link, when: &[RuleMatch], then: &[RuleMatch], force: bool) -
         }
         [hosts] if hosts.key == "host" => {
             let list = if hosts.negated { "allow" } else { "deny" };
-            Some(form.with("intent", "access").with(list, hosts.values.join(", ")))
+            Some(form.with("template", "access").with(list, hosts.values.join(", ")))
         }
         _ => None,
     }
@@ -81,14 +81,14 @@ fn override_form(form: Link, set: &RuleOverride) -> Option<Link> {
     if set.has_conditions || !set.limited_to.is_empty() {
         return None;
     }
-    let intent = match (setting.name.as_str(), &set.providers[..]) {
-        ("disabled", [address]) => return Some(form.with("intent", "disable").with("address", address)),
+    let template = match (setting.name.as_str(), &set.providers[..]) {
+        ("disabled", [address]) => return Some(form.with("template", "disable").with("address", address)),
         ("timeout", []) => "timeout",
         ("retries", []) => "retries",
         ("loadbalance", []) => "balance",
         _ => return None,
     };
-    let form = form.with("intent", intent).with(intent, &setting.value);
+    let form = form.with("template", template).with(template, &setting.value);
     Some(form.with("method", setting.method.as_deref().unwrap_or_default()))
 }
 
@@ -106,7 +106,7 @@ fn form_link(request: &PageRequest, clause: &RuleClause, shared: Option<&SharedC
     let form = request.link("/change").with(scope, subject);
     if let Some(shared) = shared {
         let form = form
-            .with("intent", "share")
+            .with("template", "share")
             .with("percent", (shared.share * 100.0).round());
         return Some(match &shared.condition {
             Some(condition) => form.with("where", condition),
@@ -118,12 +118,13 @@ fn form_link(request: &PageRequest, clause: &RuleClause, shared: Option<&SharedC
         RuleAction::Set { set } if is_of_service => override_form(form, set),
         RuleAction::Weights { groups } => {
             let group = groups.iter().min_by_key(|group| group.addresses.len())?;
-            let form = form.with("intent", "weight").with("weight", group.weight);
+            let form = form.with("template", "weight").with("weight", group.weight);
             Some(with_addresses(form, &group.addresses))
         }
-        RuleAction::Tag { name, addresses } if !addresses.is_empty() => {
-            Some(with_addresses(form.with("intent", "tag").with("tag", name), addresses))
-        }
+        RuleAction::Tag { name, addresses } if !addresses.is_empty() => Some(with_addresses(
+            form.with("template", "tag").with("tag", name),
+            addresses,
+        )),
         _ => None,
     }
 }

@@ -6,7 +6,7 @@ use orana_api::services::{
     DEFAULT_GROUP, ListServices, Service, ServiceKind, ServiceList, ServiceState, ServiceTotals,
 };
 
-use super::{failing_instances, has_failing_calls, health_cells, protocol_names, short_name, state_label, verdict};
+use super::{failing_instances, has_failing_calls, headline, health_cells, protocol_names, short_name, state_label};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
@@ -112,7 +112,7 @@ fn cause(request: &PageRequest, service: &Service) -> Html {
 fn row<'a>(request: &PageRequest, service: &'a Service) -> ServiceRow<'a> {
     let mut state = state_label(request, service.state);
     if has_failing_calls(service) {
-        let (level, label) = verdict(request, service);
+        let (level, label) = headline(request, service);
         state = ui::state(level, label);
     }
     let through = service.registered_through.iter();
@@ -131,11 +131,11 @@ fn row<'a>(request: &PageRequest, service: &'a Service) -> ServiceRow<'a> {
 }
 
 impl ListTemplate<'_> {
-    fn verdict(&self) -> Html {
+    fn headline(&self) -> Html {
         let totals = &self.totals;
         let sentence = match totals.problems {
-            0 => self.request.say("services-verdict-fine").count(totals.services),
-            count => self.request.say("services-verdict").count(count),
+            0 => self.request.say("services-headline-fine").count(totals.services),
+            count => self.request.say("services-headline").count(count),
         };
         let sentence = sentence.number("services", totals.services);
         let sentence = sentence.number("serving", totals.serving);

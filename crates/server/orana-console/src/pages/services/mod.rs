@@ -61,7 +61,7 @@ fn has_failing_calls(service: &Service) -> bool {
 }
 
 /// The level and the words for the state of a service, with its calls.
-fn verdict(request: &PageRequest, service: &Service) -> (Level, Html) {
+fn headline(request: &PageRequest, service: &Service) -> (Level, Html) {
     if has_failing_calls(service) {
         return (Level::Down, request.say("services-calls-fail").html());
     }

@@ -9,7 +9,7 @@ use super::service::instance_link;
 use super::{failing_instances, has_failing_calls};
 use crate::html::Html;
 use crate::link::Link;
-use crate::pages::{journal, rules};
+use crate::pages::{events, rules};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 use crate::words::Sentence;
@@ -134,7 +134,7 @@ fn without_provider(request: &PageRequest, details: &ServiceDetails) -> Notice {
         notice = notice.saying(cause.number("failing", failing_instances(service)));
     } else if let Some(departure) = &details.last_departure {
         notice = notice.saying(request.say("services-last-left").markup("time", ui::time(departure.at)));
-        notice.evidence = journal::timeline(request, std::slice::from_ref(departure));
+        notice.evidence = events::timeline(request, std::slice::from_ref(departure));
     } else {
         notice = notice.saying(request.say("services-never-provided"));
     }
@@ -148,8 +148,8 @@ fn without_provider(request: &PageRequest, details: &ServiceDetails) -> Notice {
         let others = Html::join(others, ", ");
         notice = notice.saying(request.say("services-provided-elsewhere").markup("services", others));
     }
-    let journal = Link::service(&service.id).segment("journal");
-    notice = notice.linking(journal, request.say("services-open-journal"));
+    let events = Link::service(&service.id).segment("events");
+    notice = notice.linking(events, request.say("services-open-events"));
     if service.providers == 0 && service.kind == ServiceKind::Plain {
         let form = instance_link(service, "new");
         notice = notice.offering(request, form, request.say("services-add-instance"));
@@ -175,7 +175,7 @@ fn of_state(request: &PageRequest, details: &ServiceDetails) -> Option<Notice> {
                 .count(failing_instances(service));
             let notice = Notice::new(Level::Warn, title);
             let notice = notice.saying(request.say("services-others-serve").count(service.serving));
-            notice.linking(page.segment("journal"), request.say("services-open-journal"))
+            notice.linking(page.segment("events"), request.say("services-open-events"))
         }
         ServiceState::Unused => {
             let notice = Notice::new(Level::Idle, request.say("services-unused"));

@@ -25,7 +25,7 @@ struct RoutingTemplate<'a> {
     callers: Vec<CallChoice>,
     methods: Vec<CallChoice>,
     level: Level,
-    verdict: Html,
+    headline: Html,
     site_reasons: Html,
     notes: Vec<Html>,
     steps: Vec<RoutingStep>,
@@ -92,7 +92,7 @@ fn steps(request: &PageRequest, call: &CallExplanation) -> Vec<RoutingStep> {
     steps
 }
 
-fn verdict(request: &PageRequest, call: &CallExplanation) -> (Level, Html) {
+fn headline(request: &PageRequest, call: &CallExplanation) -> (Level, Html) {
     let (level, sentence) = match call.candidates.len() {
         0 => (Level::Down, request.say("services-reaches-none")),
         _ if call.unknown_method => (Level::Warn, request.say("services-reaches-no-method")),
@@ -130,7 +130,7 @@ pub(super) async fn show(request: &PageRequest, details: &ServiceDetails) -> Api
         ..ExplainCall::default()
     };
     let mut call = request.call(&query).await?;
-    let (level, verdict) = verdict(request, &call);
+    let (level, headline) = headline(request, &call);
     call.candidates.truncate(MAX_CANDIDATES);
     let rules = rules_card(request, service, &traffic).await?;
     let methods = details.methods.iter().map(|method| method.name.clone());
@@ -145,7 +145,7 @@ pub(super) async fn show(request: &PageRequest, details: &ServiceDetails) -> Api
         callers: choices(callers, query.consumer.as_deref().unwrap_or(&call.consumer)),
         methods: choices(methods.collect(), &call.method),
         level,
-        verdict,
+        headline,
         site_reasons: Html::join(call.site_reasons.iter().map(|reason| request.message(reason)), " "),
         notes: notes.collect(),
         steps: steps(request, &call),

@@ -4,7 +4,7 @@ use askama::Template;
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{GetService, Service, ServiceDetails, ServiceKind};
 
-use super::{consumers, notices, protocol_names, routing, short_name, summary, tabs, verdict};
+use super::{consumers, headline, notices, protocol_names, routing, short_name, summary, tabs};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageAnswer, PageResult};
@@ -62,7 +62,7 @@ pub(super) fn instance_link(service: &Service, page: &str) -> Link {
 }
 
 /// The form of a new rule.
-pub(super) fn intent_link(request: &PageRequest, service: &Service) -> Link {
+pub(super) fn rule_template_link(request: &PageRequest, service: &Service) -> Link {
     request.link("/change").with("service", &service.id)
 }
 
@@ -73,7 +73,7 @@ fn list_tabs(request: &PageRequest, details: &ServiceDetails, current: &str) -> 
         let methods = Some(details.methods.len()).filter(|count| *count > 0);
         tabs.extend([("routing", None), ("calls", None), ("methods", methods)]);
     }
-    tabs.push(("journal", None));
+    tabs.push(("events", None));
     let page = Link::service(&service.id);
     let tab = |(name, count): (&str, Option<usize>)| ServiceTab {
         link: match name {
@@ -135,7 +135,7 @@ impl ServiceTemplate<'_> {
     }
 
     fn new_rule(&self) -> Link {
-        intent_link(self.request, self.service)
+        rule_template_link(self.request, self.service)
     }
 }
 
@@ -150,11 +150,11 @@ pub(super) async fn show(request: &PageRequest, id: &str, tab: &str) -> PageResu
         "routing" if is_interface => routing::show(request, &details).await?,
         "calls" if is_interface => tabs::calls(request, service).await?,
         "methods" if is_interface => tabs::methods(request, &details),
-        "journal" => tabs::journal(request, service).await?,
+        "events" => tabs::events(request, service).await?,
         _ => return PageAnswer::not_found(),
     };
     let name = short_name(&service.name);
-    let (level, state) = verdict(request, service);
+    let (level, state) = headline(request, service);
     let applications = service.provided_by.iter().filter(|other| !other.is_empty());
     let applications = applications.map(|other| ui::link(request.link("/applications").segment(other), other));
     let template = ServiceTemplate {

@@ -6,7 +6,7 @@ use orana_api::processes::{InstanceState, ServiceInstance};
 use orana_api::services::{ListInstances, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare, ServiceTraffic, WeightCause};
 
-use super::service::{instance_link, intent_link};
+use super::service::{instance_link, rule_template_link};
 use super::{graph, sites};
 use crate::html::Html;
 use crate::link::Link;
@@ -183,7 +183,7 @@ pub(super) async fn rules_card(request: &PageRequest, service: &Service, traffic
         request,
         active: clauses.filter(|clause| clause.enabled).count(),
         rows: rule_rows(request, &list.rules, context),
-        new_rule: intent_link(request, service),
+        new_rule: rule_template_link(request, service),
     }))
 }
 

@@ -3,14 +3,14 @@
 use askama::Template;
 use orana_api::Side;
 use orana_api::changes::ListChanges;
-use orana_api::journal::ListJournal;
+use orana_api::events::ListEvents;
 use orana_api::monitor::{CallStatistics, GetSeries, Grouping, ListTop};
 use orana_api::services::{Service, ServiceDetails, ServiceMethod};
 
-use super::service::{instance_link, intent_link};
+use super::service::{instance_link, rule_template_link};
 use crate::html::Html;
 use crate::link::Link;
-use crate::pages::{changes, journal, monitor};
+use crate::pages::{changes, events, monitor};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
@@ -54,8 +54,8 @@ struct MethodRow<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "services/journal.html")]
-struct JournalTemplate<'a> {
+#[template(path = "services/events.html")]
+struct EventsTemplate<'a> {
     request: &'a PageRequest,
     timeline: Option<Html>,
     changes: Option<Html>,
@@ -111,13 +111,13 @@ fn method_row<'a>(request: &PageRequest, service: &Service, method: &'a ServiceM
         let types = Vec::from_iter(types.iter().map(|name| short_type(name)));
         format!("({})", types.join(", "))
     });
-    let form = intent_link(request, service);
+    let form = rule_template_link(request, service);
     MethodRow {
         name,
         parameters: types.unwrap_or_else(|| "–".to_owned()),
         result: short_type(method.returns.as_deref().unwrap_or("–")),
         test: instance_link(service, "test").with("method", name),
-        timeout: form.with("intent", "timeout").with("method", name),
+        timeout: form.with("template", "timeout").with("method", name),
         routing: Link::service(&service.id).segment("routing").with("method", name),
     }
 }
@@ -131,11 +131,11 @@ pub(super) fn methods(request: &PageRequest, details: &ServiceDetails) -> Html {
     })
 }
 
-pub(super) async fn journal(request: &PageRequest, service: &Service) -> ApiResult<Html> {
-    let events = ListJournal {
+pub(super) async fn events(request: &PageRequest, service: &Service) -> ApiResult<Html> {
+    let events = ListEvents {
         subject: Some(service.interface.clone()),
         namespace: Some(service.namespace.clone()),
-        ..ListJournal::default()
+        ..ListEvents::default()
     };
     let entries = request.call(&events).await?.entries;
     let edits = ListChanges {
@@ -145,9 +145,9 @@ pub(super) async fn journal(request: &PageRequest, service: &Service) -> ApiResu
         ..ListChanges::default()
     };
     let edits = request.call(&edits).await?.changes;
-    Ok(Html::of(&JournalTemplate {
+    Ok(Html::of(&EventsTemplate {
         request,
-        timeline: (!entries.is_empty()).then(|| journal::timeline(request, &entries)),
+        timeline: (!entries.is_empty()).then(|| events::timeline(request, &entries)),
         changes: (!edits.is_empty()).then(|| changes::list(request, &edits)),
     }))
 }

@@ -47,7 +47,7 @@ impl ComparisonTemplate<'_> {
         heading.with("second", request.namespace_name(&self.with)).html()
     }
 
-    fn verdict(&self) -> Html {
+    fn headline(&self) -> Html {
         let count = |state| self.configs.iter().filter(|config| config.state == state).count();
         let request = self.request;
         let sentence = if self.with.is_empty() {
@@ -58,7 +58,7 @@ impl ComparisonTemplate<'_> {
             request.say("compare-all-same")
         } else {
             request
-                .say("compare-verdict")
+                .say("compare-headline")
                 .number("different", count(ComparisonState::Different))
                 .number(
                     "single",

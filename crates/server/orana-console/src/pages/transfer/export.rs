@@ -8,7 +8,7 @@ use base64::prelude::BASE64_STANDARD;
 use orana_api::transfers::{ExportConfigs, ExportedConfigs};
 use orana_api::{Problem, ProblemCode, encode_segment};
 
-use super::plan::LeftOutTemplate;
+use super::plan::SkippedTemplate;
 use super::selected_configs;
 use crate::html::Html;
 use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
@@ -20,7 +20,7 @@ struct ExportTemplate<'a> {
     request: &'a PageRequest,
     /// Group and key.
     configs: Vec<(&'a str, &'a str)>,
-    left_out: Html,
+    skipped: Html,
     selection: Html,
 }
 
@@ -60,9 +60,9 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
     match request.call(&export).await {
         Ok(exported) if request.is_confirmed() => return download(request, exported),
         Ok(exported) => {
-            let left_out = LeftOutTemplate {
+            let skipped = SkippedTemplate {
                 request,
-                files: &exported.left_out,
+                files: &exported.skipped,
             };
             review.body = Html::of(&ExportTemplate {
                 request,
@@ -71,7 +71,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
                     .iter()
                     .filter_map(|name| name.split_once('/'))
                     .collect(),
-                left_out: Html::of(&left_out),
+                skipped: Html::of(&skipped),
                 selection: request.posted_fields(&["config"]),
             });
             review.subtitle = request.say("export-hint").html();

@@ -3,7 +3,7 @@
 
 use askama::Template;
 use orana_api::Problem;
-use orana_api::transfers::{ConflictPolicy, LeftOutFile, PlannedConfig, TransferPlan, TransferStatus};
+use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkippedFile, TransferPlan, TransferStatus};
 
 use crate::html::Html;
 use crate::page::{PageResult, Review};
@@ -34,10 +34,10 @@ struct PlanTemplate<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "transfer/left_out.html")]
-pub(super) struct LeftOutTemplate<'a> {
+#[template(path = "transfer/skipped.html")]
+pub(super) struct SkippedTemplate<'a> {
     pub(super) request: &'a PageRequest,
-    pub(super) files: &'a [LeftOutFile],
+    pub(super) files: &'a [SkippedFile],
 }
 
 #[derive(Template)]
@@ -51,7 +51,7 @@ struct VariantsTemplate {
 
 #[derive(Template)]
 #[template(source = "<b>{{ text }}</b>", ext = "html")]
-struct VerdictTemplate {
+struct HeadlineTemplate {
     text: Html,
 }
 
@@ -158,10 +158,10 @@ impl PlanTemplate<'_> {
         request.diff(&config.diff, request.say("plan-present"), self.review.source.clone())
     }
 
-    fn left_out(&self) -> Html {
-        Html::of(&LeftOutTemplate {
+    fn skipped(&self) -> Html {
+        Html::of(&SkippedTemplate {
             request: self.request,
-            files: &self.plan.left_out,
+            files: &self.plan.skipped,
         })
     }
 
@@ -171,7 +171,7 @@ impl PlanTemplate<'_> {
         effect.map_or_else(Html::default, |effect| rules::effect(self.request, effect))
     }
 
-    fn verdict(&self, policy: ConflictPolicy) -> Sentence {
+    fn headline(&self, policy: ConflictPolicy) -> Sentence {
         let is_written = |config: &&PlannedConfig| match config.status {
             TransferStatus::New => true,
             TransferStatus::Changed => policy == ConflictPolicy::Overwrite,
@@ -223,7 +223,7 @@ impl PlanReview {
         };
         let has_changes = plan.count(TransferStatus::Same) < plan.configs.len() || !plan.new_namespaces.is_empty();
         let can_write = request.is_operator() && has_changes;
-        let verdict = template.variants(|policy| template.verdict(policy));
+        let headline = template.variants(|policy| template.headline(policy));
         let review = Review {
             title: self.title.clone(),
             concerns_server: true,
@@ -231,7 +231,7 @@ impl PlanReview {
             body: Html::of(&template),
             problem: self.problem.clone(),
             asks_reason: can_write,
-            footer: Html::of(&VerdictTemplate { text: verdict }),
+            footer: Html::of(&HeadlineTemplate { text: headline }),
             confirm: can_write.then(|| template.variants(|policy| template.button(policy))),
             back: request.link("/configs"),
             ..Review::default()

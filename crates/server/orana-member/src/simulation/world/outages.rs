@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Event, MAX_MEMBERS, MAX_RETURN_TIME, World};
-use crate::simulation::disk::ProcessEnd;
+use crate::simulation::disk::ProcessExit;
 use crate::simulation::instances::MAX_PERIOD;
 use crate::simulation::log;
 use crate::simulation::system::{now, random};
@@ -61,7 +61,7 @@ impl World {
             0 | 1 => {
                 duration -= Duration::from_secs(4);
                 for other in others {
-                    self.crash(other, ProcessEnd::Killed);
+                    self.crash(other, ProcessExit::Killed);
                     self.schedule(duration + Duration::from_millis(random(0..500)), Event::Start(other));
                 }
             }

@@ -43,7 +43,7 @@ pub(crate) struct HeardFollower {
 fn within_limits(site: &str, mut report: DrainReport) -> DrainReport {
     let consumers = &mut report.consumers;
     consumers.total = consumers.total.min(MAX_CONSUMERS);
-    consumers.told = consumers.told.min(consumers.total);
+    consumers.notified = consumers.notified.min(consumers.total);
     consumers.missing = consumers.missing.iter().take(MAX_LISTED).cloned().collect();
     for consumer in &mut consumers.missing {
         consumer.client = printable(&consumer.client);
@@ -72,7 +72,7 @@ impl FollowerContacts {
             let report = within_limits(&follower.site, report);
             contact.reports.insert(report.revision, report);
         }
-        let confirmed = contact.reports.values().filter(|report| report.is_told);
+        let confirmed = contact.reports.values().filter(|report| report.is_notified);
         confirmed.map(|report| report.revision).collect()
     }
 
@@ -94,7 +94,7 @@ impl FollowerContacts {
 }
 
 /// How far a drain is at a follower. `heard` has the answers of all members.
-pub(super) fn judge(
+pub(super) fn evaluate(
     follower: &FollowerRecord,
     drain: &DrainRecord,
     heard: &[HeardFollower],
@@ -104,20 +104,20 @@ pub(super) fn judge(
     let own = heard.iter().filter(|one| one.id == id);
     let reports = own.filter_map(|one| Some((one.report.as_ref()?, one.silent_ms)));
     // A confirmation stays true. Of the other reports, the newest one counts.
-    let best = reports.min_by_key(|(report, silent_ms)| (!report.is_told, *silent_ms));
+    let best = reports.min_by_key(|(report, silent_ms)| (!report.is_notified, *silent_ms));
     let silent_ms = best.map_or(now - drain.at, |(_, silent_ms)| silent_ms);
     let report = best.map(|(report, _)| report);
     // Either the follower has read the list without the instance by then, or its copies have expired. Its consumers
     // that poll need about as long to notice that as to apply a list.
     let waits_until = drain.at + TRANSIT_MS + follower.keep_ms() + drain.apply_ms;
-    let state = if report.is_some_and(|report| report.is_told) {
-        FollowerDrainState::Told
+    let state = if report.is_some_and(|report| report.is_notified) {
+        FollowerDrainState::Notified
     } else if now >= waits_until {
         FollowerDrainState::Expired
     } else if silent_ms > ANSWER_MS {
         FollowerDrainState::NoAnswer
     } else {
-        FollowerDrainState::Telling
+        FollowerDrainState::Notifying
     };
     FollowerDrain {
         site: follower.site.clone(),
@@ -133,7 +133,7 @@ mod tests {
     use std::time::Duration;
 
     use orana_api::drains::DrainConsumers;
-    use orana_api::site_drains::FollowerDrainState::{Expired, NoAnswer, Telling, Told};
+    use orana_api::site_drains::FollowerDrainState::{Expired, NoAnswer, Notified, Notifying};
 
     use super::*;
 
@@ -148,10 +148,10 @@ mod tests {
         }
     }
 
-    fn report(revision: i64, is_told: bool) -> DrainReport {
+    fn report(revision: i64, is_notified: bool) -> DrainReport {
         DrainReport {
             revision,
-            is_told,
+            is_notified,
             consumers: DrainConsumers::default(),
             without_provider: Vec::new(),
         }
@@ -161,25 +161,25 @@ mod tests {
     #[test]
     fn a_drain_waits_until_a_follower_confirms_or_its_copies_must_have_gone() {
         for (reports, now, expected) in [
-            (&[][..], 100, Telling),
+            (&[][..], 100, Notifying),
             (&[], 5_001, NoAnswer),
             (&[], 64_999, NoAnswer),
             (&[], 65_000, Expired),
-            (&[("own", 9_000, false)], 10_000, Telling),
+            (&[("own", 9_000, false)], 10_000, Notifying),
             (&[("own", 1_000, false)], 10_000, NoAnswer),
-            (&[("own", 1_000, false), ("own", 9_000, false)], 10_000, Telling),
+            (&[("own", 1_000, false), ("own", 9_000, false)], 10_000, Notifying),
             (&[("own", 65_000, false)], 65_000, Expired),
-            (&[("own", 1_000, true), ("own", 9_000, false)], 99_000, Told),
+            (&[("own", 1_000, true), ("own", 9_000, false)], 99_000, Notified),
             (&[("other", 9_000, true)], 10_000, NoAnswer),
         ] {
             let mut heard = Vec::new();
-            for &(account, at, is_told) in reports {
+            for &(account, at, is_notified) in reports {
                 let member = FollowerContacts::default();
-                member.note(&west(account), vec![report(DRAIN, is_told)], &[DRAIN].into(), at);
+                member.note(&west(account), vec![report(DRAIN, is_notified)], &[DRAIN].into(), at);
                 heard.extend(member.heard(Some(DRAIN), now));
             }
-            let judged = judge(&west("own"), &DrainRecord::default(), &heard, now);
-            assert_eq!(judged.state, expected, "{reports:?} at {now}");
+            let evaluated = evaluate(&west("own"), &DrainRecord::default(), &heard, now);
+            assert_eq!(evaluated.state, expected, "{reports:?} at {now}");
         }
     }
 
@@ -187,13 +187,13 @@ mod tests {
     fn a_member_keeps_only_bounded_reports_on_running_drains() {
         let contacts = FollowerContacts::default();
         let mut large = report(DRAIN, true);
-        large.consumers.told = usize::MAX;
+        large.consumers.notified = usize::MAX;
         large.without_provider = vec!["\x1b".repeat(10_000); 100];
         let confirmed = contacts.note(&west(""), vec![large, report(DRAIN + 1, true)], &[DRAIN].into(), 0);
         assert_eq!(confirmed, BTreeSet::from([DRAIN]));
 
         let kept = contacts.heard(Some(DRAIN), 0).remove(0).report.unwrap();
-        assert_eq!((kept.consumers.told, kept.without_provider.len()), (0, MAX_LISTED));
+        assert_eq!((kept.consumers.notified, kept.without_provider.len()), (0, MAX_LISTED));
         assert!(kept.without_provider[0].len() < 3_000 && !kept.without_provider[0].contains('\x1b'));
         assert!(contacts.note(&west(""), Vec::new(), &BTreeSet::new(), 0).is_empty());
     }

@@ -23,7 +23,7 @@ use orana_member::unix_ms;
 use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
 
 pub(crate) use self::contacts::FollowerContacts;
-use self::contacts::{HeardFollower, judge};
+use self::contacts::{HeardFollower, evaluate};
 use self::record::FollowerRecord;
 use super::{DrainRecord, drain_sequence};
 use crate::members::MemberQuery;
@@ -212,7 +212,7 @@ impl Operations {
         let question = MemberQuery::Followers(Some(drain.created.0));
         let heard: Vec<HeardFollower> = self.ask_members(&question).await;
         let now = unix_ms();
-        followers.iter().map(|one| judge(one, drain, &heard, now)).collect()
+        followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
     }
 
     /// Forgets the followers whose copies must have gone.

@@ -22,7 +22,7 @@ fn far_deadline() -> Instant {
 }
 
 #[tokio::test]
-async fn the_verdict_names_disabled_providers_and_blocked_consumers() {
+async fn the_decision_names_disabled_providers_and_blocked_consumers() {
     for (item, consumers, disabled, blocked) in [
         ("=> region=r1", 2, 0, 0),
         ("=> region=r9", 2, 0, 2),
@@ -44,11 +44,11 @@ async fn the_verdict_names_disabled_providers_and_blocked_consumers() {
             1,
         ),
     ] {
-        let verdict = judge(&RoutedService::example(3, consumers), &rule(item), far_deadline())
+        let decision = evaluate(&RoutedService::example(3, consumers), &rule(item), far_deadline())
             .await
             .unwrap();
-        let found = (verdict.disabled.len(), verdict.blocked.values().flatten().count());
-        assert_eq!(found, (disabled, blocked), "{item}: {verdict:?}");
+        let found = (decision.disabled.len(), decision.blocked.values().flatten().count());
+        assert_eq!(found, (disabled, blocked), "{item}: {decision:?}");
     }
 }
 
@@ -84,7 +84,7 @@ async fn the_effect_counts_instances_and_consumers() {
         let ChangeEffect {
             instances, consumers, ..
         } = comparison.into_effect();
-        assert_eq!((instances.of, consumers.judged), (3, 2), "{item}");
+        assert_eq!((instances.of, consumers.evaluated), (3, 2), "{item}");
         assert_eq!(
             (instances.remain, consumers.affected, consumers.without_provider),
             (remain, affected, without_provider),
@@ -107,27 +107,27 @@ async fn the_effect_has_a_row_for_each_kind_of_caller() {
 }
 
 #[tokio::test]
-async fn a_subscriber_without_an_application_is_judged_unless_a_route_asks_for_it() {
+async fn a_subscriber_without_an_application_is_evaluated_unless_a_route_asks_for_it() {
     let service = RoutedService::example(2, 0).with_consumers(&BTreeSet::from(["@10.0.1.1".to_owned()]));
     for (item, blocked) in [("=> region=r9", 1), ("application!=web =>", 0)] {
-        let verdict = judge(&service, &rule(item), far_deadline()).await.unwrap();
-        assert_eq!(verdict.blocked.len(), blocked, "{item}");
+        let decision = evaluate(&service, &rule(item), far_deadline()).await.unwrap();
+        assert_eq!(decision.blocked.len(), blocked, "{item}");
     }
 }
 
 #[tokio::test]
-async fn a_verdict_names_the_clause_of_a_rule_that_is_a_url() {
+async fn a_decision_names_the_clause_of_a_rule_that_is_a_url() {
     for url in [
         "route://0.0.0.0/a.B?category=routers&router=condition&force=true&rule=%3D%3E+region+%3D+r9",
         "override://0.0.0.0/a.B?category=configurators&disabled=true",
     ] {
         let mut service = RoutedService::example(2, 1);
         service.rule_urls.push(ServiceUrl::parse(url).unwrap());
-        let verdict = judge(&service, &|_| None, far_deadline()).await.unwrap();
+        let decision = evaluate(&service, &|_| None, far_deadline()).await.unwrap();
         let clauses = crate::governance::clauses::of_urls(&service.rule_urls);
         assert!(
-            verdict.blocked.keys().any(|rule| clauses[0].is_named_in(rule)),
-            "{verdict:?}"
+            decision.blocked.keys().any(|rule| clauses[0].is_named_in(rule)),
+            "{decision:?}"
         );
     }
 }

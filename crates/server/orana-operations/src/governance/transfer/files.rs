@@ -4,12 +4,12 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use orana_api::message;
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, LeftOutFile, LeftOutReason, TransferFile};
+use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, SkipReason, SkippedFile, TransferFile};
 use orana_catalog::ConfigId;
 use orana_wire::nacos::archive::{self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, FileDefect};
 
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
-use super::selection::{Selection, left_out};
+use super::selection::{Selection, skipped};
 use super::{dump, too_large};
 use crate::{OperationError, OperationResult, shorten};
 
@@ -120,13 +120,13 @@ pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
         return Err(OperationError::invalid("archive", reason));
     }
     for (path, defect) in defects {
-        input.left_out.push(LeftOutFile {
+        input.skipped.push(SkippedFile {
             path: shorten(&path),
             reason: match defect {
-                FileDefect::Name => LeftOutReason::Name,
-                FileDefect::Binary => LeftOutReason::Binary,
-                FileDefect::Empty => LeftOutReason::Empty,
-                FileDefect::Missing => LeftOutReason::Missing,
+                FileDefect::Name => SkipReason::Name,
+                FileDefect::Binary => SkipReason::Binary,
+                FileDefect::Empty => SkipReason::Empty,
+                FileDefect::Missing => SkipReason::Missing,
             },
         });
     }
@@ -136,7 +136,7 @@ pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
 pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i64) -> OperationResult<ExportedConfigs> {
     let mut exported = ExportedConfigs {
         revision,
-        left_out: selection.left_out,
+        skipped: selection.skipped,
         ..ExportedConfigs::default()
     };
     let mut configs = Vec::new();
@@ -151,9 +151,9 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
             description: Some(attributes.description),
         };
         if !archive::is_portable_path(&config.path()) || is_named_like_metadata(&config) {
-            exported.left_out.push(left_out(&selected.id, LeftOutReason::Name));
+            exported.skipped.push(skipped(&selected.id, SkipReason::Name));
         } else if !attributes.encrypted_data_key.is_empty() {
-            exported.left_out.push(left_out(&selected.id, LeftOutReason::Encrypted));
+            exported.skipped.push(skipped(&selected.id, SkipReason::Encrypted));
         } else {
             exported.configs.push(config.path());
             configs.push(config);

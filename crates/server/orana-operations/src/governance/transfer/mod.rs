@@ -99,7 +99,7 @@ fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> 
     }
     Ok(TransferInput {
         configs,
-        left_out: selection.left_out,
+        skipped: selection.skipped,
         ..TransferInput::default()
     })
 }
@@ -219,7 +219,7 @@ impl Operations {
             change,
             configs: plan.rows,
             new_namespaces: plan.new_namespaces.into_keys().collect(),
-            left_out: plan.left_out,
+            skipped: plan.skipped,
         })
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
-use orana_api::transfers::{ConflictPolicy, LeftOutFile, LeftOutReason, PlannedConfig, TransferStatus};
+use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFile, TransferStatus};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{
     Access, Config, ConfigId, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, Snapshot, Version, check_permissions,
@@ -13,7 +13,7 @@ use orana_state::Zxid;
 use orana_wire::nacos::archive::ArchivedConfig;
 
 use super::dump::DumpAttributes;
-use super::selection::left_out;
+use super::selection::skipped;
 use super::too_large;
 use crate::governance::configs::next_version;
 use crate::governance::planned_change::PlannedWrite;
@@ -31,7 +31,7 @@ pub(super) struct TransferInput {
     pub(super) configs: Vec<IncomingConfig>,
     /// Namespaces to create unless they exist, by ID.
     pub(super) namespaces: BTreeMap<String, NamespaceLabel>,
-    pub(super) left_out: Vec<LeftOutFile>,
+    pub(super) skipped: Vec<SkippedFile>,
 }
 
 /// A configuration on its way to the name `id`.
@@ -65,7 +65,7 @@ pub(super) struct PlannedTransfer {
     pub(super) rows: Vec<PlannedConfig>,
     pub(super) writes: Vec<PlannedWrite>,
     pub(super) new_namespaces: BTreeMap<String, NamespaceLabel>,
-    pub(super) left_out: Vec<LeftOutFile>,
+    pub(super) skipped: Vec<SkippedFile>,
 }
 
 impl IncomingContent {
@@ -137,8 +137,10 @@ fn is_written(status: TransferStatus, policy: ConflictPolicy, has_conflicts: boo
 
 fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
     match validation::check_version(id, version) {
-        Ok(findings) => {
-            let invalid = findings.iter().find(|finding| finding.code == "invalid-syntax")?;
+        Ok(validation_warnings) => {
+            let invalid = validation_warnings
+                .iter()
+                .find(|warning| warning.code == "invalid-syntax")?;
             invalid.arguments.get("line")?.parse().ok()
         }
         Err(error) => Some(error.into_problem().errors.first().map_or(1, |error| error.line)),
@@ -201,7 +203,7 @@ pub(super) fn plan_transfer(
         }
         let present = Config::read(&snapshot.state, &id)?;
         if present.is_generated {
-            input.left_out.push(left_out(&id, LeftOutReason::Generated));
+            input.skipped.push(skipped(&id, SkipReason::Generated));
             continue;
         }
         check_unchanged(&incoming, &present, terms.planned_at)?;
@@ -238,7 +240,7 @@ pub(super) fn plan_transfer(
         rows: Vec::new(),
         writes: Vec::new(),
         new_namespaces: new_namespaces(snapshot, caller, input.namespaces)?,
-        left_out: input.left_out,
+        skipped: input.skipped,
     };
     for (mut row, write) in planned {
         row.written = is_written(row.status, terms.policy, has_conflicts);

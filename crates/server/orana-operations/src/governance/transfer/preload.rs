@@ -1,7 +1,7 @@
 //! Creates configs and namespaces from files when the server starts.
 
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_api::transfers::LeftOutFile;
+use orana_api::transfers::SkippedFile;
 use orana_catalog::{Author, Config, ConfigPlan, Namespace, NamespaceLabel, latest_change};
 use orana_state::State;
 use orana_wire::nacos::archive::ArchiveFile;
@@ -43,8 +43,8 @@ impl ConfigPreload {
     }
 
     /// The files or rows that will not be loaded.
-    pub fn left_out(&self) -> &[LeftOutFile] {
-        &self.0.left_out
+    pub fn skipped(&self) -> &[SkippedFile] {
+        &self.0.skipped
     }
 }
 

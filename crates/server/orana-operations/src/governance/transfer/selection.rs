@@ -2,7 +2,7 @@
 
 use orana_access::Caller;
 use orana_api::message;
-use orana_api::transfers::{LeftOutFile, LeftOutReason};
+use orana_api::transfers::{SkipReason, SkippedFile};
 use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_permissions};
 use orana_state::Zxid;
 use orana_wire::nacos::archive::MAX_CONFIGS;
@@ -14,7 +14,7 @@ use crate::{OperationError, OperationResult, shorten};
 #[derive(Default)]
 pub(super) struct Selection {
     pub(super) configs: Vec<SelectedConfig>,
-    pub(super) left_out: Vec<LeftOutFile>,
+    pub(super) skipped: Vec<SkippedFile>,
 }
 
 pub(super) struct SelectedConfig {
@@ -32,8 +32,8 @@ pub(super) fn parse_name(namespace: &str, name: &str) -> OperationResult<ConfigI
     Ok(ConfigId::new(namespace, group, key)?)
 }
 
-pub(super) fn left_out(id: &ConfigId, reason: LeftOutReason) -> LeftOutFile {
-    LeftOutFile {
+pub(super) fn skipped(id: &ConfigId, reason: SkipReason) -> SkippedFile {
+    SkippedFile {
         path: format!("{}/{}", id.group, id.key),
         reason,
     }
@@ -72,7 +72,7 @@ impl Selection {
         let mut bytes = 0;
         for id in ids {
             if names.is_empty() && id.is_protected(&snapshot.state) && !caller.overrides_acls() {
-                selection.left_out.push(left_out(&id, LeftOutReason::Protected));
+                selection.skipped.push(skipped(&id, SkipReason::Protected));
                 continue;
             }
             check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
@@ -95,7 +95,7 @@ impl Selection {
                 changed: config.changed,
             });
         }
-        if selection.configs.is_empty() && selection.left_out.is_empty() {
+        if selection.configs.is_empty() && selection.skipped.is_empty() {
             return Err(OperationError::not_found(message!(
                 "transfer-nothing-selected",
                 "`{scope}` has no configurations",

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_long_entries_and_the_second_of_two_equal_names_are_left_out() {
+    fn secrets_long_entries_and_the_second_of_two_equal_names_are_skipped() {
         let long = "x".repeat(MAX_VALUE_BYTES + 1);
         let metadata = [
             ("a-b", "first"),

@@ -107,17 +107,18 @@ impl MetricsPage<'_> {
 
     pub(super) fn add_clients(&mut self, catalog: &Catalog) {
         let report = catalog.own_clients(&ClientScope::Counts);
-        let follow_counts = |protocol: ProtocolKind| {
+        let subscription_counts = |protocol: ProtocolKind| {
             let clients = report.clients.iter().filter(move |client| client.protocol == protocol);
-            clients.map(|client| client.follow_count)
+            clients.map(|client| client.subscription_count)
         };
-        let clients = by_protocol(|protocol| count(follow_counts(protocol).count()));
+        let clients = by_protocol(|protocol| count(subscription_counts(protocol).count()));
         self.about("Sessions, connections, event streams, and hosts that have polled in the last 40 s")
             .metric("protocol_clients", clients);
-        let subscribers = by_protocol(|protocol| count(follow_counts(protocol).filter(|count| *count > 0).count()));
+        let subscribers =
+            by_protocol(|protocol| count(subscription_counts(protocol).filter(|count| *count > 0).count()));
         self.about("Clients that watch a list, a configuration or a node")
             .metric("subscribers", subscribers);
-        let subscriptions = by_protocol(|protocol| count(follow_counts(protocol).sum()));
+        let subscriptions = by_protocol(|protocol| count(subscription_counts(protocol).sum()));
         self.about("Lists, configurations and nodes that clients watch")
             .metric("subscriptions", subscriptions);
     }

@@ -28,7 +28,7 @@ pub(super) struct Topic {
 }
 
 enum TopicSource {
-    List(FollowedList),
+    List(WatchedList),
     /// The names of the interfaces below this directory.
     Interfaces(Box<str>),
     Document {
@@ -38,7 +38,7 @@ enum TopicSource {
     },
 }
 
-struct FollowedList {
+struct WatchedList {
     reader: ListReader,
     subscription: ListingSubscription,
     /// The latest reading.
@@ -84,14 +84,14 @@ impl NodeWatches {
 
 impl Topic {
     /// Starts to follow the topic with this name.
-    pub(super) fn follow(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
+    pub(super) fn subscribe(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
         let share = &nodes.share;
         let reservation = share.reserve_subscription(name.len()).map_err(CatalogError::from)?;
         let source = match name.split_once(':') {
-            Some(("service", service)) => FollowedList::follow(server, share, service, ListReader::Http)?,
+            Some(("service", service)) => WatchedList::subscribe(server, share, service, ListReader::Http)?,
             // The instances of a Dubbo application, even if plain instances have the same name.
             Some(("application", service)) => {
-                FollowedList::follow(server, share, service, ListReader::DubboApplications)?
+                WatchedList::subscribe(server, share, service, ListReader::DubboApplications)?
             }
             Some(("interfaces", root)) => {
                 interfaces::check_root(&server.caller, "topics", root)?;
@@ -142,7 +142,7 @@ impl Topic {
     }
 
     /// Whether provisional registrations can change the topic, although [`Topic::list_changed`] does not report it.
-    pub(super) fn follows_names(&self) -> bool {
+    pub(super) fn watches_names(&self) -> bool {
         matches!(self.source, TopicSource::Interfaces(_))
     }
 
@@ -184,8 +184,8 @@ impl Topic {
     }
 }
 
-impl FollowedList {
-    fn follow(
+impl WatchedList {
+    fn subscribe(
         server: &InstanceServer,
         share: &ClientShare,
         service: &str,
@@ -193,7 +193,7 @@ impl FollowedList {
     ) -> Result<TopicSource, ApiError> {
         let directory = service_directory("topics", service)?;
         let mut subscription = server.catalog().subscribe(&server.caller, share, &directory)?;
-        Ok(TopicSource::List(FollowedList {
+        Ok(TopicSource::List(WatchedList {
             reader,
             listing: subscription.listing(),
             subscription,

@@ -86,13 +86,13 @@ struct DueEvents {
 #[utoipa::path(
     get,
     path = "/v1/events",
-    operation_id = "follow_topics",
+    operation_id = "subscribe_to_topics",
     params(EventQuery),
     responses(
         (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
     ),
 )]
-pub(super) async fn follow_topics(
+pub(super) async fn subscribe_to_topics(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
     headers: HeaderMap,
@@ -103,7 +103,7 @@ pub(super) async fn follow_topics(
         .and_then(|id| id.to_str().ok()?.parse().ok());
     let names = query.topics.as_deref().unwrap_or_default();
     if !query.deltas && names.split(',').any(operator::events::has_topic) {
-        return operator::events::follow(&server.api.operations, server.caller.clone(), names, last);
+        return operator::events::subscribe(&server.api.operations, server.caller.clone(), names, last);
     }
     server.catch_up_with(last).await?;
     let is_behind = server.is_behind(last);
@@ -138,14 +138,14 @@ pub(super) async fn follow_topics(
 #[utoipa::path(
     post,
     path = "/v1/events",
-    operation_id = "follow_revisions",
+    operation_id = "watch_revisions",
     params(EventQuery),
     request_body = BTreeMap<String, Option<i64>>,
     responses(
         (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
     ),
 )]
-pub(super) async fn follow_revisions(
+pub(super) async fn watch_revisions(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
     body: Body,
@@ -174,9 +174,9 @@ impl EventStream {
         }
         let share = server.member().subscription_budget().share(server.client.ip());
         let nodes = NodeWatches::new(server.member(), share);
-        let topics = names.into_iter().map(|name| Topic::follow(&server, &nodes, name));
+        let topics = names.into_iter().map(|name| Topic::subscribe(&server, &nodes, name));
         let topics: Vec<Topic> = topics.collect::<Result<_, _>>()?;
-        let follows_names = topics.iter().any(Topic::follows_names);
+        let watches_names = topics.iter().any(Topic::watches_names);
         let lease = match &query.lease {
             Some(path) => Some(LeaseBinding::new(&server, path).await?),
             None => None,
@@ -186,7 +186,7 @@ impl EventStream {
         Ok(EventStream {
             _entry: server.api.streams.add(server.client, server.label(), lease_id),
             shed: Box::pin(server.member().shed(client)),
-            fork_changes: follows_names.then(|| server.catalog().fork_changes()),
+            fork_changes: watches_names.then(|| server.catalog().fork_changes()),
             server,
             topics,
             nodes,

@@ -23,7 +23,7 @@ use crate::http::{ApiError, read_body, read_limited_body};
 
 /// The area of the journals in the system part of the state.
 const AREA: &str = "imports";
-const MAX_JOURNAL_BYTES: usize = 4 << 20;
+const MAX_CHECKPOINT_BYTES: usize = 4 << 20;
 const MAX_SOURCE_CHARS: usize = 1000;
 
 /// How the protocol adapters of other protocols make a registration of an instance in another registry.
@@ -135,7 +135,7 @@ fn node_registration(node: &str, data: &str, lease: LeaseId) -> Option<NewRegist
     })
 }
 
-fn journal_source(source: PathName) -> Result<String, ApiError> {
+fn checkpoint_source(source: PathName) -> Result<String, ApiError> {
     let source = decode_path(source)?;
     if source.is_empty() || source.chars().count() > MAX_SOURCE_CHARS {
         return Err(ApiError::field("source", "expected the address of a registry"));
@@ -146,45 +146,45 @@ fn journal_source(source: PathName) -> Result<String, ApiError> {
 /// Reads what `orana import` has noted about a registry.
 #[utoipa::path(
     get,
-    path = "/v1/imports/journals/{source}",
-    operation_id = "read_import_journal",
+    path = "/v1/imports/checkpoints/{source}",
+    operation_id = "read_import_checkpoint",
     params(("source" = String, Path)),
     responses(
         (status = 200, description = "The checkpoint.", body = BinaryBody, content_type = "application/octet-stream"),
     ),
 )]
-pub(super) async fn read_journal(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
-    let source = journal_source(source)?;
+pub(super) async fn read_checkpoint(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
+    let source = checkpoint_source(source)?;
     server.catch_up().await?;
-    let journal = server
+    let checkpoint = server
         .member()
         .read(|state| state.record(&[AREA, &source]).map(|record| record.data.to_vec()));
-    let journal = journal.ok_or_else(|| {
+    let checkpoint = checkpoint.ok_or_else(|| {
         let detail = format!("nothing was imported from `{source}`");
         ApiError::new(StatusCode::NOT_FOUND, detail)
     })?;
-    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], journal).into_response())
+    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], checkpoint).into_response())
 }
 
 /// Replaces the checkpoint of an import. An empty body removes it.
 #[utoipa::path(
     put,
-    path = "/v1/imports/journals/{source}",
-    operation_id = "write_import_journal",
+    path = "/v1/imports/checkpoints/{source}",
+    operation_id = "write_import_checkpoint",
     params(("source" = String, Path)),
     request_body(content = BinaryBody, content_type = "application/octet-stream"),
     responses((status = 204, description = "The checkpoint was written.")),
 )]
-pub(super) async fn write_journal(
+pub(super) async fn write_checkpoint(
     server: InstanceServer,
     source: PathName,
     body: Body,
 ) -> Result<StatusCode, ApiError> {
-    let source = journal_source(source)?;
-    let journal = read_limited_body(body, MAX_JOURNAL_BYTES).await?;
+    let source = checkpoint_source(source)?;
+    let checkpoint = read_limited_body(body, MAX_CHECKPOINT_BYTES).await?;
     let write = RecordWrite {
         names: vec![AREA.into(), source.into()],
-        data: (!journal.is_empty()).then(|| journal.to_vec()),
+        data: (!checkpoint.is_empty()).then(|| checkpoint.to_vec()),
         expected: None,
     };
     match server.propose(CommandAction::WriteRecord(write)).await? {

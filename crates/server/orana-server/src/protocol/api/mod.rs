@@ -147,13 +147,21 @@ fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter
         .add_handlers(on, Viewer, routes!(instance_list::list))
         .add_handlers(on, Viewer, routes!(interfaces::list))
         .add_handlers(on, Viewer, routes!(instances::list_members))
-        .add_handlers(on, Viewer, routes!(events::follow_topics, events::follow_revisions))
+        .add_handlers(
+            on,
+            Viewer,
+            routes!(events::subscribe_to_topics, events::watch_revisions),
+        )
         .add_handlers(on, Client, routes!(shared_lease::grant))
         .add_handlers(on, Client, routes!(shared_lease::renew, shared_lease::revoke))
         .add_handlers(on, Viewer, routes!(documents::get))
         .add_handlers(on, Client, routes!(documents::put, documents::delete))
         .add_handlers(on, importers(), routes!(imports::copy))
-        .add_handlers(on, importers(), routes!(imports::read_journal, imports::write_journal))
+        .add_handlers(
+            on,
+            importers(),
+            routes!(imports::read_checkpoint, imports::write_checkpoint),
+        )
 }
 
 async fn status(read: &StatusReader, _: &Caller, _: GetStatus) -> Result<ServerStatus, ApiError> {

@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, ProtocolKind};
-use orana_catalog::{ClientCollector, ClientLabel, FollowedSubject, Following, Subscriber, SubscriberSource};
+use orana_catalog::{
+    ClientCollector, ClientLabel, ClientSubscriptions, Subscriber, SubscriberSource, SubscriptionTarget,
+};
 use orana_core::LogThrottle;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
@@ -148,7 +150,7 @@ impl SubscriberSource for DubboAdapter {
             let mut client = collector.client(ProtocolKind::Dubbo, session.peer);
             client.set_connection(session.connected_at, lease);
             for subscription in subscriptions {
-                client.follow(|| {
+                client.add_subscription(|| {
                     let query = &subscription.query;
                     let categories = query.categories();
                     // A provider subscribes only to the rules of its interface.
@@ -156,14 +158,14 @@ impl SubscriberSource for DubboAdapter {
                     let category = providers.or(categories.first()).map_or("", |category| category);
                     let path = super::layout::category_path(query.interface(), category);
                     let revision = subscription.is_delivering().then_some(0);
-                    (FollowedSubject::Node(Arc::from(&*path)), revision)
+                    (SubscriptionTarget::Node(Arc::from(&*path)), revision)
                 });
             }
         }
     }
 
     /// A subscriber has the present list once it has answered all notifications.
-    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let mut positions: HashMap<String, Vec<usize>> = HashMap::new();
         for (position, directory) in directories.iter().enumerate() {
             if *directory.namespace == *PUBLIC_NAMESPACE
@@ -182,7 +184,7 @@ impl SubscriberSource for DubboAdapter {
                 let Some(directories) = positions.get(&**query.interface()).filter(|_| wants_providers) else {
                     continue;
                 };
-                found.push(Following {
+                found.push(ClientSubscriptions {
                     subscriber: Subscriber {
                         protocol: ProtocolKind::Dubbo,
                         address: session.peer,

@@ -55,7 +55,7 @@ pub(super) struct ClientConnection {
     /// Removed when the connection closes, which removes its watches.
     pub(super) watcher: Mutex<Option<WatchHandle>>,
     pub(super) permissions: super::access::ConnectionPermissions,
-    pub(super) followed_lists: Mutex<super::subscribers::FollowedLists>,
+    pub(super) watched_lists: Mutex<super::subscribers::WatchedLists>,
     /// Watches on directories that the client could not list; see `missing_directory.rs`. Removed like
     /// `watcher`.
     pub(super) missing_directories: Mutex<Option<WatchHandle>>,
@@ -105,7 +105,7 @@ impl ClientConnection {
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
             permissions: super::access::ConnectionPermissions::new(&adapter, route, certificate),
-            followed_lists: Mutex::default(),
+            watched_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: std::time::SystemTime::now(),
             stats: ConnectionStats::default(),

@@ -5,7 +5,7 @@
 use bytes::BytesMut;
 use orana_catalog::session_tree_data;
 use orana_member::{ClientShare, WatchHandle, WatchKind};
-use orana_state::acl::AclVerdicts;
+use orana_state::acl::AclDecisions;
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{ClientIdentity, LeaseId, NodeRef, Permission, State};
 use orana_wire::zookeeper as wire;
@@ -248,13 +248,13 @@ impl ReadContext<'_> {
     fn write_read_results(&self, xid: i32, zxid: i64, code: ErrorCode, ops: &[MultiOp<'_>], queue: &mut ResponseQueue) {
         let mut body = BytesMut::new();
         let mut registered;
-        let mut verdicts = AclVerdicts::default();
+        let mut decisions = AclDecisions::default();
         for op in ops {
             let result = match op {
                 MultiOp::GetData(request) => {
                     let path = request.path.as_deref().unwrap_or_default();
                     let node = self
-                        .read_part(request, WatchKind::Data, &mut verdicts)
+                        .read_part(request, WatchKind::Data, &mut decisions)
                         .and_then(|node| self.check_size(node));
                     registered = node.as_ref().ok().and_then(|node| self.registration_data(path, node));
                     node.map(|node| MultiResult::GetData {
@@ -263,7 +263,7 @@ impl ReadContext<'_> {
                     })
                 }
                 MultiOp::GetChildren(request) => self
-                    .read_part(request, WatchKind::Child, &mut verdicts)
+                    .read_part(request, WatchKind::Child, &mut decisions)
                     .map(|node| MultiResult::GetChildren(node.children().map(|child| child.name()).collect())),
                 _ => Err(ErrorCode::MarshallingError),
             };
@@ -282,11 +282,11 @@ impl ReadContext<'_> {
         &self,
         request: &PathAndWatch<'_>,
         kind: WatchKind,
-        verdicts: &mut AclVerdicts,
+        decisions: &mut AclDecisions,
     ) -> Result<NodeRef<'_>, ErrorCode> {
         let path = request.path.as_deref().ok_or(ErrorCode::MarshallingError)?;
         let node = self.state.node(path).ok_or(ErrorCode::NoNode)?;
-        if !node.permits_again(verdicts, Permission::Read, self.identities) {
+        if !node.permits_again(decisions, Permission::Read, self.identities) {
             return Err(ErrorCode::NoAuth);
         }
         if request.watch {

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use ahash::RandomState;
 use orana_access::ProtocolKind;
-use orana_catalog::{ClientCollector, ClientScope, FollowedSubject};
-use orana_catalog::{ClientLabel, ConfigId, ConfigListener, Following, Subscriber, SubscriberSource};
+use orana_catalog::{ClientCollector, ClientScope, SubscriptionTarget};
+use orana_catalog::{ClientLabel, ClientSubscriptions, ConfigId, ConfigListener, Subscriber, SubscriberSource};
 use orana_member::{WatchHandle, WatchKind};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State, drain, path};
@@ -21,7 +21,7 @@ const UNSUBSCRIBE_TIME: Duration = Duration::from_secs(60);
 
 /// The lists of services that a connection has read with a watch, by the hash of their paths.
 #[derive(Default)]
-pub(super) struct FollowedLists {
+pub(super) struct WatchedLists {
     revisions: HashMap<u64, i64, RandomState>,
     behind_since: HashMap<u64, Instant, RandomState>,
 }
@@ -44,7 +44,7 @@ impl ClientConnection {
             .flatten()
             .filter(|path| drain::applies_to(path) && state.node(path).is_some())
         {
-            let mut lists = self.followed_lists.lock();
+            let mut lists = self.watched_lists.lock();
             let hash = lists.revisions.hasher().hash_one(&**path);
             if lists.revisions.len() < self.adapter.config.max_watches_per_connection {
                 lists.revisions.insert(hash, revision);
@@ -53,9 +53,9 @@ impl ClientConnection {
         }
     }
 
-    fn follows_nothing(&self) -> bool {
+    fn has_no_subscriptions(&self) -> bool {
         let has_no_watch = self.watcher.lock().as_ref().is_none_or(|watcher| watcher.is_empty());
-        has_no_watch && self.followed_lists.lock().revisions.is_empty()
+        has_no_watch && self.watched_lists.lock().revisions.is_empty()
     }
 
     /// Whether a watch of this kind, or a persistent one, covers the path.
@@ -71,7 +71,7 @@ impl ClientConnection {
 
     fn known_revision(&self, path: &str, now: Instant) -> Option<i64> {
         let read = {
-            let lists = self.followed_lists.lock();
+            let lists = self.watched_lists.lock();
             let hash = lists.revisions.hasher().hash_one(path);
             lists.revisions.get(&hash).map(|revision| (hash, *revision))
         };
@@ -80,7 +80,7 @@ impl ClientConnection {
             return Some(i64::MAX);
         }
         let (hash, revision) = read?;
-        (now < *self.followed_lists.lock().behind_since.entry(hash).or_insert(now) + UNSUBSCRIBE_TIME)
+        (now < *self.watched_lists.lock().behind_since.entry(hash).or_insert(now) + UNSUBSCRIBE_TIME)
             .then_some(revision)
     }
 }
@@ -112,12 +112,12 @@ impl SubscriberSource for ZooKeeperAdapter {
                 }
             };
             for path in watched {
-                client.name(FollowedSubject::Node(path), None);
+                client.name(SubscriptionTarget::Node(path), None);
             }
         }
     }
 
-    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let now = Instant::now();
         let in_tree = directories.iter().enumerate();
         let in_tree: Vec<_> = in_tree
@@ -125,7 +125,7 @@ impl SubscriberSource for ZooKeeperAdapter {
             .collect();
         let mut found = Vec::new();
         for connection in self.all_connections() {
-            if connection.follows_nothing() {
+            if connection.has_no_subscriptions() {
                 continue;
             }
             let mut by_revision: BTreeMap<i64, Vec<usize>> = BTreeMap::new();
@@ -134,17 +134,21 @@ impl SubscriberSource for ZooKeeperAdapter {
                     by_revision.entry(revision).or_default().push(*position);
                 }
             }
-            found.extend(by_revision.into_iter().map(|(revision, directories)| Following {
-                subscriber: Subscriber {
-                    protocol: ProtocolKind::ZooKeeper,
-                    address: connection.peer,
-                    label: ClientLabel::default(),
-                    revision,
-                    lease: connection.session.get().map(|session| session.lease),
-                    service: None,
-                },
-                directories,
-            }));
+            found.extend(
+                by_revision
+                    .into_iter()
+                    .map(|(revision, directories)| ClientSubscriptions {
+                        subscriber: Subscriber {
+                            protocol: ProtocolKind::ZooKeeper,
+                            address: connection.peer,
+                            label: ClientLabel::default(),
+                            revision,
+                            lease: connection.session.get().map(|session| session.lease),
+                            service: None,
+                        },
+                        directories,
+                    }),
+            );
         }
         found
     }

@@ -119,7 +119,7 @@ fn a_document_of_dubbo_admin_needs_no_config_version() {
         rule.conditions[1].then,
         ProviderSelection::Matching(vec![clause(MatchKey::Host, &[], &[glob("10.0.0.1"), glob("10.0.0.2")])])
     );
-    assert_eq!(parsed(text).remarks.len(), 1, "only `priority` is ignored");
+    assert_eq!(parsed(text).warnings.len(), 1, "only `priority` is ignored");
 }
 
 #[test]
@@ -291,10 +291,10 @@ fn the_version_decides_how_conditions_are_parsed() {
     }
     for version in ["v3.2", "V4", "x", "v3.9.1"] {
         let parsed = parsed(&format!("configVersion: {version}\nconditions: ['=> a=b']"));
-        let RuleOutcome::Unsupported(remark) = parsed.outcome else {
+        let RuleOutcome::Unsupported(warning) = parsed.outcome else {
             panic!("{version}");
         };
-        assert_eq!(remark.location.line, 1);
+        assert_eq!(warning.location.line, 1);
     }
     assert!(refused("configVersion: 3.0\nconditions: ['=> a=b']").contains("put it in quotes"));
 }
@@ -411,9 +411,9 @@ fn version_3_1_is_parsed_even_if_disabled() {
 #[test]
 fn unknown_keys_are_ignored_and_reported() {
     let parsed = parsed("conditions: ['=> a=b']\nratio: 5\nforce: \"yes\"\n");
-    let remarks: Vec<_> = parsed.remarks.iter().map(ToString::to_string).collect();
+    let warnings: Vec<_> = parsed.warnings.iter().map(ToString::to_string).collect();
     assert_eq!(
-        remarks,
+        warnings,
         [
             format!("{KEY} line 2: unknown key `ratio`, ignored"),
             format!("{KEY} line 3: `force` is `yes`, which is read as false; use `true` or `false`"),

@@ -63,7 +63,7 @@ pub(super) fn expand_item(
     }
     if unsafe_keys > 0 {
         let names = override_url::UNSAFE_KEYS.join("`, `");
-        document.remark(
+        document.warn(
             node.at,
             format!("the parameters `{names}` cannot be set by a rule, ignored"),
         );

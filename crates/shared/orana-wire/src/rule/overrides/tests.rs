@@ -29,8 +29,8 @@ fn refused(text: &str) -> String {
     }
 }
 
-fn remarks(text: &str) -> Vec<String> {
-    parsed(text).remarks.iter().map(ToString::to_string).collect()
+fn warnings(text: &str) -> Vec<String> {
+    parsed(text).warnings.iter().map(ToString::to_string).collect()
 }
 
 fn parameters(one: &Override) -> Vec<(&str, &str)> {
@@ -186,10 +186,10 @@ fn an_item_with_a_type_uses_its_own_enabled() {
 }
 
 #[test]
-fn an_item_without_a_side_causes_a_remark() {
+fn an_item_without_a_side_causes_a_warning() {
     let text = "key: com.foo.Bar\nconfigs:\n- parameters: {timeout: 1}\n";
     assert_eq!(
-        remarks(text),
+        warnings(text),
         [format!(
             "{KEY} line 3: without `side: consumer` or `side: provider` the item has no effect"
         )]
@@ -197,16 +197,16 @@ fn an_item_without_a_side_causes_a_remark() {
 }
 
 #[test]
-fn a_key_of_another_document_causes_a_remark() {
+fn a_key_of_another_document_causes_a_warning() {
     let text = |key: &str| format!("key: '{key}'\nconfigs: [{{side: consumer, parameters: {{timeout: 1}}}}]\n");
-    assert_eq!(remarks(&text("com.foo.Bar")), [""; 0]);
+    assert_eq!(warnings(&text("com.foo.Bar")), [""; 0]);
     assert_eq!(
-        remarks(&text("g1/com.foo.Bar:1.0.0")),
+        warnings(&text("g1/com.foo.Bar:1.0.0")),
         [format!(
             "{KEY} line 1: `key` is `g1/com.foo.Bar:1.0.0`, but this document is read for the service `com.foo.Bar`, so it has no effect"
         )]
     );
-    assert_eq!(remarks(&text("com.foo.Bar:1.0.0:g1")).len(), 1);
+    assert_eq!(warnings(&text("com.foo.Bar:1.0.0:g1")).len(), 1);
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn conditions_on_parameters_have_a_tilde() {
 fn keys_that_could_run_code_are_ignored() {
     let text = "key: com.foo.Bar\nconfigs: [{side: consumer, parameters: {router: file, rule: x, type: js, runtime: 'true', accesslog.fixed.path: 'false', timeout: 1}}]\n";
     assert_eq!(parameters(&rule(text).overrides[0]), [("timeout", "1")]);
-    assert!(remarks(text)[0].contains("cannot be set by a rule"));
+    assert!(warnings(text)[0].contains("cannot be set by a rule"));
 }
 
 #[test]
@@ -242,15 +242,15 @@ fn a_match_of_version_3_0_is_parsed() {
         value: TextMatch::NotEmpty,
     };
     assert_eq!(matching.parameters, [parameter]);
-    assert_eq!(remarks(text), [""; 0]);
+    assert_eq!(warnings(text), [""; 0]);
 }
 
 #[test]
-fn a_match_of_another_version_is_ignored_with_a_remark() {
+fn a_match_of_another_version_is_ignored_with_a_warning() {
     let text =
         "configVersion: v2.7\nkey: com.foo.Bar\nconfigs: [{side: consumer, parameters: {a: b}, match: {app: 5}}]\n";
     assert_eq!(rule(text).overrides[0].matching, None);
-    assert!(remarks(text)[0].contains("`match` requires `configVersion: v3.0`"));
+    assert!(warnings(text)[0].contains("`match` requires `configVersion: v3.0`"));
 }
 
 #[test]

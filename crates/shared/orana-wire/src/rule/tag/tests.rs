@@ -21,8 +21,8 @@ fn refused(text: &str) -> String {
     }
 }
 
-fn remarks(text: &str) -> Vec<String> {
-    parsed(text).remarks.iter().map(ToString::to_string).collect()
+fn warnings(text: &str) -> Vec<String> {
+    parsed(text).warnings.iter().map(ToString::to_string).collect()
 }
 
 fn addresses(list: &[&str]) -> TagSource {
@@ -41,7 +41,7 @@ fn a_document_of_dubbo_admin_needs_no_config_version() {
         addresses(&["10.0.0.1:20880", "10.0.0.2", "10.1.0.0/16"])
     );
     assert_eq!(rule.tags[1].location, rule.location.at(9, 3));
-    assert_eq!(remarks(text), [""; 0]);
+    assert_eq!(warnings(text), [""; 0]);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn addresses_take_precedence_over_a_match() {
     let text = "configVersion: v3.0\ntags:\n- {name: gray, addresses: [10.0.0.1], match: [{key: env, value: {exact: gray}}]}\n";
     assert_eq!(rule(text).tags[0].source, addresses(&["10.0.0.1"]));
     assert_eq!(
-        remarks(text),
+        warnings(text),
         [format!(
             "{KEY} line 3: `match` is ignored because `addresses` is present"
         )]
@@ -93,7 +93,7 @@ fn a_match_without_version_3_0_is_ignored() {
     ] {
         let text = format!("{head}tags:\n- {{name: gray, match: [{{key: env, value: {{exact: gray}}}}]}}\n");
         assert_eq!(rule(&text).tags, [], "{text}");
-        assert_eq!(remarks(&text).len(), 2);
+        assert_eq!(warnings(&text).len(), 2);
     }
 }
 
@@ -112,7 +112,7 @@ fn of_several_comparisons_the_first_in_dubbos_order_is_used() {
         panic!();
     };
     assert_eq!(matches[0].value, TextMatch::Prefix("x".into()));
-    assert_eq!(remarks(text).len(), 2);
+    assert_eq!(warnings(text).len(), 2);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_document_without_valid_tags_is_a_rule_without_tags() {
     ] {
         assert_eq!(rule(text).tags, [], "{text}");
     }
-    assert!(remarks("tags: [{name: a}]")[0].contains("gives no provider the tag `a`"));
+    assert!(warnings("tags: [{name: a}]")[0].contains("gives no provider the tag `a`"));
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn of_tags_with_the_same_name_the_last_is_used() {
     assert_eq!(rule.tags.iter().map(|tag| &*tag.name).collect::<Vec<_>>(), ["a", "b"]);
     assert_eq!(rule.tags[0].source, addresses(&["z"]));
     assert_eq!(
-        remarks(text),
+        warnings(text),
         [format!("{KEY} line 4: duplicate tag `a`; only the last one is used")]
     );
 }

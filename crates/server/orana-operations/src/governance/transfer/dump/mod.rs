@@ -14,7 +14,7 @@ mod update;
 use std::collections::BTreeSet;
 
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_api::transfers::{LeftOutFile, LeftOutReason, MAX_IMPORT_FILE_BYTES};
+use orana_api::transfers::{MAX_IMPORT_FILE_BYTES, SkipReason, SkippedFile};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigAttributes, ConfigId, MAX_CONFIG_BYTES};
 use orana_wire::nacos::archive::{ArchivedConfig, MAX_CONFIGS};
@@ -112,7 +112,7 @@ pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<Tra
         Some(target) => select_namespace(&mut tables, target)?,
         None => add_namespaces(&tables, &mut input)?,
     }
-    input.left_out = remove_superseded(&mut tables);
+    input.skipped = remove_superseded(&mut tables);
 
     let content_bytes: usize = tables.configs.values().map(|row| row.content.len()).sum();
     if tables.configs.len() > MAX_CONFIGS || content_bytes > MAX_CONFIG_BYTES || input.namespaces.len() > MAX_NAMESPACES
@@ -125,7 +125,7 @@ pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<Tra
         let tags = tables.tags.get(&key).map(|tags| tags.join(","));
         match to_content(&key, row, tags) {
             Ok(content) => input.configs.push(IncomingConfig { id, content }),
-            Err(reason) => input.left_out.push(left_out(&key, reason)),
+            Err(reason) => input.skipped.push(skipped(&key, reason)),
         }
     }
     if input.configs.is_empty() {
@@ -155,9 +155,9 @@ fn namespace_of(key: &RowKey) -> &str {
     }
 }
 
-fn left_out(key: &RowKey, reason: LeftOutReason) -> LeftOutFile {
+fn skipped(key: &RowKey, reason: SkipReason) -> SkippedFile {
     let path = shorten(&format!("{}/{}/{}", namespace_of(key), key.group, key.data_id));
-    LeftOutFile { path, reason }
+    SkippedFile { path, reason }
 }
 
 /// Keeps the configs that go to `target`: its own, or all of them if the dump has configs in only one namespace.
@@ -195,7 +195,7 @@ fn add_namespaces(tables: &NacosTables, input: &mut TransferInput) -> Result<(),
 
 /// A database that was upgraded to Nacos 3 can have a config under both the empty tenant and `public`. Removes the
 /// former, and reports it if its content differs.
-fn remove_superseded(tables: &mut NacosTables) -> Vec<LeftOutFile> {
+fn remove_superseded(tables: &mut NacosTables) -> Vec<SkippedFile> {
     let old_keys: Vec<RowKey> = tables
         .configs
         .keys()
@@ -210,7 +210,7 @@ fn remove_superseded(tables: &mut NacosTables) -> Vec<LeftOutFile> {
         };
         if let (Some(old), Some(new)) = (tables.configs.get(&old_key), tables.configs.get(&new_key)) {
             if old.content != new.content {
-                differing.push(left_out(&old_key, LeftOutReason::Superseded));
+                differing.push(skipped(&old_key, SkipReason::Superseded));
             }
             tables.configs.remove(&old_key);
         }
@@ -218,9 +218,9 @@ fn remove_superseded(tables: &mut NacosTables) -> Vec<LeftOutFile> {
     differing
 }
 
-fn to_content(key: &RowKey, row: ConfigRow, tags: Option<String>) -> Result<IncomingContent, LeftOutReason> {
+fn to_content(key: &RowKey, row: ConfigRow, tags: Option<String>) -> Result<IncomingContent, SkipReason> {
     if row.content.trim_ascii().is_empty() {
-        return Err(LeftOutReason::Empty);
+        return Err(SkipReason::Empty);
     }
     let file = ArchivedConfig {
         group: key.group.clone(),

@@ -28,7 +28,7 @@ static STREAMS: Semaphore = Semaphore::const_new(500);
 #[derive(Clone, Debug, PartialEq)]
 enum Topic {
     Revision,
-    Now,
+    Overview,
     Services,
     Service(String),
     Drain(String),
@@ -39,7 +39,7 @@ enum Topic {
 #[serde(untagged)]
 enum TopicAnswer {
     Revision { revision: i64 },
-    Now(Overview),
+    Overview(Overview),
     Services(ServiceList),
     Service(Box<ServiceDetails>),
     Drain(Box<DrainStatus>),
@@ -53,7 +53,7 @@ struct TopicEvent<'a> {
     answer: &'a TopicAnswer,
 }
 
-struct FollowedTopic {
+struct WatchedTopic {
     name: String,
     topic: Topic,
     sent: Option<TopicAnswer>,
@@ -62,7 +62,7 @@ struct FollowedTopic {
 struct TopicStream {
     operations: Arc<Operations>,
     caller: Caller,
-    topics: Vec<FollowedTopic>,
+    topics: Vec<WatchedTopic>,
     /// The revision at which the topics were last read.
     revision: Option<i64>,
     /// [`Operations::provisional_generation`] at that time.
@@ -75,7 +75,7 @@ impl Topic {
     fn parse(name: &str) -> Option<Topic> {
         match name.split_once(':').unwrap_or((name, "")) {
             ("revision", "") => Some(Topic::Revision),
-            ("now", "") => Some(Topic::Now),
+            ("overview", "") => Some(Topic::Overview),
             ("services", "") => Some(Topic::Services),
             ("service", id) => Some(Topic::Service(id.to_owned())),
             ("drain", address) => Some(Topic::Drain(address.to_owned())),
@@ -87,7 +87,7 @@ impl Topic {
         operations.prepare_request(false).await?;
         Ok(match self.clone() {
             Topic::Revision => TopicAnswer::Revision { revision: 0 },
-            Topic::Now => TopicAnswer::Now(operations.overview(caller, GetOverview::default()).await?),
+            Topic::Overview => TopicAnswer::Overview(operations.overview(caller, GetOverview::default()).await?),
             Topic::Services => TopicAnswer::Services(operations.list_services(caller, ListServices::default()).await?),
             Topic::Service(id) => {
                 let request = GetService {
@@ -116,7 +116,7 @@ impl TopicAnswer {
     fn set_revision(&mut self, new: i64) {
         match self {
             TopicAnswer::Revision { revision } | TopicAnswer::Failure { revision, .. } => *revision = new,
-            TopicAnswer::Now(overview) => overview.revision = new,
+            TopicAnswer::Overview(overview) => overview.revision = new,
             TopicAnswer::Services(list) => list.page.revision = new,
             TopicAnswer::Service(service) => service.revision = new,
             TopicAnswer::Drain(status) => status.drain.revision = new,
@@ -124,7 +124,7 @@ impl TopicAnswer {
     }
 }
 
-impl FollowedTopic {
+impl WatchedTopic {
     /// The event for an answer, unless it differs from the previous one in its revision only.
     fn update(&mut self, mut answer: TopicAnswer, revision: i64) -> Option<Event> {
         answer.set_revision(revision);
@@ -166,22 +166,22 @@ impl TopicStream {
             self.refreshed_at = Instant::now();
         }
         let mut events = Vec::new();
-        for followed in &mut self.topics {
+        for watched in &mut self.topics {
             // A drain proceeds without writes.
-            if !is_due && !matches!(followed.topic, Topic::Drain(_)) {
+            if !is_due && !matches!(watched.topic, Topic::Drain(_)) {
                 continue;
             }
             // The event repeats the revision, which does not count such a change.
-            if has_provisional_change && followed.topic == Topic::Revision {
-                followed.sent = None;
+            if has_provisional_change && watched.topic == Topic::Revision {
+                watched.sent = None;
             }
-            let answer = followed.topic.read(&self.operations, &self.caller).await;
+            let answer = watched.topic.read(&self.operations, &self.caller).await;
             let answer = answer.unwrap_or_else(|error| TopicAnswer::Failure {
                 status: error.code().status().as_u16(),
                 detail: error.to_string(),
                 revision,
             });
-            events.extend(followed.update(answer, revision));
+            events.extend(watched.update(answer, revision));
         }
         Some((events, self))
     }
@@ -195,16 +195,16 @@ pub(in crate::protocol::api) fn has_topic(name: &str) -> bool {
     }
 }
 
-/// Streams the topics `now`, `services`, `service:ID`, `drain:ADDRESS` and `revision`, at most four events per
+/// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS` and `revision`, at most four events per
 /// second each. `last_id` is the `Last-Event-ID` of the client.
-pub(in crate::protocol::api) fn follow(
+pub(in crate::protocol::api) fn subscribe(
     operations: &Arc<Operations>,
     caller: Caller,
     topics: &str,
     last_id: Option<i64>,
 ) -> Result<Response, ApiError> {
     let parse = |name: &str| {
-        Some(FollowedTopic {
+        Some(WatchedTopic {
             name: name.to_owned(),
             topic: Topic::parse(name)?,
             sent: None,
@@ -212,7 +212,7 @@ pub(in crate::protocol::api) fn follow(
     };
     let topics: Option<Vec<_>> = topics.split(',').map(parse).collect();
     let Some(topics) = topics.filter(|topics| topics.len() <= MAX_TOPICS) else {
-        let expected = "expected at most 16 of `now`, `services`, `service:ID`, `drain:ADDRESS`";
+        let expected = "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`";
         return Err(ApiError::field("topics", expected));
     };
     let permit = STREAMS

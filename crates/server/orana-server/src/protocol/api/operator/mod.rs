@@ -10,7 +10,7 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use orana_access::Caller;
 use orana_access::Role::{Admin, Operator, Viewer};
-use orana_api::{ExplainProblem, ProblemAdvice};
+use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::BoxFuture;
 use orana_operations::Operations;
 
@@ -81,7 +81,7 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             on,
             route(Viewer, Operations::get_address).rows(|list| list.registrations),
         )
-        .add(on, route(Viewer, Operations::list_journal).rows(|list| list.entries))
+        .add(on, route(Viewer, Operations::list_events).rows(|list| list.entries))
 }
 
 fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
@@ -141,7 +141,7 @@ fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
             on,
             route(ViewerButNoGuest, Operations::list_changes).rows(|list| list.changes),
         )
-        .add(on, route(Operator, Operations::apply_intent).creates())
+        .add(on, route(Operator, Operations::apply_rule_template).creates())
         .add(on, route(Operator, Operations::switch_rule))
         .add(on, route(ViewerButNoGuest, Operations::get_change))
         .add(on, route(Operator, Operations::undo_change))
@@ -157,7 +157,7 @@ fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Viewer, Operations::series))
         .add(on, route(Viewer, Operations::list_top).rows(|list| list.rows))
         .add(on, route(Viewer, Operations::prometheus_targets))
-        .add(on, route(Viewer, Operations::centre))
+        .add(on, route(Viewer, Operations::cluster_health))
         .add(on, route(Viewer, Operations::metric_history))
         .add(
             on,
@@ -211,8 +211,8 @@ fn cookie(session_token: Option<&String>) -> AnswerHead {
     }
 }
 
-async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProblem) -> Result<ProblemAdvice, ApiError> {
-    let advice = match &*request.kind {
+async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProblem) -> Result<ProblemHint, ApiError> {
+    let hint = match &*request.kind {
         "bad-request" | "unprocessable-entity" => {
             "The request is invalid. `field` or `errors` identifies the invalid input."
         }
@@ -229,7 +229,5 @@ async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProble
         "internal-server-error" => "The server has failed. Its log has the reason.",
         _ => return Err(ApiError::not_found("unknown kind of problem")),
     };
-    Ok(ProblemAdvice {
-        advice: advice.to_owned(),
-    })
+    Ok(ProblemHint { hint: hint.to_owned() })
 }

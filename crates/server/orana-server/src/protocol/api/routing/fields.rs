@@ -202,13 +202,13 @@ fn invalid_field(error: serde_path_to_error::Error<serde_json::Error>) -> ApiErr
 
 #[cfg(test)]
 mod tests {
-    use orana_api::changes::{ApplyIntent, CallTimeout, IntentKind};
+    use orana_api::changes::{ApplyRuleTemplate, CallTimeout, RuleTemplateKind};
 
     use super::*;
 
-    fn decode(body: &str, query: &str) -> Result<ApplyIntent, String> {
+    fn decode(body: &str, query: &str) -> Result<ApplyRuleTemplate, String> {
         let headers = HeaderMap::from_iter([("orana-reason".parse().unwrap(), "slow".parse().unwrap())]);
-        let table = FieldTable::new(TypeSchema::of::<ApplyIntent>());
+        let table = FieldTable::new(TypeSchema::of::<ApplyRuleTemplate>());
         let decoded = table
             .read(&headers, body.as_bytes(), query)
             .and_then(SentFields::decode);
@@ -217,25 +217,25 @@ mod tests {
 
     #[test]
     fn body_and_query_give_the_same_request() {
-        let expected = ApplyIntent {
+        let expected = ApplyRuleTemplate {
             service: Some(vec!["a".to_owned(), "b".to_owned()].into()),
             timeout: Some(CallTimeout::Millis(250)),
             tag: Some("7".to_owned()),
             dry_run: true,
             reason: Some("slow".to_owned()),
-            ..ApplyIntent::new(IntentKind::Timeout)
+            ..ApplyRuleTemplate::new(RuleTemplateKind::Timeout)
         };
         for (body, query) in [
             (
-                r#"{"intent":"timeout","service":["a","b"],"timeout":250,"tag":"7","dry_run":true,"remove":null}"#,
+                r#"{"template":"timeout","service":["a","b"],"timeout":250,"tag":"7","dry_run":true,"remove":null}"#,
                 "",
             ),
             (
                 "",
-                "intent=timeout&service=a&service=b&timeout=250&tag=7&dry-run&method=",
+                "template=timeout&service=a&service=b&timeout=250&tag=7&dry-run&method=",
             ),
             (
-                r#"{"intent":"timeout","service":"a,b","timeout":1}"#,
+                r#"{"template":"timeout","service":"a,b","timeout":1}"#,
                 "timeout=250&tag=7&dry_run=1",
             ),
         ] {
@@ -246,14 +246,14 @@ mod tests {
     #[test]
     fn an_error_names_the_field() {
         for (body, query, wrong) in [
-            ("", "", "intent"),
-            ("", "intent=sleep", "intent"),
-            ("", "intent=tag&dryrun=true", "dryrun"),
-            ("", "intent=tag&dry_run=yes", "dry_run"),
-            (r#"{"intent":"tag","dryrun":null}"#, "", "dryrun"),
-            (r#"{"intent":"tag","weight":-1}"#, "", "weight"),
+            ("", "", "template"),
+            ("", "template=sleep", "template"),
+            ("", "template=tag&dryrun=true", "dryrun"),
+            ("", "template=tag&dry_run=yes", "dry_run"),
+            (r#"{"template":"tag","dryrun":null}"#, "", "dryrun"),
+            (r#"{"template":"tag","weight":-1}"#, "", "weight"),
             ("[]", "", "400 Bad Request"),
-            ("", "intent=%zz", "400 Bad Request"),
+            ("", "template=%zz", "400 Bad Request"),
         ] {
             assert_eq!(decode(body, query), Err(wrong.to_owned()), "{body} {query}");
         }

@@ -219,7 +219,7 @@ pub(super) async fn answer(context: &RequestContext<'_>, request: FuzzyWatchRequ
 }
 
 /// Updates all watches after changes of the state. Runs until it is dropped.
-pub(super) async fn follow_changes(adapter: &NacosGrpcAdapter) {
+pub(super) async fn watch_changes(adapter: &NacosGrpcAdapter) {
     let mut pause = ROUND_INTERVAL;
     loop {
         tokio::time::sleep(pause).await;

@@ -94,7 +94,7 @@ impl NacosGrpcListener {
     async fn maintain(&self, mut stopping: watch::Receiver<bool>) {
         tokio::select! {
             () = self.adapter.connections.supervise() => {}
-            () = super::fuzzy_watch::follow_changes(&self.adapter) => {}
+            () = super::fuzzy_watch::watch_changes(&self.adapter) => {}
             () = super::rebalancing::move_surplus(&self.adapter) => {}
             () = super::former_connections::remove_repeated_registrations(&self.adapter) => {}
             _ = stopping.wait_for(|stop| *stop) => {}

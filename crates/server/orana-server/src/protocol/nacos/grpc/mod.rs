@@ -37,8 +37,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Weak};
 
 use orana_access::{AccessControl, ProtocolKind};
-use orana_catalog::{Catalog, ConfigId, ConfigListener, Following, ServiceId, Subscriber, SubscriberSource};
-use orana_catalog::{ClientCollector, FollowedSubject};
+use orana_catalog::{Catalog, ClientSubscriptions, ConfigId, ConfigListener, ServiceId, Subscriber, SubscriberSource};
+use orana_catalog::{ClientCollector, SubscriptionTarget};
 use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{LeaseId, ServiceDirectory};
 
@@ -144,8 +144,8 @@ impl SubscriberSource for NacosGrpcAdapter {
             client.describe(&connection.label());
             let unacknowledged = connection.pushes.unacknowledged();
             for topic in connection.services.lock().keys() {
-                client.follow(|| {
-                    let list = FollowedSubject::List {
+                client.add_subscription(|| {
+                    let list = SubscriptionTarget::List {
                         directory: topic.service.directory().clone(),
                         service: Some(topic.service.name.clone()),
                     };
@@ -154,28 +154,28 @@ impl SubscriberSource for NacosGrpcAdapter {
             }
             for id in connection.configs.lock().keys() {
                 let is_behind = || unacknowledged.config_keys.contains(&*id.key);
-                client.follow(|| (FollowedSubject::Config(id.clone()), is_behind().then_some(0)));
+                client.add_subscription(|| (SubscriptionTarget::Config(id.clone()), is_behind().then_some(0)));
             }
         }
     }
 
     /// A subscriber has the present list once it has acknowledged all pushes of it.
-    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<Following> {
+    fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let mut positions: HashMap<&ServiceDirectory, Vec<usize>> = HashMap::new();
         for (position, directory) in directories.iter().enumerate() {
             positions.entry(directory).or_default().push(position);
         }
         let mut found = Vec::new();
         for connection in self.connections.all() {
-            let mut followed: BTreeMap<ServiceId, &Vec<usize>> = BTreeMap::new();
+            let mut watched: BTreeMap<ServiceId, &Vec<usize>> = BTreeMap::new();
             for topic in connection.services.lock().keys() {
-                followed.extend(
+                watched.extend(
                     positions
                         .get(topic.service.directory())
                         .map(|at| (topic.service.clone(), at)),
                 );
             }
-            for (service, directories) in followed {
+            for (service, directories) in watched {
                 let is_of_service = |push: &Push| matches!(push, Push::Service(topic) if topic.id.service == service);
                 let is_behind = connection.pushes.has_unacknowledged(is_of_service);
                 let subscriber = Subscriber {
@@ -186,7 +186,7 @@ impl SubscriberSource for NacosGrpcAdapter {
                     lease: connection.lease(),
                     service: Some(service.name.clone()),
                 };
-                found.push(Following {
+                found.push(ClientSubscriptions {
                     subscriber,
                     directories: directories.clone(),
                 });

@@ -130,7 +130,7 @@ impl ServiceTopics {
             Entry::Vacant(new) => {
                 let changes = self.naming.subscribe(caller, share, &id.service)?;
                 let has_newcomers = Arc::<Notify>::default();
-                let task = tokio::spawn(follow(Arc::downgrade(self), id.clone(), changes, has_newcomers.clone()));
+                let task = tokio::spawn(watch(Arc::downgrade(self), id.clone(), changes, has_newcomers.clone()));
                 new.insert(TopicEntry {
                     subscribers: HashMap::default(),
                     newcomers: Vec::new(),
@@ -184,7 +184,7 @@ pub(super) fn encode_list<'l>(service: &ServiceId, list: &'l [u8]) -> Result<Enc
 }
 
 /// Sends the list of a service to new subscribers, and to all after its changes.
-async fn follow(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubscription, has_newcomers: Arc<Notify>) {
+async fn watch(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubscription, has_newcomers: Arc<Notify>) {
     let filter = id.filter();
     let mut topic: Option<Arc<ServiceTopic>> = None;
     let mut previous: Option<Bytes> = None;

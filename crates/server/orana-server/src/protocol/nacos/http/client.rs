@@ -162,7 +162,7 @@ async fn nacos_subscribers(request: &NamingRequest, service: &ServiceId) -> Vec<
         .await;
     let subscribers = report.by_directory.into_iter().flatten();
     subscribers
-        .filter(|subscriber| subscriber.protocol == ProtocolKind::Nacos && subscriber.follows(service))
+        .filter(|subscriber| subscriber.protocol == ProtocolKind::Nacos && subscriber.subscribes_to(service))
         .collect()
 }
 

@@ -272,11 +272,7 @@ fn describe_plan(plan: &TransferPlan, policy: ConflictPolicy) -> Value {
             skipped.push(name);
         }
     }
-    let unrecognized: Vec<Value> = plan
-        .left_out
-        .iter()
-        .map(|file| json!({"itemName": file.path}))
-        .collect();
+    let unrecognized: Vec<Value> = plan.skipped.iter().map(|file| json!({"itemName": file.path})).collect();
     let mut data = serde_json::Map::new();
     data.insert("succCount".to_owned(), succeeded.into());
     data.insert("skipCount".to_owned(), skipped.len().into());

@@ -1,0 +1,161 @@
+//! What a drain would leave of its services. Copies of other sites wait outside of the lists, and only the state
+//! knows when it shows them. So the drain is tried on a clone of the state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_catalog::{Instance, LinkRecord, Service, ServiceId, ServiceKind, Snapshot, application_directory};
+use orana_core::Category;
+use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, drain, path};
+
+use super::drain_change;
+use super::target::DrainTarget;
+
+pub(super) struct DrainForecast {
+    targets: Vec<DrainTarget>,
+    /// The services that lose an instance, as they are now. Sorted by id.
+    pub(super) services: Vec<Arc<Service>>,
+    /// The same with the drain, and without the copies of the sites that do not answer. Empty if this site follows
+    /// no other one.
+    drained: BTreeMap<ServiceId, Arc<Service>>,
+}
+
+/// The providers that are serving. A mapping outlives the providers of an interface, so it is no proof of one.
+pub(super) fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
+    let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
+    let known = service.instances.iter().chain(confirmed.map(|one| one.instance()));
+    known.filter(|instance| instance.is_serving())
+}
+
+/// The directories of the applications that an interface is mapped to.
+fn mapped_directories(service: &Service) -> impl Iterator<Item = ServiceDirectory> {
+    let namespace = &service.id.directory().namespace;
+    let names = service.mapped_applications.iter();
+    names.map(move |name| ServiceDirectory::new(namespace, &application_directory(name).path))
+}
+
+impl DrainForecast {
+    /// `answering` has the names of the sites whose links answer now. Blocks.
+    pub(super) fn new(snapshot: &Snapshot, targets: Vec<DrainTarget>, answering: &BTreeSet<String>) -> DrainForecast {
+        let mut forecast = DrainForecast {
+            targets,
+            services: Vec::new(),
+            drained: BTreeMap::new(),
+        };
+        for service in snapshot.services.iter() {
+            if service.instances.iter().any(|one| forecast.covers(service, one)) {
+                forecast.services.push(Arc::clone(service));
+            }
+        }
+        let has_links = !LinkRecord::names_with_lease(&snapshot.state).is_empty();
+        if has_links {
+            let interfaces = forecast.interfaces_of_emptied_applications(snapshot);
+            forecast.services.extend(interfaces);
+        }
+        forecast.services.sort_by(|one, other| one.id.cmp(&other.id));
+        forecast.services.dedup_by(|one, other| one.id == other.id);
+        if has_links {
+            forecast.drained = forecast.try_drain(snapshot, answering);
+        }
+        forecast
+    }
+
+    /// The same application can provide other interfaces, versions and groups at another site.
+    fn interfaces_of_emptied_applications(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
+        let emptied = self.services.iter().filter(|one| self.needs_other_site(one));
+        let emptied: BTreeSet<&ServiceDirectory> = emptied.map(|service| service.id.directory()).collect();
+        let mut interfaces = Vec::new();
+        for service in snapshot.services.iter() {
+            if mapped_directories(service).any(|one| emptied.contains(&one)) && self.needs_other_site(service) {
+                interfaces.push(Arc::clone(service));
+            }
+        }
+        interfaces
+    }
+
+    fn try_drain(&self, snapshot: &Snapshot, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
+        let mut state = snapshot.state.clone();
+        let mut actions = Vec::new();
+        for site in LinkRecord::names_with_lease(&state) {
+            if !answering.contains(&site) {
+                actions.extend(LinkRecord::lease(&state, &site).map(CommandAction::Revoke));
+            }
+        }
+        for target in &self.targets {
+            let id = target.id();
+            let record = RecordWrite::new(&[drain::AREA, &id], Some(Vec::new()));
+            let change = drain_change(snapshot, &id, vec![record]);
+            actions.push(CommandAction::Audited(change.into()));
+        }
+        for action in actions {
+            // Only the end of a lease that has ended already can be rejected.
+            state.apply_command(&Command::of_server(action), &mut Vec::new());
+        }
+
+        let mut directories = BTreeSet::new();
+        for service in &self.services {
+            let own = service.id.directory();
+            directories.insert(own.clone());
+            directories.extend(mapped_directories(service));
+            if service.kind == ServiceKind::Interface {
+                let consumers = format!("{}/{}", path::parent(&own.path), Category::Consumers.name());
+                directories.insert(ServiceDirectory::new(&own.namespace, &consumers));
+            }
+        }
+        let services = Snapshot::of_directories(state, &directories).services;
+        services.iter().map(|one| (one.id.clone(), Arc::clone(one))).collect()
+    }
+
+    /// Whether the drain hides this provider of the service.
+    pub(super) fn covers(&self, service: &Service, provider: &Instance) -> bool {
+        let mut targets = self.targets.iter();
+        targets.any(|target| target.includes(service) && target.covers(provider))
+    }
+
+    /// The service with the copies that the drain would bring into its list. Without links, it is the present one,
+    /// in which the covered providers are still serving.
+    pub(super) fn with_copies<'s>(&'s self, service: &'s Service) -> &'s Service {
+        match self.drained.get(&service.id) {
+            Some(drained) => drained,
+            None => service,
+        }
+    }
+
+    /// Whether the service loses a provider, and no other local one is known to serve calls.
+    fn needs_other_site(&self, service: &Service) -> bool {
+        let is_covered = |provider: &Instance| self.covers(service, provider);
+        proven_providers(service).any(is_covered)
+            && proven_providers(service).all(|provider| is_covered(provider) || provider.is_remote())
+    }
+
+    /// The sites that would get the calls of a service; empty if it keeps a local provider, or if none can. Sorted.
+    pub(super) fn taken_over_by(&self, service: &Service) -> Vec<String> {
+        let Some(drained) = self.drained.get(&service.id) else {
+            return Vec::new();
+        };
+        if !self.needs_other_site(service) {
+            return Vec::new();
+        }
+        // The consumers of an application call either its Dubbo instances or its plain ones.
+        let kind_of = |provider: &Instance| service.kind == ServiceKind::Interface || provider.is_dubbo_application();
+        let lost = proven_providers(service).filter(|provider| self.covers(service, provider));
+        let mut sites = BTreeSet::new();
+        for kind in lost.map(kind_of).collect::<BTreeSet<bool>>() {
+            let copies = proven_providers(drained).filter(|copy| kind_of(copy) == kind && copy.record().weight > 0.0);
+            let of_kind: Vec<String> = copies.filter_map(Instance::site).collect();
+            if of_kind.is_empty() {
+                return Vec::new();
+            }
+            sites.extend(of_kind);
+        }
+        Vec::from_iter(sites)
+    }
+
+    /// Whether the consumers of the service would have no provider that is known to serve calls.
+    pub(super) fn empties(&self, service: &Service) -> bool {
+        self.needs_other_site(service) && self.taken_over_by(service).is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,152 @@
+//! The event log: when and why instances came, changed and went. Each member keeps its own, and a request joins
+//! them.
+
+mod order;
+mod store;
+
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin, ListEvents};
+use orana_api::{Side, TextList};
+use orana_core::percent;
+use orana_member::unix_ms;
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
+
+use crate::members::MemberQuery;
+use crate::{OperationResult, Operations};
+
+pub(crate) use store::{EventLog, EventQuery, StoredEvent, numbered_files};
+
+fn describe_event(event: InstanceEvent) -> EventKind {
+    match event {
+        InstanceEvent::Registered => EventKind::Registered,
+        InstanceEvent::Changed => EventKind::Changed,
+        InstanceEvent::Removed => EventKind::Removed,
+        InstanceEvent::Closed => EventKind::Closed,
+        InstanceEvent::Expired => EventKind::Expired,
+        InstanceEvent::SelfPreservation => EventKind::SelfPreservation,
+        InstanceEvent::MissedHeartbeats => EventKind::MissedHeartbeats,
+        InstanceEvent::Renewed => EventKind::Renewed,
+        InstanceEvent::Drained => EventKind::Drained,
+        InstanceEvent::Restored => EventKind::Restored,
+        InstanceEvent::Disconnected => EventKind::Disconnected,
+        InstanceEvent::Hidden => EventKind::Hidden,
+    }
+}
+
+pub(crate) fn describe(entry: &StoredEvent<String>) -> EventEntry {
+    let name = entry.service_name();
+    let (origin, author) = match entry.origin() {
+        ChangeOrigin::Log => (EventOrigin::Cluster, entry.client.clone()),
+        ChangeOrigin::Provisional => (EventOrigin::Provisional, entry.client.clone()),
+        ChangeOrigin::OtherSite => (EventOrigin::OtherSite, Default::default()),
+    };
+    let [user, protocol, client] = author.map(|text| Some(text).filter(|text| !text.is_empty()));
+    EventEntry {
+        revision: entry.revision,
+        at: entry.at,
+        event: describe_event(entry.event),
+        origin,
+        address: entry.address().to_string(),
+        namespace: entry.client_namespace().to_owned(),
+        service: percent::decode(name).unwrap_or(name.into()).into_owned(),
+        side: if entry.is_consumer() {
+            Side::Consumer
+        } else {
+            Side::Provider
+        },
+        user,
+        protocol,
+        client,
+    }
+}
+
+/// The event log knows directories, so the id of a service also stands for its name or its interface.
+fn subjects_of(text: &str) -> Vec<String> {
+    let TextList(mut subjects) = TextList::split(text);
+    for subject in subjects.clone() {
+        let name = subject.rsplitn(3, '@').nth(2).unwrap_or(&subject);
+        let parts: Vec<&str> = name.split(':').collect();
+        let directory_name = if let [interface, _, _] = parts[..] {
+            interface
+        } else {
+            name
+        };
+        if directory_name != subject {
+            subjects.push(directory_name.to_owned());
+        }
+    }
+    subjects
+}
+
+/// The namespace in the id of a service, if the text has one subject.
+fn namespace_of(text: &str) -> Option<String> {
+    let parts: Vec<&str> = text.rsplitn(3, '@').collect();
+    match parts[..] {
+        [namespace, _, _] if !text.contains(',') => Some(namespace.to_owned()),
+        _ => None,
+    }
+}
+
+/// Whether an ACL hides the instances in the directory of the entry.
+fn is_protected(state: &State, entry: &StoredEvent<String>) -> bool {
+    let directory = state
+        .node(&entry.directory)
+        .filter(|_| entry.namespace == PUBLIC_NAMESPACE);
+    directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
+}
+
+impl Operations {
+    /// Lists the newest entries of the event log.
+    pub async fn list_events(self: &Arc<Self>, caller: &Caller, request: ListEvents) -> OperationResult<EventList> {
+        let pages = self.pages(&request);
+        let now = unix_ms();
+        let subject = request.subject.as_deref().unwrap_or_default();
+        let query = EventQuery {
+            subjects: subjects_of(subject),
+            namespace: request.namespace.or_else(|| namespace_of(subject)),
+            from: request.from.map(|time| time.resolve(now)),
+            to: request.to.map(|time| time.resolve(now)),
+            limit: pages.size()?,
+            ..EventQuery::default()
+        };
+        let selected = pages.describing(&self.search_events(caller, query).await, describe)?;
+        Ok(EventList {
+            page: selected.page,
+            entries: selected.rows,
+        })
+    }
+
+    /// The entries of all members that the caller may see, the newest one first.
+    pub(crate) async fn search_events(&self, caller: &Caller, query: EventQuery) -> Vec<StoredEvent<String>> {
+        let limit = query.limit;
+        let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Events(query)).await;
+        entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
+        if !caller.overrides_acls() {
+            let state = self.member.clone_state();
+            entries.retain(|entry| !is_protected(&state, entry));
+        }
+        let mut entries = order::join_entries(entries);
+        entries.truncate(limit);
+        entries
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::subjects_of;
+
+    #[test]
+    fn the_id_of_a_service_stands_for_its_directory() {
+        for (text, expected) in [
+            ("", &[][..]),
+            ("10.0.0.1:80,shop", &["10.0.0.1:80", "shop"]),
+            ("a.B:1:", &["a.B:1:", "a.B"]),
+            ("shop@G@dev", &["shop@G@dev", "shop"]),
+        ] {
+            assert_eq!(subjects_of(text), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,384 @@
+//! The files of the event log.
+//!
+//! Each member writes the changes that it applies into numbered files, and deletes the oldest file at the
+//! limit. The files are not flushed, because the other members have the same entries.
+
+use std::cmp::Reverse;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::time::Instant;
+
+use orana_catalog::ServiceId;
+use orana_core::registry::tree;
+use orana_core::{LogThrottle, percent};
+use orana_member::panic_policy::Mutex;
+use orana_state::audit::describe_client;
+use orana_state::{ChangeOrigin, InstanceAddress, InstanceChange, InstanceEvent, InstanceObserver};
+use serde::{Deserialize, Serialize};
+
+const FILES: usize = 32;
+const FLUSH_BYTES: usize = 256 << 10;
+const FLUSH_INTERVAL_MS: i64 = 250;
+/// Further entries are dropped while the disk hangs.
+const MAX_PENDING_BYTES: usize = 16 << 20;
+
+/// Stands for the revision of a provisional change, which belongs to no log.
+const NO_REVISION: i64 = 0;
+/// Stands for the client of a copy from another site. No protocol adapter has this name.
+const OTHER_SITE: [&str; 3] = ["", "site", ""];
+
+/// One entry. Stored by position. `T` is `&str` in files and `String` between members.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct StoredEvent<T> {
+    pub(crate) revision: i64,
+    pub(crate) at: i64,
+    pub(crate) event: InstanceEvent,
+    pub(crate) namespace: T,
+    pub(crate) directory: T,
+    pub(crate) host: T,
+    pub(crate) port: u16,
+    /// User, protocol adapter and address.
+    pub(super) client: [T; 3],
+}
+
+/// Selects the newest entries.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct EventQuery {
+    /// Addresses, hosts, or names of services. Empty for all.
+    pub(crate) subjects: Vec<String>,
+    /// `None` for all.
+    pub(crate) namespace: Option<String>,
+    /// Empty for all.
+    pub(crate) events: Vec<InstanceEvent>,
+    pub(crate) from: Option<i64>,
+    pub(crate) to: Option<i64>,
+    pub(crate) limit: usize,
+    /// Limits the search to the newest files.
+    pub(crate) max_files: Option<usize>,
+}
+
+pub(crate) struct EventLog {
+    directory: PathBuf,
+    max_bytes: usize,
+    pending: Mutex<PendingEntries>,
+    writer: Mutex<EventWriter>,
+}
+
+/// The entries that are not written yet.
+#[derive(Default)]
+struct PendingEntries {
+    encoded: Vec<u8>,
+    /// The time of the first one, in milliseconds since 1970.
+    since: i64,
+}
+
+#[derive(Default)]
+struct EventWriter {
+    /// The file and its size. Each start and each failure begins a new one, so nothing follows a torn entry.
+    file: Option<(PathBuf, usize)>,
+    warnings: LogThrottle,
+}
+
+impl InstanceObserver for EventLog {
+    fn instance_changed(&self, change: &InstanceChange<'_>) {
+        // The origin has no field of its own, because earlier versions read the same files and answers.
+        let (revision, client) = match change.origin {
+            ChangeOrigin::Log => (change.zxid.0, describe_client(change.identities)),
+            ChangeOrigin::Provisional => (NO_REVISION, describe_client(change.identities)),
+            ChangeOrigin::OtherSite => (change.zxid.0, OTHER_SITE),
+        };
+        let entry = StoredEvent {
+            revision,
+            at: change.at,
+            event: change.event,
+            namespace: change.namespace,
+            directory: change.directory,
+            host: &*change.address.host,
+            port: change.address.port,
+            client,
+        };
+        let mut pending = self.pending.lock();
+        if pending.encoded.is_empty() {
+            pending.since = change.at;
+        }
+        if pending.encoded.len() < MAX_PENDING_BYTES.min(self.max_bytes) {
+            // Writing to memory cannot fail.
+            let _ = postcard::to_io(&entry, &mut pending.encoded);
+        }
+    }
+}
+
+impl EventLog {
+    pub(crate) fn new(directory: PathBuf, max_bytes: usize) -> EventLog {
+        EventLog {
+            directory,
+            max_bytes,
+            pending: Mutex::default(),
+            writer: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn is_due(&self, now: i64) -> bool {
+        let pending = self.pending.lock();
+        let is_old = (now - pending.since).abs() > FLUSH_INTERVAL_MS;
+        pending.encoded.len() > FLUSH_BYTES || (!pending.encoded.is_empty() && is_old)
+    }
+
+    pub(crate) fn flush(&self) {
+        let mut writer = self.writer.lock();
+        let bytes = std::mem::take(&mut self.pending.lock().encoded);
+        if !bytes.is_empty()
+            && let Err(error) = self.write(&mut writer, &bytes)
+            && writer.warnings.admit((), Instant::now()).is_some()
+        {
+            tracing::warn!(
+                %error,
+                directory = %self.directory.display(),
+                "cannot write the instance event log; its latest entries are lost"
+            );
+        }
+    }
+
+    fn write(&self, writer: &mut EventWriter, bytes: &[u8]) -> io::Result<()> {
+        let (path, size) = match writer.file.take().filter(|(_, size)| *size < self.max_bytes / FILES) {
+            Some(file) => file,
+            None => (self.next_file()?, 0),
+        };
+        OpenOptions::new()
+            .append(true)
+            .create(true)
+            .open(&path)?
+            .write_all(bytes)?;
+        writer.file = Some((path, size + bytes.len()));
+        Ok(())
+    }
+
+    fn next_file(&self) -> io::Result<PathBuf> {
+        if !self.directory.exists() {
+            fs::create_dir(&self.directory)?;
+        }
+        let files = numbered_files(&self.directory);
+        let mut total = self.max_bytes / FILES;
+        for (_, path) in &files {
+            total += fs::metadata(path)?.len() as usize;
+            if total > self.max_bytes {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(self
+            .directory
+            .join(files.first().map_or(1, |(newest, _)| newest + 1).to_string()))
+    }
+
+    pub(crate) fn search(&self, query: &EventQuery) -> Vec<StoredEvent<String>> {
+        self.flush();
+        let subjects: Vec<_> = query
+            .subjects
+            .iter()
+            .map(|text| (InstanceAddress::parse(text), [text.into(), percent::encode(text)]))
+            .collect();
+        let matches = |entry: &StoredEvent<&str>| {
+            let has_subject = || {
+                let address = entry.address();
+                let name = entry.service_name();
+                subjects
+                    .iter()
+                    .any(|(wanted, names)| wanted.covers(&address) || names.iter().any(|wanted| wanted == name))
+            };
+            query.from <= Some(entry.at)
+                && query.to.is_none_or(|to| entry.at <= to)
+                && query
+                    .namespace
+                    .as_ref()
+                    .is_none_or(|namespace| namespace == entry.client_namespace())
+                && (query.events.is_empty() || query.events.contains(&entry.event))
+                && (subjects.is_empty() || has_subject())
+        };
+        let mut found = Vec::new();
+        for (_, path) in numbered_files(&self.directory)
+            .into_iter()
+            .take(query.max_files.unwrap_or(usize::MAX))
+        {
+            // The writer may have deleted the file in the meantime.
+            let bytes = fs::read(path).unwrap_or_default();
+            let mut entries = std::iter::successors(postcard::take_from_bytes(&bytes).ok(), |(_, rest)| {
+                postcard::take_from_bytes::<StoredEvent<&str>>(rest).ok()
+            })
+            .map(|(entry, _)| entry)
+            .peekable();
+            let is_last = entries.peek().is_some_and(|first| Some(first.at) < query.from);
+            let matching: Vec<_> = entries.filter(matches).collect();
+            found.extend(
+                matching
+                    .iter()
+                    .rev()
+                    .take(query.limit - found.len())
+                    .map(StoredEvent::to_owned),
+            );
+            if is_last || found.len() == query.limit {
+                break;
+            }
+        }
+        found
+    }
+}
+
+/// The files whose names are numbers, the highest one first.
+pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut files: Vec<_> = entries
+        .filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
+        .collect();
+    files.sort_unstable_by_key(|(number, _)| Reverse(*number));
+    files
+}
+
+impl<T: AsRef<str>> StoredEvent<T> {
+    pub(crate) fn origin(&self) -> ChangeOrigin {
+        if self.revision == NO_REVISION {
+            ChangeOrigin::Provisional
+        } else if self.client.iter().map(AsRef::<str>::as_ref).eq(OTHER_SITE) {
+            ChangeOrigin::OtherSite
+        } else {
+            ChangeOrigin::Log
+        }
+    }
+
+    pub(super) fn address(&self) -> InstanceAddress<'_> {
+        InstanceAddress {
+            host: self.host.as_ref().into(),
+            port: self.port,
+        }
+    }
+
+    fn to_owned(&self) -> StoredEvent<String> {
+        let own = |text: &T| text.as_ref().to_owned();
+        let StoredEvent {
+            revision,
+            at,
+            event,
+            port,
+            ..
+        } = *self;
+        StoredEvent {
+            revision,
+            at,
+            event,
+            port,
+            namespace: own(&self.namespace),
+            directory: own(&self.directory),
+            host: own(&self.host),
+            client: self.client.each_ref().map(own),
+        }
+    }
+
+    /// The namespace in the words of clients.
+    pub(super) fn client_namespace(&self) -> &str {
+        ServiceId::client_namespace(self.namespace.as_ref())
+    }
+
+    /// The encoded interface, or the application.
+    pub(super) fn service_name(&self) -> &str {
+        let directory = self.directory.as_ref();
+        let has_category = tree::category_of_directory(directory).is_some();
+        directory.rsplit('/').nth(usize::from(has_category)).unwrap_or_default()
+    }
+
+    pub(crate) fn is_consumer(&self) -> bool {
+        !orana_state::drain::applies_to(self.directory.as_ref())
+    }
+
+    /// A copy from another site enters and leaves the lists although its process neither starts nor ends.
+    pub(crate) fn is_local_provider(&self) -> bool {
+        !self.is_consumer() && self.origin() != ChangeOrigin::OtherSite
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::Zxid;
+
+    use super::*;
+
+    #[test]
+    fn an_entry_keeps_its_origin_and_the_zxid_of_a_fork_is_no_revision() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || EventLog::new(directory.path().join("journal"), 32_000);
+        let event_log = open();
+        let changes = [
+            (ChangeOrigin::Log, Zxid(7)),
+            (ChangeOrigin::Provisional, Zxid::of_new_fork(1)),
+            (ChangeOrigin::OtherSite, Zxid(8)),
+        ];
+        for (origin, zxid) in changes {
+            event_log.instance_changed(&InstanceChange {
+                zxid,
+                at: 1,
+                namespace: "public",
+                directory: "/services/shop",
+                address: InstanceAddress::parse("h:1"),
+                event: InstanceEvent::Registered,
+                origin,
+                identities: &[],
+            });
+        }
+        event_log.flush();
+        let query = EventQuery {
+            limit: 9,
+            ..EventQuery::default()
+        };
+        let entries = open().search(&query);
+        let found = entries
+            .iter()
+            .map(|entry| (entry.origin(), entry.revision, entry.is_local_provider()));
+        let expected = [
+            (ChangeOrigin::OtherSite, 8, false),
+            (ChangeOrigin::Provisional, 0, true),
+            (ChangeOrigin::Log, 7, true),
+        ];
+        assert_eq!(Vec::from_iter(found), expected);
+    }
+
+    #[test]
+    fn the_oldest_entries_give_way_and_the_others_survive_a_restart() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || EventLog::new(directory.path().join("journal"), 32_000);
+        let event_log = open();
+        for number in 1..=5_000 {
+            let address = InstanceAddress {
+                host: "h".into(),
+                port: number,
+            };
+            let (zxid, at, event) = (Zxid(number.into()), number.into(), InstanceEvent::Expired);
+            event_log.instance_changed(&InstanceChange {
+                zxid,
+                at,
+                namespace: "public",
+                directory: "/services/shop",
+                address,
+                event,
+                origin: Default::default(),
+                identities: &[],
+            });
+            event_log.flush();
+        }
+        let size: u64 = numbered_files(&event_log.directory)
+            .iter()
+            .map(|(_, path)| path.metadata().unwrap().len())
+            .sum();
+        assert!((28_000..=32_100).contains(&size), "{size}");
+        let ports = |subject: &str| -> Vec<u16> {
+            let query = EventQuery {
+                subjects: vec![subject.into()],
+                limit: 2,
+                ..EventQuery::default()
+            };
+            open().search(&query).iter().map(|entry| entry.port).collect()
+        };
+        assert_eq!(
+            [ports("shop"), ports("h:4500"), ports("h:1")],
+            [vec![5_000, 4_999], vec![4_500], vec![]]
+        );
+    }
+}

@@ -1,0 +1,325 @@
+//! The state of a service is what its consumers get. This file adds subscribers and the effect of rules to a
+//! service of the catalog. All lists and pages take their numbers from here.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_api::services::{BlockingRule, ServiceState};
+use orana_catalog::{Consumer, Instance, Service, ServiceId, Snapshot, Subscriber};
+use orana_member::panic_policy::Mutex;
+use orana_member::unix_ms;
+use orana_state::ServiceDirectory;
+
+use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
+use crate::governance::{RuleIndex, RuleRevisions, ServiceClauses, subscriber_name, unresponsive_consumers};
+use crate::{OperationResult, Operations};
+
+/// The time for the consumers of one service. Those that are not tried count as not blocked.
+const EVALUATION_TIME: Duration = Duration::from_secs(1);
+/// At this size, the cache starts again.
+const MAX_EVALUATIONS: usize = 50_000;
+
+/// A service with what its consumers get.
+pub(super) struct ServiceHealth {
+    pub(super) service: Arc<Service>,
+    /// Those of its directory, at all members.
+    pub(super) subscribers: Vec<Arc<Subscriber>>,
+    pub(super) consumers: usize,
+    /// The applications of registered consumers and of subscribers.
+    pub(super) called_by: BTreeSet<Arc<str>>,
+    pub(super) rule_keys: Vec<String>,
+    pub(super) serving: usize,
+    pub(super) state: ServiceState,
+    evaluation: Arc<RuleEvaluation>,
+}
+
+/// The verdicts of the services with rules. One holds until its service, its consumers or a rule changes.
+#[derive(Default)]
+pub(crate) struct EvaluationCache(Mutex<HashMap<ServiceId, CachedEvaluation>>);
+
+struct CachedEvaluation {
+    serial: u64,
+    rules: RuleRevisions,
+    unresponsive_consumers: BTreeSet<String>,
+    evaluation: Arc<RuleEvaluation>,
+}
+
+/// What the state of a service depends on.
+#[derive(Clone, Copy, Debug, Default)]
+struct ServiceCounts {
+    providers: usize,
+    /// The providers that are serving as far as the registry knows.
+    healthy: usize,
+    /// The part of `healthy` that no override disables.
+    serving: usize,
+    /// The part of `healthy` for which Dubbo 3's mapping is the only evidence.
+    unconfirmed: usize,
+    consumers: usize,
+    has_blocked_consumers: bool,
+    has_untried_rules: bool,
+}
+
+impl ServiceCounts {
+    fn state(self) -> ServiceState {
+        if self.providers == 0 && self.consumers == 0 {
+            ServiceState::Unused
+        } else if self.healthy == 0 {
+            ServiceState::NoProvider
+        } else if self.has_blocked_consumers || self.serving == 0 {
+            ServiceState::Blocked
+        } else if self.healthy == self.unconfirmed || self.has_untried_rules {
+            ServiceState::Unknown
+        } else if self.serving < self.providers {
+            ServiceState::Degraded
+        } else {
+            ServiceState::Ok
+        }
+    }
+}
+
+impl ServiceHealth {
+    pub(super) fn new(
+        service: Arc<Service>,
+        subscribers: Vec<Arc<Subscriber>>,
+        rule_keys: Vec<String>,
+        evaluation: Arc<RuleEvaluation>,
+    ) -> ServiceHealth {
+        let consumers = service.consumers(&subscribers);
+        let labels = consumers.iter().filter(|consumer| consumer.registered.is_none());
+        let labels = labels.filter_map(|consumer| consumer.subscriber?.label.application.as_deref());
+        let mut called_by = service.called_by.clone();
+        called_by.extend(labels.map(Arc::from));
+
+        let mut serving = service.serving;
+        if !evaluation.disabled.is_empty() {
+            let healthy = service.providers().filter(|provider| provider.is_serving());
+            serving = healthy
+                .filter(|provider| evaluation.disabling_rule(provider).is_none())
+                .count();
+        }
+        let counts = ServiceCounts {
+            providers: service.provider_count(),
+            healthy: service.serving,
+            serving,
+            unconfirmed: service.unconfirmed,
+            consumers: consumers.len(),
+            has_blocked_consumers: !evaluation.blocked.is_empty(),
+            has_untried_rules: evaluation.is_pending,
+        };
+        ServiceHealth {
+            consumers: counts.consumers,
+            state: counts.state(),
+            service,
+            subscribers,
+            called_by,
+            rule_keys,
+            serving,
+            evaluation,
+        }
+    }
+
+    pub(super) fn is_failing(&self) -> bool {
+        matches!(self.state, ServiceState::Blocked | ServiceState::NoProvider)
+    }
+
+    pub(super) fn involves(&self, application: &str) -> bool {
+        self.service.provided_by.contains(application) || self.called_by.contains(application)
+    }
+
+    pub(super) fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
+        self.evaluation.disabling_rule(provider)
+    }
+
+    /// The rule that blocks the most consumers.
+    pub(super) fn blocked_by(&self) -> Option<BlockingRule> {
+        if self.state != ServiceState::Blocked {
+            return None;
+        }
+        let mut rule = BlockingRule {
+            rule: self.evaluation.main_rule()?.clone(),
+            ..self.evaluation.cause.clone().unwrap_or_default()
+        };
+        // Without blocked consumers, overrides have disabled all providers.
+        rule.count = self.consumers;
+        if let Some(consumers) = self.evaluation.blocked.get(&rule.rule) {
+            rule.consumers = consumers.iter().take(MAX_LISTED).cloned().collect();
+            let all = self.service.consumers(&self.subscribers);
+            let processes = all
+                .iter()
+                .filter(|one| consumers.contains(&evaluation_name(one)))
+                .count();
+            rule.count = processes.max(consumers.len());
+        }
+        Some(rule)
+    }
+
+    /// Whether rules leave a consumer without a provider for some method.
+    pub(super) fn blocks(&self, consumer: &Consumer<'_>) -> bool {
+        let name = evaluation_name(consumer);
+        self.evaluation.blocked.values().any(|names| names.contains(&name))
+    }
+}
+
+/// `APPLICATION@HOST`. Processes that agree in both are judged as one.
+fn evaluation_name(consumer: &Consumer<'_>) -> String {
+    match (consumer.registered, consumer.subscriber) {
+        (Some(instance), _) => format!("{}@{}", instance.application(), instance.address.host),
+        (None, Some(subscriber)) => subscriber_name(subscriber),
+        (None, None) => String::new(),
+    }
+}
+
+impl RuleEvaluation {
+    /// The rule that blocks the most consumers, or else one that disables providers.
+    fn main_rule(&self) -> Option<&String> {
+        let blocking = self.blocked.iter().max_by_key(|(_, consumers)| consumers.len());
+        blocking.map(|(rule, _)| rule).or(self.disabled.values().next())
+    }
+
+    fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
+        self.disabled.get(&provider.address.to_string()).map(String::as_str)
+    }
+}
+
+impl EvaluationCache {
+    /// Services without rules cost nothing. After `deadline`, a service keeps its previous verdict, and the next
+    /// request goes on.
+    async fn evaluation(
+        &self,
+        book: &RuleIndex,
+        service: &Service,
+        subscribers: &[Arc<Subscriber>],
+        deadline: Instant,
+    ) -> OperationResult<Arc<RuleEvaluation>> {
+        let Some(rules) = book.revisions_for(service) else {
+            return Ok(Arc::default());
+        };
+        let is_late = Instant::now() > deadline;
+        let unresponsive_consumers = unresponsive_consumers(service, subscribers);
+        let is_current = |cached: &CachedEvaluation| {
+            cached.serial == service.serial
+                && cached.rules == rules
+                && cached.unresponsive_consumers == unresponsive_consumers
+        };
+        match self.0.lock().get(&service.id) {
+            Some(cached) if is_late || is_current(cached) => {
+                return Ok(cached.evaluation.clone());
+            }
+            None if is_late => {
+                return Ok(Arc::new(RuleEvaluation {
+                    is_pending: true,
+                    ..RuleEvaluation::default()
+                }));
+            }
+            _ => {}
+        }
+        let Some(routed) = book.routed(service, unix_ms()) else {
+            return Ok(Arc::default());
+        };
+        let texts = book.texts(&service.id.namespace);
+        let routed = routed.with_consumers(&unresponsive_consumers);
+        let mut evaluation = dry_run::evaluate(&routed, &texts, Instant::now() + EVALUATION_TIME).await?;
+        evaluation.cause = evaluation
+            .main_rule()
+            .map(|rule| ServiceClauses::read(book, &service.id.namespace, &routed).blocking_rule(rule));
+        let evaluation = Arc::new(evaluation);
+        let mut cache = self.0.lock();
+        if cache.len() >= MAX_EVALUATIONS {
+            cache.clear();
+        }
+        cache.insert(
+            service.id.clone(),
+            CachedEvaluation {
+                serial: service.serial,
+                rules,
+                unresponsive_consumers,
+                evaluation: evaluation.clone(),
+            },
+        );
+        Ok(evaluation)
+    }
+}
+
+impl Operations {
+    /// Asks all members for the subscribers of these services, and applies the rules.
+    pub(super) async fn standings(
+        self: &Arc<Self>,
+        book: &Arc<RuleIndex>,
+        services: Vec<Arc<Service>>,
+    ) -> OperationResult<Vec<ServiceHealth>> {
+        // The versions of an interface share their directory.
+        let directories: BTreeSet<&ServiceDirectory> = services.iter().map(|service| service.id.directory()).collect();
+        let directories: Vec<ServiceDirectory> = directories.into_iter().cloned().collect();
+        let report = self.catalog.subscribers(&directories, 0).await;
+        let deadline = Instant::now() + DRY_RUN_TIME;
+        let mut evaluated = Vec::with_capacity(services.len());
+        for service in services {
+            let position = directories.binary_search(service.id.directory()).ok();
+            let subscribers = position.and_then(|position| report.by_directory.get(position));
+            let subscribers = subscribers.cloned().unwrap_or_default();
+            let evaluation = self
+                .evaluations
+                .evaluation(book, &service, &subscribers, deadline)
+                .await?;
+            evaluated.push((service, subscribers, evaluation));
+        }
+        let book = book.clone();
+        self.blocking(move |_| {
+            let mut standings = Vec::with_capacity(evaluated.len());
+            for (service, subscribers, evaluation) in evaluated {
+                let rule_keys = book.keys_for(&service);
+                standings.push(ServiceHealth::new(service, subscribers, rule_keys, evaluation));
+            }
+            Ok(standings)
+        })
+        .await
+    }
+
+    pub(super) async fn service_health(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        service: Arc<Service>,
+    ) -> OperationResult<ServiceHealth> {
+        let book = self.rule_index(snapshot).await?;
+        let service_health = self.standings(&book, vec![service]).await?.pop();
+        service_health.ok_or_else(|| crate::OperationError::internal("a service has no standing"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_state_is_what_consumers_get() {
+        for ([providers, healthy, serving, unconfirmed, consumers], has_blocked_consumers, expected) in [
+            ([0, 0, 0, 0, 0], false, ServiceState::Unused),
+            ([0, 0, 0, 0, 1], false, ServiceState::NoProvider),
+            ([2, 0, 0, 0, 0], false, ServiceState::NoProvider),
+            ([2, 2, 2, 0, 0], false, ServiceState::Ok),
+            ([3, 2, 2, 0, 1], false, ServiceState::Degraded),
+            ([3, 3, 2, 0, 1], false, ServiceState::Degraded),
+            ([3, 3, 0, 0, 0], false, ServiceState::Blocked),
+            ([2, 2, 2, 0, 9], true, ServiceState::Blocked),
+            ([2, 2, 2, 2, 1], false, ServiceState::Unknown),
+            ([2, 2, 2, 1, 1], false, ServiceState::Ok),
+        ] {
+            let counts = ServiceCounts {
+                providers,
+                healthy,
+                serving,
+                unconfirmed,
+                consumers,
+                has_blocked_consumers,
+                has_untried_rules: false,
+            };
+            assert_eq!(counts.state(), expected, "{counts:?}");
+            let untried = ServiceCounts {
+                has_untried_rules: true,
+                ..counts
+            };
+            assert_ne!(untried.state(), ServiceState::Ok, "{counts:?}");
+        }
+    }
+}
