@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_refused_with_the_known_ones() {
+    fn an_unknown_name_is_rejected_with_the_known_ones() {
         let error = select(Some("zoo")).err().unwrap();
         assert!(error.to_string().contains("zookeeper-reads"), "{error}");
     }

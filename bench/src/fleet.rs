@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use self::protocol::{FleetClient, Protocol};
 use self::providers::Fleet;
 use crate::benchmark::RunSize;
-use crate::machine;
+use crate::host;
 use crate::product::all_protocols::AllProtocols;
 use crate::report::grouped_digits;
 
@@ -31,7 +31,7 @@ const CONCURRENT_STARTS: usize = 16;
 #[template(path = "fleet.md")]
 struct FleetReport {
     date: String,
-    machine: String,
+    host: String,
     providers: String,
     processes: String,
     services: String,
@@ -67,7 +67,7 @@ pub(crate) async fn run(size: RunSize) -> Result<String> {
     }
     let report = FleetReport {
         date: chrono::Utc::now().date_naive().to_string(),
-        machine: machine::describe()?,
+        host: host::describe()?,
         providers: grouped_digits(fleet.provider_count()),
         processes: grouped_digits(fleet.applications * fleet.instances),
         services: grouped_digits(fleet.applications * fleet.interfaces),
@@ -99,5 +99,5 @@ async fn measure(protocol: Protocol, fleet: Fleet) -> Result<ProtocolMemory> {
 
 async fn settled_bytes(server: &AllProtocols) -> Result<u64> {
     sleep(SETTLE_TIME).await;
-    machine::resident_bytes(server.process.id()?)
+    host::resident_bytes(server.process.id()?)
 }

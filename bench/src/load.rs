@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use tokio::task::JoinSet;
 
+use crate::host;
 use crate::latency::LatencyHistogram;
-use crate::machine;
 use crate::result::{Metric, Sample};
 
 /// A client that has one request in flight.
@@ -36,17 +36,17 @@ pub(crate) async fn send(callers: Vec<impl Caller>, count: usize) -> Result<Vec<
 
 /// Sends the requests `0..count`. Returns throughput, latency, and the CPU time of the servers.
 pub(crate) async fn measure(callers: Vec<impl Caller>, count: usize, server_processes: &[u32]) -> Result<Vec<Sample>> {
-    let processor_time_before = machine::processor_time(server_processes)?;
+    let cpu_time_before = host::cpu_time(server_processes)?;
     let started_at = Instant::now();
     let latencies = send(callers, count).await?;
     let elapsed = started_at.elapsed();
-    let processor_time = machine::processor_time(server_processes)? - processor_time_before;
+    let cpu_time = host::cpu_time(server_processes)? - cpu_time_before;
 
     let requests = count as f64;
     Ok(vec![
         Metric::Throughput.sample(requests / elapsed.as_secs_f64()),
         Metric::LatencyP99.sample(LatencyHistogram::of(latencies)?.percentile_millis(99.0)),
-        Metric::ProcessorTime.sample(processor_time.as_secs_f64() * 1e6 / requests),
+        Metric::ProcessorTime.sample(cpu_time.as_secs_f64() * 1e6 / requests),
     ])
 }
 
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_wrong_answer_fails_the_round() {
+    async fn one_wrong_response_fails_the_round() {
         let (sender, _receiver) = mpsc::channel();
         let error = send(vec![ReportingCaller(sender); 7], 200).await.unwrap_err();
         assert_eq!(format!("{error:#}"), "request 100: a wrong answer");

@@ -10,9 +10,9 @@
 
 mod benchmark;
 mod fleet;
+mod host;
 mod latency;
 mod load;
-mod machine;
 mod nacos_client;
 mod paths;
 mod product;
@@ -98,7 +98,7 @@ async fn run(arguments: RunArguments) -> Result<()> {
     let output = arguments.output.unwrap_or_else(|| paths::output().join("result.json"));
     let mut result = RunResult {
         date: chrono::Utc::now().date_naive().to_string(),
-        machine: machine::describe()?,
+        host: host::describe()?,
         peers: prepare_upstreams(&benchmarks)?,
         rounds: size.rounds(),
         is_full_size: size == RunSize::Full && !cfg!(debug_assertions),

@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_name_is_no_provider() {
+    fn a_corrupt_name_is_no_provider() {
         let tree = ProviderTree::new(7, 3);
         let name = provider_name(1, 4);
         assert_eq!(tree.identify(1, &name).unwrap(), 4);

@@ -161,7 +161,7 @@ mod tests {
         };
         RunResult {
             date: "2030-01-02".to_owned(),
-            machine: "4 cores (Example)".to_owned(),
+            host: "4 cores (Example)".to_owned(),
             peers: vec!["One 1.0".to_owned(), "Other 2.0".to_owned()],
             rounds: 3,
             is_full_size: true,

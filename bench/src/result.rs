@@ -13,7 +13,7 @@ pub(crate) struct RunResult {
     /// The day of the run, in UTC.
     pub(crate) date: String,
     /// The number and the model of the processors.
-    pub(crate) machine: String,
+    pub(crate) host: String,
     /// The names and versions of the peers.
     pub(crate) peers: Vec<String>,
     /// The number of measured rounds for each product.

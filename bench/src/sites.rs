@@ -22,8 +22,8 @@ use orana_api::sites::{AddSite, LinkState, ListSites, RemoveSite};
 use tokio::time::{sleep, timeout};
 
 use self::relay::DelayRelay;
+use crate::host;
 use crate::latency::LatencyHistogram;
-use crate::machine;
 use crate::nacos_client::{INSTANCES_PER_SERVICE, service_name};
 use crate::product::all_protocols::AllProtocols;
 use crate::report::grouped_digits;
@@ -63,7 +63,7 @@ pub(crate) struct SiteArguments {
 #[template(path = "sites.md")]
 struct SiteReport {
     date: String,
-    machine: String,
+    host: String,
     delay: u64,
     changes: usize,
     rest: u64,
@@ -112,7 +112,7 @@ pub(crate) async fn run(arguments: &SiteArguments) -> Result<String> {
     }
     let report = SiteReport {
         date: chrono::Utc::now().date_naive().to_string(),
-        machine: machine::describe()?,
+        host: host::describe()?,
         delay: arguments.delay,
         changes: arguments.changes,
         rest: arguments.rest,
@@ -211,7 +211,7 @@ impl SitePair {
         loop {
             let links = self.east.api.send(&ListSites {}).await?.links;
             let link = links.first().context("the link is gone")?;
-            ensure!(link.state != LinkState::Refused, "the link is rejected: {link:?}");
+            ensure!(link.state != LinkState::Rejected, "the link is rejected: {link:?}");
             if link.state == LinkState::Following && link.shown_count == instance_count {
                 return Ok(started_at.elapsed());
             }

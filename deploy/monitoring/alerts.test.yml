@@ -118,7 +118,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'orana_disk_free_bytes{job="orana", instance="a"}', values: 2e9x9 5e8x10}
-      - {series: 'orana_disk_writes_refused{job="orana", instance="a"}', values: 0x20}
+      - {series: 'orana_disk_writes_rejected{job="orana", instance="a"}', values: 0x20}
       - {series: 'orana_disk_failed{job="orana", instance="a"}', values: 0x20}
     promql_expr_test:
       - {eval_time: 9m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
@@ -132,7 +132,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'orana_disk_free_bytes{job="orana", instance="a"}', values: 2e9x9 1e8x10}
-      - {series: 'orana_disk_writes_refused{job="orana", instance="a"}', values: 0x9 1x10}
+      - {series: 'orana_disk_writes_rejected{job="orana", instance="a"}', values: 0x9 1x10}
       - {series: 'orana_disk_failed{job="orana", instance="a"}', values: 0x20}
     promql_expr_test:
       - {eval_time: 9m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
@@ -265,17 +265,17 @@ tests:
           - {value: 1, labels: '{alertname="OranaConnectionsNearLimit", severity="warning", job="orana", instance="b"}'}
 
   # One burst is silent.
-  - name: OranaClientsRefused
+  - name: OranaClientsRejected
     interval: 1m
     input_series:
-      - {series: 'orana_client_connections_refused_total{job="orana", instance="a"}', values: 0 50x20}
-      - {series: 'orana_client_requests_refused_total{job="orana", instance="a"}', values: 0x9 10+10x10}
+      - {series: 'orana_client_connections_rejected_total{job="orana", instance="a"}', values: 0 50x20}
+      - {series: 'orana_client_requests_rejected_total{job="orana", instance="a"}', values: 0x9 10+10x10}
     promql_expr_test:
       - {eval_time: 7m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - eval_time: 17m
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
-          - {value: 1, labels: '{alertname="OranaClientsRefused", severity="warning", job="orana", instance="a"}'}
+          - {value: 1, labels: '{alertname="OranaClientsRejected", severity="warning", job="orana", instance="a"}'}
 
   # A few errors of a quiet protocol are silent.
   - name: OranaRequestsFail

@@ -74,7 +74,7 @@ groups:
       - alert: OranaDiskNearlyFull
         expr: |
           orana_disk_free_bytes < 1024 * 1024 * 1024
-          and orana_disk_writes_refused == 0 and orana_disk_failed == 0
+          and orana_disk_writes_rejected == 0 and orana_disk_failed == 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -82,7 +82,7 @@ groups:
           runbook: docs/operate/monitoring.md#oranadisknearlyfull
 
       - alert: OranaDiskFull
-        expr: orana_disk_writes_refused == 1
+        expr: orana_disk_writes_rejected == 1
         labels: {severity: critical}
         annotations:
           summary: 'Member {{ $labels.instance }} rejects writes, because its disk is full.'
@@ -168,8 +168,8 @@ groups:
           summary: 'Member {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections or open files.'
           runbook: docs/operate/monitoring.md#oranaconnectionsnearlimit
 
-      - alert: OranaClientsRefused
-        expr: rate(orana_client_connections_refused_total[2m]) + rate(orana_client_requests_refused_total[2m]) > 0
+      - alert: OranaClientsRejected
+        expr: rate(orana_client_connections_rejected_total[2m]) + rate(orana_client_requests_rejected_total[2m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

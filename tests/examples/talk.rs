@@ -120,8 +120,8 @@ async fn call(application: &Application, arguments: &Arguments) -> Result<()> {
             println!("{line}");
         }
         TalkMethod::Count => {
-            let mut answers = pin!(talk.count(first).await?);
-            while let Some(word) = answers.try_next().await? {
+            let mut responses = pin!(talk.count(first).await?);
+            while let Some(word) = responses.try_next().await? {
                 println!("{}", describe(&word));
             }
         }
@@ -133,11 +133,11 @@ async fn call(application: &Application, arguments: &Arguments) -> Result<()> {
             // `None` ends the requests.
             let (sender, mut receiver) = mpsc::channel(1);
             let requests = stream::poll_fn(move |context| receiver.poll_recv(context).map(Option::flatten));
-            let (mut answers, mut words) = (pin!(talk.chat(requests).await?), words.into_iter());
+            let (mut responses, mut words) = (pin!(talk.chat(requests).await?), words.into_iter());
             loop {
                 // The answers say why the provider reads no more.
                 let _ = sender.send(words.next().map(Ok)).await;
-                let Some(word) = answers.try_next().await? else { break };
+                let Some(word) = responses.try_next().await? else { break };
                 println!("{}", describe(&word));
             }
         }

@@ -55,10 +55,10 @@ pub fn check_cli(expected_service: ExpectedService<'_>, home: &Path) -> Result<(
         names.any(|one| one["interface"] == service),
         "`orana services` lacks `{service}`: {services}"
     );
-    let answer = ask(&["call", service, method, arguments, "-o", "json"])?;
+    let response = ask(&["call", service, method, arguments, "-o", "json"])?;
     ensure!(
-        answer["result"].as_str().is_some_and(|result| result.contains("Ada")),
-        "`orana call`: {answer}"
+        response["result"].as_str().is_some_and(|result| result.contains("Ada")),
+        "`orana call`: {response}"
     );
     check_watch(registry, service, expected, home)
 }

@@ -141,7 +141,7 @@ impl<'a> DubboApplication<'a> {
 
     /// Without configuration and metadata center. Only then the given session timeout has an effect,
     /// because a Java application uses the timeout of the client that connects first.
-    pub fn without_centres(self, session: Duration) -> DubboApplication<'a> {
+    pub fn without_centers(self, session: Duration) -> DubboApplication<'a> {
         self.argument("centres=off")
             .argument(format!("session={}", session.as_millis()))
     }

@@ -69,8 +69,8 @@ impl InteropSuite<'_> {
                 ("SCENARIO", outcome) => performance.record_outcome(&outcome),
                 ("ASK", question) => {
                     let (number, question) = question.split_once(' ').context("a numbered request")?;
-                    let answer = performance.handle_request(question)?;
-                    peer.send_line(&format!("{number} {answer}"))?;
+                    let response = performance.handle_request(question)?;
+                    peer.send_line(&format!("{number} {response}"))?;
                 }
                 ("SCENARIOS", count) => return performance.check(self.scenarios, &count),
                 _ => {}

@@ -219,9 +219,9 @@ impl KafkaClient {
     }
 
     fn ask_numbers(&mut self, command: &str) -> Result<Vec<u32>> {
-        let answer = self.ask(command)?;
-        let numbers: Result<Vec<u32>, _> = answer.split_whitespace().map(str::parse).collect();
-        numbers.with_context(|| format!("`{command}` was answered with `{answer}`"))
+        let response = self.ask(command)?;
+        let numbers: Result<Vec<u32>, _> = response.split_whitespace().map(str::parse).collect();
+        numbers.with_context(|| format!("`{command}` was answered with `{response}`"))
     }
 
     fn ask(&mut self, command: &str) -> Result<String> {

@@ -31,7 +31,7 @@ pub mod nacos_sdk;
 pub mod nacos_server;
 pub mod network;
 pub mod node_writer;
-pub mod page_machines;
+pub mod page_hosts;
 pub mod page_shell;
 pub mod paths;
 pub mod peer_network;

@@ -25,7 +25,7 @@ enum PagePart {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageCommand {
     /// The word before the prompt: `a` in `a$ orana status`. Mostly empty.
-    pub machine: String,
+    pub host: String,
     /// The command, with the lines that continue it after a `\` or as a here-document.
     pub text: String,
     /// The lines that the page shows after it.
@@ -108,8 +108,8 @@ impl ManualPage {
             let mut lines = block.lines();
             while let Some(line) = lines.next() {
                 match (split_prompt(line), commands.last_mut()) {
-                    (Some((machine, first)), _) => commands.push(PageCommand {
-                        machine: machine.to_owned(),
+                    (Some((host, first)), _) => commands.push(PageCommand {
+                        host: host.to_owned(),
                         text: complete_command(first, &mut lines),
                         output: Vec::new(),
                     }),
@@ -127,11 +127,11 @@ impl ManualPage {
 
 /// The host and the command of a line such as `a$ orana status`.
 fn split_prompt(line: &str) -> Option<(&str, &str)> {
-    let (machine, command) = line.split_once("$ ")?;
-    let is_name = machine
+    let (host, command) = line.split_once("$ ")?;
+    let is_name = host
         .chars()
         .all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
-    is_name.then_some((machine, command))
+    is_name.then_some((host, command))
 }
 
 /// Adds the lines that belong to the command which begins with `first`.
@@ -209,7 +209,7 @@ mod tests {
         let commands = section.commands().unwrap();
         assert_eq!(commands[0].text, "a \\\n  b");
         assert_eq!(commands[0].output, ["out"]);
-        assert_eq!(commands[1].machine, "m");
+        assert_eq!(commands[1].host, "m");
         assert_eq!(commands[1].text, "cat <<'EOF'\n$ x\nEOF");
     }
 
@@ -226,7 +226,7 @@ mod tests {
             ("a …", "a", true),
         ] {
             let command = PageCommand {
-                machine: String::new(),
+                host: String::new(),
                 text: String::new(),
                 output: shown.lines().map(str::to_owned).collect(),
             };

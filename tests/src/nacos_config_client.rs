@@ -74,8 +74,12 @@ impl NacosConfigClient {
     /// Publishes a text.
     pub fn publish(&mut self, id: &str, group: &str, text: &str) -> Result<()> {
         self.peer.send_line(&format!("PUBLISH {id} {group} {text}"))?;
-        let answer = self.answer("PUBLISHED")?;
-        ensure!(answer == "true", "{} cannot publish {id}: {answer}", self.peer.name());
+        let response = self.answer("PUBLISHED")?;
+        ensure!(
+            response == "true",
+            "{} cannot publish {id}: {response}",
+            self.peer.name()
+        );
         Ok(())
     }
 
@@ -94,8 +98,12 @@ impl NacosConfigClient {
     /// Removes a text.
     pub fn remove(&mut self, id: &str, group: &str) -> Result<()> {
         self.peer.send_line(&format!("REMOVE {id} {group}"))?;
-        let answer = self.answer("REMOVED")?;
-        ensure!(answer == "true", "{} cannot remove {id}: {answer}", self.peer.name());
+        let response = self.answer("REMOVED")?;
+        ensure!(
+            response == "true",
+            "{} cannot remove {id}: {response}",
+            self.peer.name()
+        );
         Ok(())
     }
 
@@ -118,15 +126,15 @@ impl NacosConfigClient {
     }
 
     fn answer(&mut self, start: &str) -> Result<String> {
-        let answer = self.peer.wait_until(WAIT_TIMEOUT, |line| {
+        let response = self.peer.wait_until(WAIT_TIMEOUT, |line| {
             if line.starts_with("CHANGED ") {
                 self.early_change = Some(line.to_owned());
             }
             let failed = line.strip_prefix("ERROR ").map(|why| Err(why.to_owned()));
             failed.or(line.strip_prefix(start).map(|rest| Ok(rest.trim().to_owned())))
         })?;
-        match answer {
-            Ok(answer) => Ok(answer),
+        match response {
+            Ok(response) => Ok(response),
             Err(why) => bail!("{}: {why}", self.peer.name()),
         }
     }

@@ -104,10 +104,10 @@ impl NacosConnection {
             let mut messages = response.await?.into_body();
             next_message(&mut messages, &mut BytesMut::new()).await
         };
-        let answer = self
+        let reply = self
             .runtime
             .block_on(async { tokio::time::timeout(TIMEOUT, exchange).await })??;
-        decode_response(&answer).map_err(|error| anyhow::anyhow!("{}: {error:?}", R::KIND))
+        decode_response(&reply).map_err(|error| anyhow::anyhow!("{}: {error:?}", R::KIND))
     }
 }
 
@@ -139,8 +139,8 @@ async fn set_up(port: u16, address: &str, labels: &[(&str, &str)], pushed: Pushe
             {
                 lists.push((**list).clone());
             }
-            if let Some(answer) = push.and_then(|push| acknowledge(payload.kind(), &push.request_id)) {
-                stream.send_data(frame(&answer), false)?;
+            if let Some(reply) = push.and_then(|push| acknowledge(payload.kind(), &push.request_id)) {
+                stream.send_data(frame(&reply), false)?;
             }
         }
         anyhow::Ok(())

@@ -141,13 +141,13 @@ impl NacosSdk {
     }
 
     fn answer(&mut self, start: &str, timeout: Duration) -> Result<String> {
-        let answer = self.0.wait_until(timeout, |line| {
+        let response = self.0.wait_until(timeout, |line| {
             let failed = line.strip_prefix("ERROR ").map(|why| Err(why.to_owned()));
             let done = line.strip_prefix(start).map(|rest| Ok(rest.trim().to_owned()));
             failed.or(done)
         })?;
-        match answer {
-            Ok(answer) => Ok(answer),
+        match response {
+            Ok(response) => Ok(response),
             Err(why) => bail!("{}: {why}", self.0.name()),
         }
     }

@@ -218,7 +218,7 @@ impl NacosServer {
         }
         let start = Instant::now();
         let mut process = ChildProcess::start(&mut self.command()?, self.product.name())?;
-        while let Err(refusal) = self.check_ports() {
+        while let Err(rejection) = self.check_ports() {
             if let Some(status) = process.exit_status()? {
                 bail!(
                     "the Nacos server ended with {status} at its start:\n{}",
@@ -227,7 +227,7 @@ impl NacosServer {
             }
             if start.elapsed() > START_TIMEOUT {
                 bail!(
-                    "the Nacos server does not serve after {START_TIMEOUT:?}: {refusal:#}\n{}",
+                    "the Nacos server does not serve after {START_TIMEOUT:?}: {rejection:#}\n{}",
                     self.log.tail(30)
                 );
             }
@@ -397,8 +397,8 @@ impl NacosServer {
         let fields = [("username", user.as_str()), ("password", password)];
         let (status, body) = request(self.port, "POST", "/nacos/v1/auth/login", &fields)?;
         ensure!(status == 200, "r-nacos refuses the login of its user: {status} {body}");
-        let answer: Value = serde_json::from_str(&body)?;
-        let token = answer["accessToken"].as_str().context("an access token")?;
+        let response: Value = serde_json::from_str(&body)?;
+        let token = response["accessToken"].as_str().context("an access token")?;
         Ok(Some(token.to_owned()))
     }
 }
@@ -473,9 +473,9 @@ fn request(port: u16, method: &str, path: &str, fields: &[(&str, &str)]) -> Resu
          Content-Length: {}\r\n\r\n{body}",
         body.len()
     )?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("an HTTP response")?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    let (head, body) = response.split_once("\r\n\r\n").context("an HTTP response")?;
     let status = head.split_whitespace().nth(1).context("a status")?;
     Ok((status.parse()?, body.to_owned()))
 }

@@ -116,9 +116,9 @@ impl NodeWriter {
     pub fn ensure_alive(&mut self) -> Result<()> {
         let path = self.session_node();
         let request = requests::exists(&path);
-        let (answer, _) = self.call(&request)?;
-        ensure!(answer.is_ok(), "{path} is gone, so the session has ended");
-        match answer.reply(request.op())? {
+        let (response, _) = self.call(&request)?;
+        ensure!(response.is_ok(), "{path} is gone, so the session has ended");
+        match response.reply(request.op())? {
             ServerReply::Stat(stat) if stat.ephemeral_owner == self.client.session().id => Ok(()),
             other => Err(anyhow!("{path} has another owner: {other:?}")),
         }
@@ -135,11 +135,11 @@ impl NodeWriter {
 
     fn create(&mut self, path: &str, mode: NodeMode) -> Result<()> {
         let started = Instant::now();
-        let (answer, is_repeated) = self.call(&requests::create(path, b"", mode))?;
-        let error = ErrorCode::from_i32(answer.header.err);
+        let (response, is_repeated) = self.call(&requests::create(path, b"", mode))?;
+        let error = ErrorCode::from_i32(response.header.err);
         // The connection has ended after the write, but before its response.
         let is_known = is_repeated && error == Some(ErrorCode::NodeExists);
-        ensure!(answer.is_ok() || is_known, "{path} cannot be created: {error:?}");
+        ensure!(response.is_ok() || is_known, "{path} cannot be created: {error:?}");
         self.longest_wait = self.longest_wait.max(started.elapsed());
         Ok(())
     }
@@ -151,7 +151,7 @@ impl NodeWriter {
         loop {
             match self.client.call(request) {
                 // The member has no quorum, and the write had no effect.
-                Ok(answer) if answer.header.err == ErrorCode::OperationTimeout as i32 => {
+                Ok(response) if response.header.err == ErrorCode::OperationTimeout as i32 => {
                     ensure!(
                         started.elapsed() < RESUME_TIMEOUT,
                         "member {} keeps refusing the writes of {}",
@@ -161,9 +161,9 @@ impl NodeWriter {
                     thread::sleep(RETRY_DELAY);
                     continue;
                 }
-                Ok(answer) => {
-                    self.newest_zxid = answer.header.zxid;
-                    return Ok((answer, is_repeated));
+                Ok(response) => {
+                    self.newest_zxid = response.header.zxid;
+                    return Ok((response, is_repeated));
                 }
                 Err(RawError::Closed) if self.ports[self.at].may_disconnect(self.era) => self.resume()?,
                 Err(RawError::Closed) if self.expects_disconnects => drop(self.move_to(self.at)?),
@@ -222,7 +222,7 @@ impl NodeWriter {
                 self.moves += 1;
                 Ok(Some(std::mem::replace(&mut self.client, client)))
             }
-            Err(RawError::Refused) => bail!("member {at} does not know the session of {}", self.directory),
+            Err(RawError::Rejected) => bail!("member {at} does not know the session of {}", self.directory),
             Err(_) => Ok(None),
         }
     }

@@ -17,7 +17,7 @@ use crate::scenario::eventually;
 use crate::{InteropProcess, paths};
 
 /// Limit until a question has the answer of the page.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Pause after a wrong answer, since each question starts a process.
 const RETRY_DELAY: Duration = Duration::from_millis(400);
 
@@ -126,7 +126,7 @@ impl PageShell {
         }
         if self.questions.iter().any(|start| command.text.starts_with(start)) {
             let ask = || self.run_once(command).inspect_err(|_| thread::sleep(RETRY_DELAY));
-            return eventually(ANSWER_TIMEOUT, ask);
+            return eventually(RESPONSE_TIMEOUT, ask);
         }
         self.run_once(command)
     }

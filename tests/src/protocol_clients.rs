@@ -45,7 +45,7 @@ impl ProtocolClients {
     pub fn find<E: Endpoint>(&self, request: &E) -> Result<Option<E::Response>> {
         match self.runtime.block_on(self.api.send(request)) {
             Err(error) if error.is_not_found() => Ok(None),
-            answer => Ok(Some(answer?)),
+            response => Ok(Some(response?)),
         }
     }
 

@@ -33,7 +33,7 @@ pub enum RawError {
     /// The server sent nothing for this long.
     Silent(Duration),
     /// The server rejected the session: it replied to the handshake with a session id of 0.
-    Refused,
+    Rejected,
     /// The socket failed in another way.
     Socket(std::io::Error),
     /// The received data is not a frame.
@@ -118,7 +118,7 @@ impl fmt::Display for RawError {
         match self {
             RawError::Closed => write!(out, "the server closed the connection"),
             RawError::Silent(time) => write!(out, "no response within {time:?}"),
-            RawError::Refused => write!(out, "the server refused the session"),
+            RawError::Rejected => write!(out, "the server refused the session"),
             RawError::Socket(error) => write!(out, "{error}"),
             RawError::Frame(error) => write!(out, "{error}"),
             RawError::Record(error) => write!(out, "{error}"),
@@ -199,7 +199,7 @@ impl RawClient {
             outbox: BytesMut::new(),
             events: VecDeque::new(),
             last_xid: 0,
-            connected: ConnectResponse::refused(None),
+            connected: ConnectResponse::rejected(None),
         };
         let request = ConnectRequest {
             protocol_version: 0,
@@ -212,8 +212,8 @@ impl RawClient {
         request.encode(&mut client.outbox);
         client.flush()?;
         client.connected = ConnectResponse::decode(&client.frame(WAIT_TIMEOUT)?)?;
-        if client.connected.is_refused() {
-            return Err(RawError::Refused);
+        if client.connected.is_rejected() {
+            return Err(RawError::Rejected);
         }
         Ok(client)
     }
@@ -270,15 +270,15 @@ impl RawClient {
             match self.receive(WAIT_TIMEOUT)? {
                 ReceivedFrame::Event(event) => self.events.push_back(event),
                 // The reply to a ping has a reserved number.
-                ReceivedFrame::Reply(answer)
-                    if answer.header.xid == expected || matches!(request, ClientRequest::Ping) =>
+                ReceivedFrame::Reply(response)
+                    if response.header.xid == expected || matches!(request, ClientRequest::Ping) =>
                 {
-                    return Ok(answer);
+                    return Ok(response);
                 }
-                ReceivedFrame::Reply(answer) => {
+                ReceivedFrame::Reply(response) => {
                     return Err(RawError::OutOfOrder {
                         expected,
-                        found: answer.header.xid,
+                        found: response.header.xid,
                     });
                 }
             }
@@ -310,9 +310,9 @@ impl RawClient {
         }
         match self.receive(timeout)? {
             ReceivedFrame::Event(event) => Ok(event),
-            ReceivedFrame::Reply(answer) => Err(RawError::OutOfOrder {
+            ReceivedFrame::Reply(response) => Err(RawError::OutOfOrder {
                 expected: NOTIFICATION_XID,
-                found: answer.header.xid,
+                found: response.header.xid,
             }),
         }
     }

@@ -67,10 +67,10 @@ impl RawConnection {
     pub fn open_session(&mut self, timeout_ms: i32) -> Result<SessionKey> {
         self.send(&connect_request(timeout_ms, None))?;
         let body = self.read_frame(Duration::from_secs(10))?;
-        let answer = orana_wire::zookeeper::ConnectResponse::decode(&body)?;
+        let response = orana_wire::zookeeper::ConnectResponse::decode(&body)?;
         Ok(SessionKey {
-            id: answer.session_id,
-            password: answer.password,
+            id: response.session_id,
+            password: response.password,
         })
     }
 

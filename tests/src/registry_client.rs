@@ -113,8 +113,8 @@ impl DubboRegistryClient {
                 waiting.push(self.send_request("register", url, None)?);
             }
             while !waiting.is_empty() {
-                let (id, answer) = self.next_response(WAIT_TIMEOUT)?;
-                answer?;
+                let (id, response) = self.next_response(WAIT_TIMEOUT)?;
+                response?;
                 waiting.retain(|waits| *waits != id);
             }
         }
@@ -194,9 +194,9 @@ impl DubboRegistryClient {
     fn call(&mut self, method: &str, url: &str, listener: Option<i32>) -> Result<Value> {
         let asked = self.send_request(method, url, listener)?;
         loop {
-            let (id, answer) = self.next_response(WAIT_TIMEOUT)?;
+            let (id, response) = self.next_response(WAIT_TIMEOUT)?;
             if id == asked {
-                return answer;
+                return response;
             }
         }
     }
@@ -207,8 +207,8 @@ impl DubboRegistryClient {
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             ensure!(!left.is_zero(), "no response within {timeout:?}");
-            if let Some(answer) = self.handle_frame(left)? {
-                return Ok(answer);
+            if let Some(response) = self.handle_frame(left)? {
+                return Ok(response);
             }
         }
     }
@@ -227,12 +227,12 @@ impl DubboRegistryClient {
             }
             FrameDirection::Response { status } if !status.is_ok() => {
                 let text = orana_wire::dubbo::response::error_text(&header, &body);
-                let refused = anyhow::anyhow!("status {}: {}", status.0, text.unwrap_or_default());
-                return Ok(Some((header.id, Err(refused))));
+                let rejected = anyhow::anyhow!("status {}: {}", status.0, text.unwrap_or_default());
+                return Ok(Some((header.id, Err(rejected))));
             }
             FrameDirection::Response { .. } => {
                 let mut input = Decoder::new(&body);
-                let answer = match input.integer()? {
+                let response = match input.integer()? {
                     0 | 3 => {
                         let thrown = Throwable::from_hessian(&mut input)?;
                         Err(anyhow::anyhow!("{}", thrown.message.unwrap_or_default()))
@@ -240,7 +240,7 @@ impl DubboRegistryClient {
                     1 | 4 => Ok(input.value()?),
                     _ => Ok(Value::Null),
                 };
-                return Ok(Some((header.id, answer)));
+                return Ok(Some((header.id, response)));
             }
             FrameDirection::Request { .. } => {
                 let mut input = Decoder::new(&body);

@@ -38,7 +38,7 @@ impl TreeClient {
     pub fn children(&self, path: &str) -> Result<Vec<String>> {
         let mut names = self.with_client(async |client| match client.list_children(path).await {
             Err(Error::NoNode) => Ok(Vec::new()),
-            answer => Ok(answer?),
+            response => Ok(response?),
         })?;
         names.sort();
         Ok(names)
@@ -48,7 +48,7 @@ impl TreeClient {
     pub fn data(&self, path: &str) -> Result<Option<Vec<u8>>> {
         self.with_client(async |client| match client.get_data(path).await {
             Err(Error::NoNode) => Ok(None),
-            answer => Ok(Some(answer?.0)),
+            response => Ok(Some(response?.0)),
         })
     }
 
@@ -69,7 +69,7 @@ impl TreeClient {
                     client.create(path, content.as_bytes(), &made).await?;
                     Ok(())
                 }
-                answer => Ok(answer.map(drop)?),
+                response => Ok(response.map(drop)?),
             },
         )
     }

@@ -18,7 +18,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode> {
     command.args(["run", "--profile", "bench", "-p", "orana-bench", "--"]);
     command.args(arguments);
     if needs_rnacos(arguments) {
-        command.env("RNACOS_BIN", install::optimised_rnacos()?);
+        command.env("RNACOS_BIN", install::optimized_rnacos()?);
     }
     let status = command.status().context("cannot start cargo")?;
     Ok(if status.success() {

@@ -7,6 +7,7 @@
 //!
 //! The scripts and descriptions of the packages are in `xtask/packaging`.
 
+mod binary;
 mod contents;
 mod deb;
 mod files;
@@ -14,7 +15,6 @@ mod glibc;
 mod licenses;
 mod package_root;
 mod platform;
-mod program;
 mod rpm;
 
 use std::fs::{self, File};
@@ -24,8 +24,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use rustix::fs::Mode;
 
+pub(crate) use self::binary::check_macos;
 pub(crate) use self::platform::Platform;
-pub(crate) use self::program::check_macos;
 use crate::cargo_command::{output, run, succeeds};
 use crate::paths;
 
@@ -46,10 +46,10 @@ pub(crate) fn make(platforms: &[Platform]) -> Result<()> {
     let release = files::empty_directory(paths::built("dist"))?;
     for platform in platforms {
         let work = files::empty_directory(paths::built("dist-work"))?;
-        let program = program::build(platform)?;
+        let binary = binary::build(platform)?;
         let name = format!("orana-{VERSION}-{}", platform.name());
         let contents = work.join(&name);
-        contents::collect(&program, &contents)?;
+        contents::collect(&binary, &contents)?;
         write_archive(&contents, &name, &release)?;
         if platform.is_linux() {
             deb::build(platform, &contents, &work, &release)?;
@@ -70,13 +70,13 @@ fn require_tools(platform: Platform) -> Result<()> {
     if !platform.is_linux() {
         return Ok(());
     }
-    for (program, package) in [("readelf", "binutils"), ("dpkg-deb", "dpkg"), ("rpmbuild", "rpm")] {
+    for (binary, package) in [("readelf", "binutils"), ("dpkg-deb", "dpkg"), ("rpmbuild", "rpm")] {
         ensure!(
-            succeeds(Command::new(program).arg("--version")),
-            "this host lacks `{program}`; install the package `{package}`"
+            succeeds(Command::new(binary).arg("--version")),
+            "this host lacks `{binary}`; install the package `{package}`"
         );
     }
-    program::require_emulator(platform)
+    binary::require_emulator(platform)
 }
 
 fn write_archive(contents: &Path, name: &str, release: &Path) -> Result<()> {

@@ -91,17 +91,17 @@ pub(crate) fn old_glibc() -> Result<()> {
 
 /// Builds r-nacos for the scenarios, without optimization, unless `RNACOS_BIN` names one.
 pub(crate) fn rnacos() -> Result<()> {
-    let unoptimised = [
+    let unoptimized = [
         ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),
         ("CARGO_PROFILE_RELEASE_LTO", "off"),
         ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256"),
     ];
-    build_rnacos("interop/rnacos", &unoptimised).map(drop)
+    build_rnacos("interop/rnacos", &unoptimized).map(drop)
 }
 
 /// Builds r-nacos with its own release profile, for comparisons of the servers, unless `RNACOS_BIN` names one.
 /// Returns the program.
-pub(crate) fn optimised_rnacos() -> Result<PathBuf> {
+pub(crate) fn optimized_rnacos() -> Result<PathBuf> {
     build_rnacos("interop/rnacos-optimised", &[])
 }
 

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_without_a_block_is_refused() {
+    fn a_document_without_a_block_is_rejected() {
         assert!(written("# nothing").is_err());
         assert!(written("```layers\na b\n```").is_err());
         assert!(written("```layers\na ->\na ->\n```").is_err());

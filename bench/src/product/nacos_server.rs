@@ -58,7 +58,7 @@ impl NacosServer {
 
 /// The version of the r-nacos that `RNACOS_BIN` names.
 pub(super) fn rnacos_version() -> Result<String> {
-    version_in(&output_of(rnacos_program()?.arg("--version"))?)
+    version_in(&output_of(rnacos_binary()?.arg("--version"))?)
 }
 
 async fn probe(address: SocketAddr) -> Result<()> {
@@ -77,7 +77,7 @@ fn orana_for_nacos_command(address: SocketAddr) -> Result<Command> {
 
 fn rnacos_command(address: SocketAddr) -> Result<Command> {
     let grpc = grpc_address(address);
-    let mut command = rnacos_program()?;
+    let mut command = rnacos_binary()?;
     command
         .env("RNACOS_SDK_HOST", address.ip().to_string())
         .env("RNACOS_HTTP_PORT", address.port().to_string())
@@ -90,7 +90,7 @@ fn rnacos_command(address: SocketAddr) -> Result<Command> {
     Ok(command)
 }
 
-fn rnacos_program() -> Result<Command> {
+fn rnacos_binary() -> Result<Command> {
     let program = env::var_os("RNACOS_BIN").context("no r-nacos; `cargo xtask bench` builds it and sets RNACOS_BIN")?;
     Ok(Command::new(path::absolute(program)?))
 }

@@ -162,7 +162,7 @@ async fn request_session(address: SocketAddr) -> Result<()> {
     let length = stream.read_u32().await?;
     let mut body = Vec::new();
     stream.take(length.into()).read_to_end(&mut body).await?;
-    ensure!(!ConnectResponse::decode(&body)?.is_refused(), "the session is refused");
+    ensure!(!ConnectResponse::decode(&body)?.is_rejected(), "the session is refused");
     Ok(())
 }
 

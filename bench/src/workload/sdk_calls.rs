@@ -73,8 +73,8 @@ impl EchoCalls {
 impl Caller for EchoCaller {
     async fn call(&mut self, number: usize) -> Result<()> {
         let text = format!("{number:0TEXT_BYTES$}");
-        let answer = self.0.text(text.clone()).await?;
-        ensure!(answer == text, "`{text}` is answered with `{answer}`");
+        let response = self.0.text(text.clone()).await?;
+        ensure!(response == text, "`{text}` is answered with `{response}`");
         Ok(())
     }
 }

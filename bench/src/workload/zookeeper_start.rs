@@ -10,7 +10,7 @@ use crate::product::Product;
 use crate::product::zookeeper_servers::ZookeeperServers;
 use crate::provider_tree::{ProviderRegistrar, ProviderTree};
 use crate::result::{Metric, Sample};
-use crate::{load, machine};
+use crate::{host, load};
 
 const PROVIDERS_PER_SERVICE: usize = 100;
 
@@ -36,7 +36,7 @@ impl Workload for ServerStart {
         self.tree.check_stored(&self.servers.open_session().await?).await?;
         let mut resident_bytes = 0;
         for process in self.servers.process_ids()? {
-            resident_bytes += machine::resident_bytes(process)?;
+            resident_bytes += host::resident_bytes(process)?;
         }
         Ok(vec![
             Metric::StartTime.sample(start_time.as_secs_f64() * 1e3),

@@ -16,9 +16,9 @@ use tokio::time::{Instant, sleep_until};
 use zookeeper_client::{Client, CreateMode, EventType, OneshotWatcher};
 
 use super::{CLIENTS, Workload};
+use crate::host;
 use crate::latency::LatencyHistogram;
 use crate::load::{self, Caller};
-use crate::machine;
 use crate::product::Product;
 use crate::product::zookeeper_servers::ZookeeperServers;
 use crate::provider_tree::{ProviderRegistrar, ProviderTree};
@@ -66,9 +66,9 @@ impl Workload for RegistrationStorm {
         let providers = self.servers.open_sessions(CLIENTS).await?;
         let server_processes = self.servers.process_ids()?;
 
-        let processor_time_before = machine::processor_time(&server_processes)?;
+        let cpu_time_before = host::cpu_time(&server_processes)?;
         let delays = self.run_storm(&providers, followers).await?;
-        let processor_time = machine::processor_time(&server_processes)? - processor_time_before;
+        let cpu_time = host::cpu_time(&server_processes)? - cpu_time_before;
 
         drop(providers);
         self.tree.wait_until_empty(&self.servers.open_session().await?).await?;
@@ -76,7 +76,7 @@ impl Workload for RegistrationStorm {
         Ok(vec![
             Metric::NotificationP50.sample(delays.percentile_millis(50.0)),
             Metric::NotificationP99.sample(delays.percentile_millis(99.0)),
-            Metric::StormProcessorTime.sample(processor_time.as_secs_f64() * 1e3),
+            Metric::StormProcessorTime.sample(cpu_time.as_secs_f64() * 1e3),
         ])
     }
 }

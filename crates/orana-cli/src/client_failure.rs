@@ -1,7 +1,7 @@
 //! The messages and exit codes for failed HTTP requests.
 
 use http::StatusCode;
-use orana_api::client::{ClientError, ClientFailure, HttpError, Refusal};
+use orana_api::client::{ClientError, ClientFailure, HttpError, Rejection};
 
 use crate::failure::{CommandError, FailureKind};
 
@@ -32,7 +32,7 @@ pub(crate) fn foreign_failure(error: ClientError) -> CommandError {
     let url = &error.url;
     match &error.failure {
         ClientFailure::Http(cause) => CommandError::new(kind_of(cause), format!("cannot reach `{url}`: {cause}")),
-        ClientFailure::Refused(refusal) => refused(url, refusal),
+        ClientFailure::Rejected(rejection) => rejected(url, rejection),
         ClientFailure::Undecodable(reason) => CommandError::new(
             FailureKind::Failed,
             format!("unexpected response from `{url}`: {reason}"),
@@ -48,9 +48,9 @@ fn kind_of(error: &HttpError) -> FailureKind {
     }
 }
 
-fn refused(url: &str, refusal: &Refusal) -> CommandError {
-    let status = refusal.status;
-    if let Some(problem) = &refusal.problem {
+fn rejected(url: &str, rejection: &Rejection) -> CommandError {
+    let status = rejection.status;
+    if let Some(problem) = &rejection.problem {
         let kind = match status {
             StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => FailureKind::Usage,
             StatusCode::NOT_FOUND => FailureKind::NotFound,
@@ -67,7 +67,7 @@ fn refused(url: &str, refusal: &Refusal) -> CommandError {
         };
         return CommandError::new(kind, &problem.detail);
     }
-    let text = String::from_utf8_lossy(&refusal.body);
+    let text = String::from_utf8_lossy(&rejection.body);
     let kind = match status {
         // The reason is about the cluster, not about the request.
         StatusCode::CONFLICT => return CommandError::new(FailureKind::Failed, text.trim()),

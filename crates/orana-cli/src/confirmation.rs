@@ -40,8 +40,8 @@ impl ConfirmationArgs {
             return Err(CommandError::new(FailureKind::Failed, message));
         }
         let question = format!("{}. Go on?", escape_control(risk));
-        let answer = Confirm::new().with_prompt(question).default(false);
-        match answer.wait_for_newline(true).interact() {
+        let response = Confirm::new().with_prompt(question).default(false);
+        match response.wait_for_newline(true).interact() {
             Ok(true) => Ok(()),
             Ok(false) => Err(CommandError::new(FailureKind::Failed, "nothing was changed")),
             Err(error) => Err(CommandError::new(FailureKind::Failed, format!("cannot ask: {error}"))),

@@ -16,7 +16,7 @@ use orana_tls::{ClientAuthentication, TlsClientFiles, TlsIdentity};
 use serde::{Deserialize, Serialize};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
-const MAX_ANSWER_BYTES: u64 = 16 << 10;
+const MAX_RESPONSE_BYTES: u64 = 16 << 10;
 
 /// A port with TLS of a member on this host.
 #[derive(Serialize, Deserialize)]
@@ -71,7 +71,7 @@ pub(crate) fn announce(protocol: &str, address: SocketAddr, mode: TlsMode, confi
     }
     let needs_client_certificate = config.client_certificates == ClientAuthentication::Required;
     let is_valid_here = || TlsIdentity::load(certificates).is_ok_and(|identity| identity.is_valid_for("127.0.0.1"));
-    let answer = serde_json::to_vec(&LocalPort {
+    let response = serde_json::to_vec(&LocalPort {
         certificates: std::path::absolute(certificates)?,
         needs_client_certificate,
         needs_tls: mode == TlsMode::Required || needs_client_certificate,
@@ -85,7 +85,7 @@ pub(crate) fn announce(protocol: &str, address: SocketAddr, mode: TlsMode, confi
             loop {
                 match listener.accept() {
                     // The answer fits into the buffer of the socket, so no client can block this thread.
-                    Ok((mut client, _)) => drop(client.write_all(&answer)),
+                    Ok((mut client, _)) => drop(client.write_all(&response)),
                     // The process is out of file descriptors.
                     Err(_) => std::thread::sleep(READ_TIMEOUT),
                 }
@@ -97,9 +97,9 @@ pub(crate) fn announce(protocol: &str, address: SocketAddr, mode: TlsMode, confi
 fn ask(address: SocketAddr) -> io::Result<LocalPort> {
     let member = UnixStream::connect_addr(&socket_of(address)?)?;
     member.set_read_timeout(Some(READ_TIMEOUT))?;
-    let mut answer = Vec::new();
-    member.take(MAX_ANSWER_BYTES).read_to_end(&mut answer)?;
-    Ok(serde_json::from_slice(&answer)?)
+    let mut response = Vec::new();
+    member.take(MAX_RESPONSE_BYTES).read_to_end(&mut response)?;
+    Ok(serde_json::from_slice(&response)?)
 }
 
 #[cfg(target_os = "linux")]

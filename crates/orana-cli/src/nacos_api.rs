@@ -2,12 +2,12 @@
 //! r-nacos and Orana serve, or the admin API of Nacos 3.
 //!
 //! ```text
-//!  this file: version, login, requests ─▶ answers.rs ─▶ inventory.rs: what a server has ─▶ document.rs: one of these
+//!  this file: version, login, requests ─▶ responses.rs ─▶ inventory.rs: what a server has ─▶ document.rs: one of these
 //! ```
 
-mod answers;
 mod document;
 mod inventory;
+mod responses;
 
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
@@ -15,9 +15,9 @@ use orana_api::client::{ApiClient, ClientError};
 use orana_core::{ServiceUrl, percent};
 use serde::de::DeserializeOwned;
 
-use self::answers::{Envelope, Login};
 pub(crate) use self::document::{ConfigurationTimes, DocumentId, NacosDocument};
 pub(crate) use self::inventory::{ConfigurationPages, ListedConfiguration};
+use self::responses::{Envelope, Login};
 use crate::client_failure::foreign_failure;
 use crate::failure::{CommandError, FailureKind};
 use crate::registry::credentials;
@@ -100,7 +100,7 @@ fn is_denial(error: &ClientError) -> bool {
 }
 
 /// Of the rejections of one question in both versions, the one of the version that the server has.
-fn telling_refusal(v1: ClientError, v3: ClientError) -> ClientError {
+fn telling_rejection(v1: ClientError, v3: ClientError) -> ClientError {
     let is_gone = matches!(v1.status(), Some(StatusCode::NOT_FOUND | StatusCode::GONE));
     if is_gone || is_denial(&v3) { v3 } else { v1 }
 }
@@ -135,9 +135,9 @@ impl NacosApi {
         if let Some((user, password)) = credentials(url) {
             let account = fields([("username", &user), ("password", &password)]);
             let answered = api.ask_both(Method::POST, [LOGIN_V1, LOGIN_V3], &account).await;
-            let (_, answer) = answered.map_err(|error| denied(error, "rejects the username or password"))?;
+            let (_, response) = answered.map_err(|error| denied(error, "rejects the username or password"))?;
             // A server without users may answer with anything.
-            let login: Login = serde_json::from_slice(&answer).unwrap_or_default();
+            let login: Login = serde_json::from_slice(&response).unwrap_or_default();
             api.token = Some(login.access_token);
         }
         let paths = [NAMESPACES_V1, NAMESPACE_LIST_V3];
@@ -156,17 +156,17 @@ impl NacosApi {
         [v1, v3]: [&str; 2],
         fields: &Fields,
     ) -> Result<(ApiVersion, Bytes), ClientError> {
-        let refusal = match self.exchange(method.clone(), v1, fields).await {
-            Ok(answer) => return Ok((ApiVersion::V1, answer)),
+        let rejection = match self.exchange(method.clone(), v1, fields).await {
+            Ok(response) => return Ok((ApiVersion::V1, response)),
             // A second attempt with a wrong password would count as another failed login.
             Err(error) if error.status().is_none() || (is_denial(&error) && method == Method::POST) => {
                 return Err(error);
             }
-            Err(refusal) => refusal,
+            Err(rejection) => rejection,
         };
         match self.exchange(method, v3, fields).await {
-            Ok(answer) => Ok((ApiVersion::V3, answer)),
-            Err(error) => Err(telling_refusal(refusal, error)),
+            Ok(response) => Ok((ApiVersion::V3, response)),
+            Err(error) => Err(telling_rejection(rejection, error)),
         }
     }
 
@@ -213,8 +213,8 @@ impl NacosApi {
 
     /// Sends a change.
     async fn send(&self, method: Method, path: &str, fields: &Fields) -> Result<(), CommandError> {
-        let answer = self.exchange(method, path, fields).await.map_err(self.to_error)?;
-        answers::check_change(&answer).map_err(|reason| CommandError::new(FailureKind::Failed, reason))
+        let response = self.exchange(method, path, fields).await.map_err(self.to_error)?;
+        responses::check_change(&response).map_err(|reason| CommandError::new(FailureKind::Failed, reason))
     }
 }
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::failure::CommandError;
 use crate::output_args::OutputArgs;
 use crate::print;
-use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
+use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 
 /// The server, the account and `-o`. Subcommands inherit them.
 #[derive(Args)]
@@ -67,7 +67,7 @@ impl OperatorArgs {
 
     /// A client for requests that are no [`Endpoint`]. Use it within [`OperatorArgs::wait`].
     pub(crate) fn api(&self) -> Result<ApiClient, CommandError> {
-        self.server.api(ANSWER_TIMEOUT)
+        self.server.api(RESPONSE_TIMEOUT)
     }
 
     /// Runs requests to their end, unless the server falls silent.
@@ -90,20 +90,20 @@ impl OperatorArgs {
     }
 
     /// Prints the answer, or a message about it.
-    pub(crate) fn report(&self, answer: &impl Serialize, message: &str) -> Result<(), CommandError> {
-        self.output.report(answer, message)
+    pub(crate) fn report(&self, response: &impl Serialize, message: &str) -> Result<(), CommandError> {
+        self.output.report(response, message)
     }
 
     /// Prints the answer, or its rows. `total` is the number of rows on all pages, if the list has pages.
     pub(crate) fn print_rows<const N: usize>(
         &self,
-        answer: &impl Serialize,
+        response: &impl Serialize,
         headings: [&str; N],
         rows: impl Iterator<Item = [String; N]>,
         total: Option<usize>,
     ) -> Result<(), CommandError> {
         if self.output.is_structured() {
-            return self.output.print(answer);
+            return self.output.print(response);
         }
         let rows: Vec<_> = rows.collect();
         print::table(&headings, &rows)?;

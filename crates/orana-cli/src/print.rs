@@ -167,7 +167,7 @@ fn verdict_style(verdict: &str) -> Style {
     match verdict.split(' ').next().unwrap_or_default() {
         "ok" | "up" | "active" | "done" | "yes" => Style::new().green(),
         "degraded" | "suspect" | "starting" | "drained" | "disabled" | "no_match" | "warning" => Style::new().yellow(),
-        "blocked" | "no" | "no_provider" | "unhealthy" | "invalid" | "misplaced" | "refused" | "danger" => {
+        "blocked" | "no" | "no_provider" | "unhealthy" | "invalid" | "misplaced" | "rejected" | "danger" => {
             Style::new().red()
         }
         _ => Style::new(),

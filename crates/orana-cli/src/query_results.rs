@@ -16,14 +16,14 @@ pub(crate) struct RegistryResult {
     pub(crate) registry: String,
     pub(crate) outcome: Result<Vec<ServiceUrl>, RegistryError>,
     /// Errors of services that are missing, because the client may not read them.
-    pub(crate) refused: Vec<RegistryError>,
+    pub(crate) rejected: Vec<RegistryError>,
 }
 
 /// The state of one registry, for a table or JSON.
 #[derive(Debug, PartialEq, Serialize)]
 pub(crate) struct RegistryStatus {
     pub(crate) registry: String,
-    /// `up`, `down`, `refused` or `failed`.
+    /// `up`, `down`, `rejected` or `failed`.
     pub(crate) state: &'static str,
     /// Number of results if the registry is up.
     pub(crate) count: Option<usize>,
@@ -46,14 +46,14 @@ pub(crate) async fn query_all(urls: &[ServiceUrl], query: &ServiceQuery) -> Resu
         tasks.spawn(async move {
             let found = registry.lookup_readable(&query).await;
             registry.close().await;
-            let (outcome, refused) = match found {
-                Ok((urls, refused)) => (Ok(urls), refused),
+            let (outcome, rejected) = match found {
+                Ok((urls, rejected)) => (Ok(urls), rejected),
                 Err(error) => (Err(error), Vec::new()),
             };
             let result = RegistryResult {
                 registry: registry.address().to_owned(),
                 outcome,
-                refused,
+                rejected,
             };
             (place, result)
         });
@@ -89,7 +89,7 @@ impl RegistryResult {
             Ok(_) => "up",
             Err(error) => match error.kind() {
                 RegistryErrorKind::Unreachable | RegistryErrorKind::TimedOut => "down",
-                RegistryErrorKind::Refused => "refused",
+                RegistryErrorKind::Rejected => "rejected",
                 _ => "failed",
             },
         };
@@ -166,13 +166,13 @@ pub(crate) fn check_all_answered(results: &[RegistryResult]) -> Result<(), Comma
 /// Returns an error if a registry failed, or if it has services that the client may not read.
 pub(crate) fn check_complete(results: &[RegistryResult]) -> Result<(), CommandError> {
     check_all_answered(results)?;
-    let refused: Vec<&RegistryError> = results.iter().flat_map(|result| &result.refused).collect();
-    match refused.first() {
+    let rejected: Vec<&RegistryError> = results.iter().flat_map(|result| &result.rejected).collect();
+    match rejected.first() {
         None => Ok(()),
         Some(first) => {
             let message = format!(
                 "the list is incomplete (unreadable services: {}): {first}",
-                refused.len()
+                rejected.len()
             );
             Err(CommandError::new(FailureKind::Partial, message))
         }
@@ -191,7 +191,7 @@ mod tests {
                 Ok(count) => Ok((0..count).map(|_| url()).collect()),
                 Err(kind) => Err(RegistryError::new(kind, registry, "the reason")),
             },
-            refused: Vec::new(),
+            rejected: Vec::new(),
         }
     }
 
@@ -200,7 +200,7 @@ mod tests {
         let down = result("nacos://b", Err(RegistryErrorKind::TimedOut)).state();
         assert_eq!((down.state, down.count), ("down", None));
         assert!(down.reason.unwrap().contains("the reason"));
-        assert_eq!(result("a", Err(RegistryErrorKind::Refused)).state().state, "refused");
+        assert_eq!(result("a", Err(RegistryErrorKind::Rejected)).state().state, "rejected");
         assert_eq!(result("a", Err(RegistryErrorKind::Failed)).state().state, "failed");
         let up = result("a", Ok(2)).state();
         assert_eq!((up.state, up.count, up.reason), ("up", Some(2), None));
@@ -213,12 +213,12 @@ mod tests {
             Err(CommandError::Message(kind, message)) => Some((kind, message)),
             Err(CommandError::OutputClosed) => unreachable!(),
         };
-        let refused = || result("b", Err(RegistryErrorKind::Refused));
+        let rejected = || result("b", Err(RegistryErrorKind::Rejected));
         assert_eq!(kind(&[result("a", Ok(0)), result("b", Ok(1))]), None);
-        let (partial, message) = kind(&[result("a", Ok(0)), refused()]).unwrap();
+        let (partial, message) = kind(&[result("a", Ok(0)), rejected()]).unwrap();
         assert_eq!(partial, FailureKind::Partial);
         assert!(message.contains("1 of 2") && message.contains("`b`"), "{message}");
-        let (all, _) = kind(&[result("a", Err(RegistryErrorKind::Refused)), refused()]).unwrap();
+        let (all, _) = kind(&[result("a", Err(RegistryErrorKind::Rejected)), rejected()]).unwrap();
         assert_eq!(all, FailureKind::Forbidden);
     }
 }

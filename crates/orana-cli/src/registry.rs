@@ -88,7 +88,7 @@ impl ServiceArgs {
         for ((result, listing), applications) in results.iter_mut().zip(&mut listings).zip(applications) {
             match applications.map(|applications| applications.outcome) {
                 Some(Ok(urls)) if result.outcome.is_ok() => listing.add_applications(&urls),
-                Some(Err(error)) if result.outcome.is_ok() => result.refused.push(error),
+                Some(Err(error)) if result.outcome.is_ok() => result.rejected.push(error),
                 _ => {}
             }
         }
@@ -340,14 +340,14 @@ impl From<RegistryError> for CommandError {
 fn registry_failure_kind(error: &RegistryError) -> FailureKind {
     match error.kind() {
         RegistryErrorKind::Unreachable | RegistryErrorKind::TimedOut => FailureKind::Unreachable,
-        RegistryErrorKind::Refused => FailureKind::Forbidden,
+        RegistryErrorKind::Rejected => FailureKind::Forbidden,
         RegistryErrorKind::Invalid | RegistryErrorKind::Unsupported => FailureKind::Usage,
         _ => FailureKind::Failed,
     }
 }
 
 /// Whether the provider refused to execute the call.
-pub(crate) fn refused_by_provider(error: &orana::Error) -> bool {
+pub(crate) fn rejected_by_provider(error: &orana::Error) -> bool {
     std::error::Error::source(error).is_some_and(|source| source.is::<orana_rpc::dubbo::ErrorResponse>())
 }
 
@@ -369,7 +369,7 @@ pub(crate) fn failure_kind(error: &orana::Error) -> FailureKind {
     match error.code() {
         ErrorCode::Registry if of_registry.is_some() => of_registry.map_or(FailureKind::Failed, registry_failure_kind),
         // The provider was reached but rejected the call.
-        _ if refused_by_provider(error) => FailureKind::Failed,
+        _ if rejected_by_provider(error) => FailureKind::Failed,
         ErrorCode::Network | ErrorCode::Registry => FailureKind::Unreachable,
         ErrorCode::Forbidden | ErrorCode::NoInvokerAfterFilter | ErrorCode::MethodNotFound => FailureKind::NotFound,
         ErrorCode::Authorization => FailureKind::Forbidden,

@@ -34,7 +34,7 @@ pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 const PROBE_DELAY: Duration = Duration::from_secs(1);
 
 /// Timeout for the answer of a server that lives. It is longer than the server lets a request wait.
-pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(150);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(150);
 
 /// Timeout for a change that is repeated. The server reports earlier that no quorum has confirmed it.
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -187,13 +187,13 @@ impl ServerArgs {
 
     /// Sends one request and waits for its answer.
     pub(crate) fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
-        let api = self.api(ANSWER_TIMEOUT)?;
+        let api = self.api(RESPONSE_TIMEOUT)?;
         Ok(send_encoded(&api, api.encode(request)?)?.decode()?)
     }
 
     /// Runs requests to their end, unless the server is silent for [`IDLE_TIMEOUT`].
     pub(crate) fn wait<T>(&self, requests: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
-        let api = self.api(ANSWER_TIMEOUT)?;
+        let api = self.api(RESPONSE_TIMEOUT)?;
         block_on(unless_silent(&api, requests))
     }
 
@@ -203,7 +203,7 @@ impl ServerArgs {
         path: &str,
         mut receive: impl FnMut(&[u8]) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
-        let api = self.api(ANSWER_TIMEOUT)?;
+        let api = self.api(RESPONSE_TIMEOUT)?;
         block_on(async {
             let head = async { Ok(api.stream(Method::GET, path, Bytes::new()).await?) };
             let mut body = unless_silent(&api, head).await?;

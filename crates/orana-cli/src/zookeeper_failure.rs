@@ -27,7 +27,7 @@ pub(crate) async fn within<T>(
 pub(crate) fn connection_failure(address: &str, error: &ConnectionError) -> CommandError {
     let kind = match error {
         ConnectionError::OtherProtocol | ConnectionError::InvalidFrame(_) => FailureKind::Failed,
-        ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => FailureKind::Forbidden,
+        ConnectionError::LoginRejected(_) | ConnectionError::LoginRequired => FailureKind::Forbidden,
         _ => FailureKind::Unreachable,
     };
     CommandError::new(kind, format_args!("no connection to `{address}`: {error}"))

@@ -50,10 +50,10 @@ async fn a_client_balances_over_servers_by_weight() -> Result<(), Box<dyn Error>
     let server = app.serve(listener, routes);
 
     tokio::spawn(server.weight(3.0).into_future());
-    let refuse = |_: Request<()>| Err(Status::aborted("the light instance"));
-    let refusing = EchoServer::with_interceptor(NoteEcho, refuse);
+    let reject = |_: Request<()>| Err(Status::aborted("the light instance"));
+    let rejecting = EchoServer::with_interceptor(NoteEcho, reject);
     let listener = TcpListener::bind("127.0.0.1:0").await?;
-    tokio::spawn(app.serve(listener, Routes::new(refusing)).into_future());
+    tokio::spawn(app.serve(listener, Routes::new(rejecting)).into_future());
     wait_for_instances(&mut notes, 2).await?;
 
     let mut answered_by_heavy = 0_u32;

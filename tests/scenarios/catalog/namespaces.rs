@@ -151,8 +151,8 @@ fn a_namespace_with_a_drain_cannot_be_deleted() {
         api.command("namespace create dr")?;
         api.command("namespace create other")?;
         api.command("drain 10.0.0.1:80 -n dr --force")?;
-        let refusal = api.expect(409, "DELETE /v1/namespaces/dr", "")?;
-        ensure_fields(&refusal["cause"], json!({"code": "namespace-has-drains"}))?;
+        let rejection = api.expect(409, "DELETE /v1/namespaces/dr", "")?;
+        ensure_fields(&rejection["cause"], json!({"code": "namespace-has-drains"}))?;
         api.command("namespace delete other")?;
         api.command("drain 10.0.0.1:80 -n dr --end")?;
         api.command("namespace delete dr").map(drop)

@@ -188,10 +188,10 @@ fn viewers_compare_and_plan_without_secrets_and_export_nothing() {
             "POST /v1/transfers/clone?namespace=public&to=dev&policy=overwrite&dry_run",
             "POST /v1/transfers/clone?namespace=public&to=dev&to_group=H&dry_run",
         ] {
-            let answer = viewer.expect(200, line, "")?.to_string();
+            let response = viewer.expect(200, line, "")?.to_string();
             ensure!(
-                !answer.contains("password: one") && !answer.contains("password: two"),
-                "{answer}"
+                !response.contains("password: one") && !response.contains("password: two"),
+                "{response}"
             );
         }
         let team = token(json!({"name": "team", "role": "operator", "scopes": ["namespace:dev"]}))?;

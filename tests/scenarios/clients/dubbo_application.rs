@@ -14,7 +14,7 @@ use orana_tests::{
     nacos_server::NacosServer,
     run_scenario,
     scenario::eventually,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     tier,
 };
 use serde_json::Value;
@@ -120,7 +120,7 @@ fn our_sdk_works_with_dubbo_2_by_interface_and_with_dubbo_go_by_instance() {
     run_scenario("instances-of-others", 2, |scenario| {
         let server = scenario.start_default_server()?;
         let tree = TreeClient::new(server.address())?;
-        let program = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let program = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let rust = DubboApplication::from_program(scenario, &program, format!("zookeeper://{}", server.address()));
         let ours = rust.start_provider("rust")?.ready()?;
         eventually(VISIBLE_TIMEOUT, || {
@@ -151,7 +151,7 @@ fn our_sdk_works_with_dubbo_2_by_interface_and_with_dubbo_go_by_instance() {
 fn no_call_fails_while_instances_restart_one_after_the_other() {
     run_scenario("rust-instances-restart", 0, |scenario| {
         let server = scenario.start_default_server()?;
-        let rust = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let rust = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let registry = format!("zookeeper://{}?register-mode=instance", server.address());
         let rust = DubboApplication::from_program(scenario, &rust, registry);
         let mut providers = Vec::new();

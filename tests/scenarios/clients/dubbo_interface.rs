@@ -40,7 +40,7 @@ fn dubbo_33_and_27_and_go_call_each_other() {
 fn check_providers(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     let server = scenario.start_default_server()?;
     let tree = TreeClient::new(server.address())?;
-    let application = DubboApplication::new(scenario, dubbo, server.address()).without_centres(SESSION);
+    let application = DubboApplication::new(scenario, dubbo, server.address()).without_centers(SESSION);
 
     let first = application.start_provider("first")?;
     let consumer = application.start_consumer("consumer")?;
@@ -72,7 +72,7 @@ fn check_all_pairs(scenario: &TestScenario) -> Result<()> {
     let server = scenario.start_default_server()?;
     let tree = TreeClient::new(server.address())?;
     let all = [DubboRelease::Java33, DubboRelease::Java27, DubboRelease::Go];
-    let application = |dubbo| DubboApplication::new(scenario, dubbo, server.address()).without_centres(SESSION);
+    let application = |dubbo| DubboApplication::new(scenario, dubbo, server.address()).without_centers(SESSION);
 
     let starting = all.map(|dubbo| application(dubbo).start_provider(&format!("provider-{dubbo}")));
     let providers = starting

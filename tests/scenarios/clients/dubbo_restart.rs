@@ -29,7 +29,7 @@ fn restart_under_load(scenario: &TestScenario) -> Result<()> {
         DubboRelease::Java33 => DubboApplication::new(scenario, dubbo, address.as_str())
             .argument("mode=all")
             .argument("session=6000"),
-        _ => DubboApplication::new(scenario, dubbo, address.as_str()).without_centres(SESSION),
+        _ => DubboApplication::new(scenario, dubbo, address.as_str()).without_centers(SESSION),
     };
     let starting = all.map(|dubbo| application(dubbo).start_provider(&format!("provider-{dubbo}")));
     let providers = starting

@@ -118,7 +118,7 @@ fn a_provider_with_two_registries_stays_when_either_one_is_disabled() {
 }
 
 #[tier(releases)]
-fn all_lines_of_dubbo_use_nacos_as_registry_configuration_centre_and_metadata_report() {
+fn all_lines_of_dubbo_use_nacos_as_registry_config_center_and_metadata_report() {
     with_cluster("dubbo-on-nacos", 4, |scenario, cluster| {
         let releases = [DubboRelease::Java33, DubboRelease::Java27, DubboRelease::Go];
         let registry = cluster.registry("nacos", |ports| ports.nacos);

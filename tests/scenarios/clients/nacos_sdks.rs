@@ -115,7 +115,7 @@ fn our_client_and_the_go_and_python_clients_see_each_other() {
 }
 
 #[tier(interop, upstream)]
-fn a_wrong_password_is_refused() {
+fn a_wrong_password_is_rejected() {
     run_scenario("nacos-guarded", 2, |scenario| {
         let server = NacosServer::start_with_login(scenario, "ann", "secret")?;
         let java = |name: &str, password: &str| {
@@ -168,7 +168,7 @@ fn a_wrong_password_is_refused() {
         let Err(error) = runtime.block_on(wrong.subscribe(&subscriber_url)) else {
             bail!("the server accepts our wrong password")
         };
-        ensure!(error.kind() == RegistryErrorKind::Refused, "not rejected: {error:?}");
+        ensure!(error.kind() == RegistryErrorKind::Rejected, "not rejected: {error:?}");
         let text = error.to_string();
         ensure!(!text.contains("guess"), "the password is in the error: {text}");
         runtime.block_on(tokio::time::sleep(Duration::from_secs(3)));

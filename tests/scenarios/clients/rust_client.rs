@@ -185,11 +185,11 @@ async fn transactions(subject: &TestServer) -> Result<()> {
     writer.add_delete("/multi/a", None)?;
     writer.add_set_data("/multi", b"", Some(0))?;
     writer.add_create("/multi/c", b"", &OPEN)?;
-    let refused = MultiWriteError::OperationFailed {
+    let rejected = MultiWriteError::OperationFailed {
         index: 1,
         source: Error::BadVersion,
     };
-    ensure!(writer.commit().await == Err(refused));
+    ensure!(writer.commit().await == Err(rejected));
     ensure!(client.list_children("/multi").await? == ["a"]);
 
     let mut guarded = client.new_check_writer("/multi", Some(7))?;

@@ -154,7 +154,7 @@ fn applications_on_the_zookeeper_port_and_on_the_dubbo_port_see_each_other() {
         let tree = registry.tree()?;
         let simple = registry.application(scenario, OldRelease::Java27);
         let zookeeper =
-            DubboApplication::new(scenario, DubboRelease::Java27, registry.server.address()).without_centres(SESSION);
+            DubboApplication::new(scenario, DubboRelease::Java27, registry.server.address()).without_centers(SESSION);
         let providers = [
             simple.start_provider("simple-provider")?,
             zookeeper.start_provider("zookeeper-provider")?,

@@ -187,8 +187,8 @@ fn clients_with_and_without_tls_share_a_port_while_certificates_are_renewed() {
             fs::copy(second.server().join(file), used.join(file))?;
         }
         eventually(RENEWAL_TIMEOUT, || {
-            let answer = curl("https", &server, &["--cacert", &second_ca])?;
-            ensure!(answer == ready(), "{answer:?}");
+            let response = curl("https", &server, &["--cacert", &second_ca])?;
+            ensure!(response == ready(), "{response:?}");
             Ok(())
         })?;
         ensure!(curl("https", &server, &["--cacert", &first_ca])?.0 != Some(0));
@@ -226,8 +226,8 @@ fn required_certificates_keep_out_all_other_clients() {
         ensure!(plain.as_ref().map_or(true, String::is_empty), "{plain:?}");
         health::wait_for_line(server.log(), 0, &["WARN", "client disconnected"], WAIT_TIMEOUT)?;
 
-        let (_, refusal) = curl("http", &server, &[])?;
-        ensure!(refusal.contains("this port requires TLS"), "{refusal}");
+        let (_, rejection) = curl("http", &server, &[])?;
+        ensure!(rejection.contains("this port requires TLS"), "{rejection}");
         ensure!(curl("https", &server, &["--cacert", &ca])?.0 != Some(0));
         let identity = ["--cacert", &ca, "--cert", &certificate, "--key", &key];
         ensure!(curl("https", &server, &identity)? == ready());

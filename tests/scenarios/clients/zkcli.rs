@@ -197,12 +197,12 @@ fn check_permissions(cli: &mut ShellSession) -> Result<()> {
         &["'digest,'bob:fyVmFCwVbTJYrznoSu1koqYEYF0=", ": cdrwa"],
     )?;
     cli.expect_lines("setAcl -s -v 0 /cli/c world:anyone:r", &["aclVersion = 1"])?;
-    let refused = cli.run("setAcl /cli/c world:anyone:cdrwa")?;
+    let rejected = cli.run("setAcl /cli/c world:anyone:cdrwa")?;
     ensure!(
-        refused
+        rejected
             .iter()
             .any(|line| line.contains("Insufficient permission") || line.contains("NoAuth")),
-        "{refused:?}"
+        "{rejected:?}"
     );
     cli.expect_output("getAcl /cli/c", &["'world,'anyone", ": r"])?;
     let mut known = cli.run("whoami")?;
@@ -287,8 +287,8 @@ fn check_sessions(cli: &mut ShellSession, other: &mut ShellSession) -> Result<()
 }
 
 fn check_deletion(cli: &mut ShellSession) -> Result<()> {
-    let refused = cli.run("reconfig -remove 1")?;
-    ensure!(refused.iter().any(|line| line.contains("econfig")), "{refused:?}");
+    let rejected = cli.run("reconfig -remove 1")?;
+    ensure!(rejected.iter().any(|line| line.contains("econfig")), "{rejected:?}");
     cli.expect_output("delete -v 9 /cli/c", &["version No is not valid : /cli/c"])?;
     cli.expect_output("delete -v 0 /cli/c", &[])?;
     cli.expect_output("delete /cli", &["Node not empty: /cli"])?;

@@ -124,7 +124,7 @@ impl<'a> RunningApplications<'a> {
         let rate = CALLS_PER_SECOND / releases.len();
         let application = |release| {
             let registry = connect_string(cluster, release);
-            let application = DubboApplication::new(scenario, release, registry).without_centres(SESSION);
+            let application = DubboApplication::new(scenario, release, registry).without_centers(SESSION);
             application.argument(format!("rate={rate}"))
         };
         let starting = releases.iter().map(|release| {

@@ -12,7 +12,7 @@ use orana_tests::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, Provid
 use orana_tests::protocol_clients::{HOST, ProtocolClients};
 use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, run_scenario, scenario_size, tier};
 
 const MAX_WAIT: Duration = Duration::from_secs(180);
@@ -88,8 +88,8 @@ fn known_applications_of_dubbo_and_the_sdk_start_and_are_called_without_quorum()
         let mut consumer = start_caller(&dubbo, "dubbo-consumer", &provider)?;
         let sdk_provider = sdk.start_provider("stock")?.ready()?;
         let mut sdk_consumer = start_caller(&sdk, "sdk-consumer", &sdk_provider)?;
-        wait_for_answer(&mut consumer, &sdk_provider)?;
-        wait_for_answer(&mut sdk_consumer, &provider)?;
+        wait_for_response(&mut consumer, &sdk_provider)?;
+        wait_for_response(&mut sdk_consumer, &provider)?;
         outage.pass(&mut cluster, || Ok(()))?;
 
         ensure_called(&mut consumer, &provider)?;
@@ -192,8 +192,8 @@ fn serving(ports: ProtocolPorts) -> Result<Vec<(String, u64)>> {
     Ok(services)
 }
 
-fn sdk_program() -> BuiltProgram {
-    BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into())
+fn sdk_program() -> BuiltBinary {
+    BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into())
 }
 
 /// Dubbo 3 registers interfaces and the application by default.
@@ -207,11 +207,11 @@ fn start_caller(application: &DubboApplication<'_>, name: &str, provider: &Provi
     // The timeout of calls is no setting of the registry, and a busy host needs a longer one.
     let application = application.clone().argument("rate=20").argument("timeout=20000");
     let mut consumer = application.start_consumer(name)?.ready()?;
-    wait_for_answer(&mut consumer, provider)?;
+    wait_for_response(&mut consumer, provider)?;
     Ok(consumer)
 }
 
-fn wait_for_answer(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -> Result<()> {
+fn wait_for_response(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -> Result<()> {
     let expectation = format!("a response of {}", provider.peer.name());
     consumer.wait_until(&expectation, |calls| calls.by.contains_key(&provider.port))?;
     Ok(())
@@ -219,7 +219,7 @@ fn wait_for_answer(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -
 
 /// The consumer still calls the provider, and none of its calls has failed.
 fn ensure_called(consumer: &mut ConsumerProcess, provider: &ProviderProcess) -> Result<()> {
-    wait_for_answer(consumer, provider)?;
+    wait_for_response(consumer, provider)?;
     let calls = consumer.ensure_no_failures()?;
     eprintln!("    {}: {calls}", consumer.peer.name());
     Ok(())

@@ -142,8 +142,8 @@ fn one_member_continues_after_the_others_are_lost_for_good() {
             !logged("ready zookeeper=") || logged("no longer serves clients"),
             "it serves clients"
         );
-        let refused = health::lines(log, 0, &["belongs to cluster", "move its data directory away"]);
-        ensure!(!refused.is_empty(), "no refusal: {}", log.tail(20));
+        let rejected = health::lines(log, 0, &["belongs to cluster", "move its data directory away"]);
+        ensure!(!rejected.is_empty(), "no refusal: {}", log.tail(20));
         for number in lost {
             fs::remove_dir_all(cluster.server(number).data())?;
         }

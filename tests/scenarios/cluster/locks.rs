@@ -54,19 +54,19 @@ fn is_served(client: &mut RawClient, port: u16, timeout_ms: i32) -> Result<bool>
             *client = resumed;
             Ok(true)
         }
-        Err(RawError::Refused) => bail!("a member without quorum has answered \"expired\""),
+        Err(RawError::Rejected) => bail!("a member without quorum has answered \"expired\""),
         Err(_) => Ok(false),
     }
 }
 
 fn wait_until_expired(port: u16, session: SessionKey) -> Result<()> {
-    let answer = eventually(MAX_WAIT, || {
+    let response = eventually(MAX_WAIT, || {
         match RawClient::open(port, &ConnectOptions::resume(HOLDER_SESSION_MS, session)) {
             Err(RawError::Closed) => bail!("the member has no quorum yet"),
-            answer => Ok(answer),
+            response => Ok(response),
         }
     })?;
-    ensure!(matches!(answer, Err(RawError::Refused)), "{answer:?}");
+    ensure!(matches!(response, Err(RawError::Rejected)), "{response:?}");
     Ok(())
 }
 
@@ -175,7 +175,7 @@ fn kazoo_is_suspended_before_another_client_gets_its_lock() {
 }
 
 #[tier(quick)]
-fn a_member_does_not_answer_the_holder_after_a_pause() {
+fn a_member_does_not_respond_the_holder_after_a_pause() {
     run_cluster("lock-pause", ServerProduct::Orana, |_, cluster| {
         let (followers, leader) = cluster.roles()?;
         let port = cluster.server(followers[0]).port();
@@ -187,9 +187,9 @@ fn a_member_does_not_answer_the_holder_after_a_pause() {
         })?;
         holder.send(&requests::exists(LOCK))?;
         cluster.resume(followers[0])?;
-        let answer = holder.receive(WAIT_TIMEOUT);
+        let response = holder.receive(WAIT_TIMEOUT);
         ensure!(
-            !matches!(answer, Ok(ReceivedFrame::Reply(_))),
+            !matches!(response, Ok(ReceivedFrame::Reply(_))),
             "the lock has two holders"
         );
         wait_until_expired(port, holder.session())

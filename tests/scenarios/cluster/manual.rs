@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use orana_tests::manual_page::{ManualPage, PageCommand};
 use orana_tests::nacos_sdk::{JAVA_2, NacosSdk};
-use orana_tests::page_machines::{PageMachines, TYPED_PASSWORD};
+use orana_tests::page_hosts::{PageHosts, TYPED_PASSWORD};
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, InteropProgram, JavaProgram, PythonProgram, TestScenario};
 use orana_tests::{network, paths, run_scenario, tier};
@@ -23,10 +23,10 @@ const EUREKA: PythonProgram = PythonProgram {
 };
 
 /// Runs a scenario in a private network. `peers` are built before, because that needs the network of the host.
-fn on_machines(
+fn on_hosts(
     name: &str,
     peers: &[&dyn InteropProgram],
-    test: impl FnOnce(&TestScenario, &PageMachines, &ManualPage) -> Result<()>,
+    test: impl FnOnce(&TestScenario, &PageHosts, &ManualPage) -> Result<()>,
 ) -> Result<()> {
     if !network::is_isolated() {
         for peer in peers {
@@ -36,7 +36,7 @@ fn on_machines(
     }
     run_scenario(name, 2, |scenario| {
         let page = ManualPage::read("docs/operate/cluster.md")?;
-        test(scenario, &PageMachines::start(scenario)?, &page)
+        test(scenario, &PageHosts::start(scenario)?, &page)
     });
     Ok(())
 }
@@ -45,7 +45,7 @@ fn wait_until_curator_knows(curator: &mut InteropProcess, members: &[&str]) -> R
     eventually(TIMEOUT, || {
         let known = curator.request("servers", "servers ", TIMEOUT)?;
         let is_known = |name: &&str| {
-            known.contains(&format!("{name}:2181")) || known.contains(&format!("{}:2181", PageMachines::address(name)))
+            known.contains(&format!("{name}:2181")) || known.contains(&format!("{}:2181", PageHosts::address(name)))
         };
         ensure!(members.iter().all(is_known), "Curator knows {known}");
         Ok(())
@@ -53,10 +53,10 @@ fn wait_until_curator_knows(curator: &mut InteropProcess, members: &[&str]) -> R
 }
 
 /// Does what a browser does with the address `a:7710`.
-fn open_console(machines: &PageMachines) -> Result<()> {
+fn open_console(hosts: &PageHosts) -> Result<()> {
     let curl = "curl --silent --show-error --fail --cacert ca.pem --cookie jar --cookie-jar jar --output /dev/null";
     let open = |url: &str| {
-        machines.run(
+        hosts.run(
             "w",
             &format!("{curl} --location --write-out '%{{url_effective}}' {url}"),
         )
@@ -67,24 +67,24 @@ fn open_console(machines: &PageMachines) -> Result<()> {
         "the console leads to {login}"
     );
     let form = format!("--header 'Origin: https://a:7710' --data 'do=log_in&name=admin&password={TYPED_PASSWORD}'");
-    machines.run("w", &format!("{curl} {form} https://a:7710/login"))?;
+    hosts.run("w", &format!("{curl} {form} https://a:7710/login"))?;
     let cluster = open("https://a:7710/cluster")?;
     ensure!(cluster == "https://a:7710/cluster", "the login leads to {cluster}");
     Ok(())
 }
 
 /// Registers over Nacos and Eureka as the user of the page, without TLS.
-fn register_applications(scenario: &TestScenario, machines: &PageMachines) -> Result<()> {
+fn register_applications(scenario: &TestScenario, hosts: &PageHosts) -> Result<()> {
     let login = Some(("shop", TYPED_PASSWORD));
     let members = "a:8848,b:8848,c:8848";
-    let mut nacos = NacosSdk::start(scenario, &machines.on_workstation(&JAVA_2), "nacos", members, login)?;
+    let mut nacos = NacosSdk::start(scenario, &hosts.on_workstation(&JAVA_2), "nacos", members, login)?;
     nacos.register("cart", 80, &[])?;
     let url = format!("http://shop:{TYPED_PASSWORD}@a:8761/eureka");
-    let _eureka = scenario.start_program(&machines.on_workstation(&EUREKA), "eureka", &[&url, "80"])?;
+    let _eureka = scenario.start_program(&hosts.on_workstation(&EUREKA), "eureka", &[&url, "80"])?;
     eventually(TIMEOUT, || {
-        let services = machines.run("w", "orana services")?.to_lowercase();
+        let services = hosts.run("w", "orana services")?.to_lowercase();
         ensure!(services.contains("cart") && services.contains("python"), "{services}");
-        let check = machines.run("w", "orana cluster check")?;
+        let check = hosts.run("w", "orana cluster check")?;
         ensure!(
             check.matches("crossed the network without TLS: 1").count() == 3,
             "{check}"
@@ -95,22 +95,22 @@ fn register_applications(scenario: &TestScenario, machines: &PageMachines) -> Re
 
 #[tier(interop)]
 fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Result<()> {
-    on_machines(
+    on_hosts(
         "manual-cluster",
         &[&CURATOR, &JAVA_2, &EUREKA],
-        |scenario, machines, page| {
-            machines.follow(&page.section("Start in three steps")?)?;
-            machines.follow(&page.section("Use the cluster")?)?;
-            open_console(machines)?;
+        |scenario, hosts, page| {
+            hosts.follow(&page.section("Start in three steps")?)?;
+            hosts.follow(&page.section("Use the cluster")?)?;
+            open_console(hosts)?;
             let arguments = ["a:2181", &format!("shop:{TYPED_PASSWORD}")];
-            let mut curator = scenario.start_program(&machines.on_workstation(&CURATOR), "curator", &arguments)?;
+            let mut curator = scenario.start_program(&hosts.on_workstation(&CURATOR), "curator", &arguments)?;
             curator.wait_for("connected ", TIMEOUT)?;
             curator.request("write /shop", "written ", TIMEOUT)?;
             wait_until_curator_knows(&mut curator, &["a", "b", "c"])?;
-            register_applications(scenario, machines)?;
+            register_applications(scenario, hosts)?;
 
-            machines.follow(&page.section("Restart or upgrade all members")?)?;
-            machines.follow(&page.section("Add a member")?)?;
+            hosts.follow(&page.section("Restart or upgrade all members")?)?;
+            hosts.follow(&page.section("Add a member")?)?;
             wait_until_curator_knows(&mut curator, &["d"])?;
             curator.stop(TIMEOUT)?;
             for heading in [
@@ -119,7 +119,7 @@ fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Resul
                 "Renew certificates",
                 "Move a member to another address",
             ] {
-                machines.follow(&page.section(heading)?)?;
+                hosts.follow(&page.section(heading)?)?;
             }
             Ok(())
         },
@@ -128,27 +128,27 @@ fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Resul
 
 #[tier(interop)]
 fn the_pages_about_backups_and_failures_hold() -> Result<()> {
-    on_machines("manual-failures", &[], |_, machines, page| {
-        machines.follow(&page.section("Start in three steps")?)?;
-        machines.follow(&ManualPage::read("docs/operate/backups.md")?)?;
-        machines.follow(&ManualPage::read("docs/operate/failures.md")?)
+    on_hosts("manual-failures", &[], |_, hosts, page| {
+        hosts.follow(&page.section("Start in three steps")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/backups.md")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/failures.md")?)
     })
 }
 
 #[tier(interop)]
 fn one_server_grows_to_three_and_serves_applications_without_users() -> Result<()> {
-    on_machines("manual-growth", &[&CURATOR], |scenario, machines, page| {
+    on_hosts("manual-growth", &[&CURATOR], |scenario, hosts, page| {
         let steps = page.section("Start in three steps")?.commands()?;
         for step in steps.iter().take_while(|step| step.text != "orana cluster") {
-            machines.check(&PageCommand {
+            hosts.check(&PageCommand {
                 text: step.text.replace("a,b,c", "a").replace("a b c", "a"),
                 ..step.clone()
             })?;
         }
-        machines.follow(&page.section("Grow from one server to three")?)?;
-        machines.follow(&ManualPage::read("docs/operate/users.md")?)?;
+        hosts.follow(&page.section("Grow from one server to three")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/users.md")?)?;
 
-        let mut curator = scenario.start_program(&machines.on_workstation(&CURATOR), "curator", &["a:2181"])?;
+        let mut curator = scenario.start_program(&hosts.on_workstation(&CURATOR), "curator", &["a:2181"])?;
         curator.wait_for("connected ", TIMEOUT)?;
         curator.request("write /guest", "written ", TIMEOUT)?;
         curator.stop(TIMEOUT).map(drop)

@@ -106,16 +106,16 @@ fn change_members(cluster: &mut TestCluster, client: &mut InteropProcess) -> Res
     let id = lost.strip_prefix("server.").and_then(|line| line.split('=').next());
     let id = id.context("a line without an id")?;
 
-    let refused = reconfigure("wrong", "-", id)?;
-    ensure!(refused == "refused -102", "another user got `{refused}`");
-    let refused = reconfigure("test", lost, "-")?;
+    let rejected = reconfigure("wrong", "-", id)?;
+    ensure!(rejected == "refused -102", "another user got `{rejected}`");
+    let rejected = reconfigure("test", lost, "-")?;
     ensure!(
-        !refused.starts_with("refused"),
-        "a member that is listed already: `{refused}`"
+        !rejected.starts_with("refused"),
+        "a member that is listed already: `{rejected}`"
     );
     let unknown = "server.9=127.0.0.1:1:2:participant;3";
-    let refused = reconfigure("test", unknown, "-")?;
-    ensure!(refused == "refused -13", "a server that does not run: `{refused}`");
+    let rejected = reconfigure("test", unknown, "-")?;
+    ensure!(rejected == "refused -13", "a server that does not run: `{rejected}`");
 
     let members = reconfigure("test", "-", id)?;
     ensure!(

@@ -16,7 +16,7 @@ use orana_tests::{
     requests::{self, NodeMode},
     run_scenario,
     scenario::eventually,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     tier,
 };
 use orana_wire::dubbo::url::JavaPackage;
@@ -77,8 +77,8 @@ fn new_clients_read_without_quorum_and_keep_their_session_after_it() {
                 let mut client = resume()?;
                 let written = client.call(&requests::create("/maybe", b"", NodeMode::Persistent))?;
                 ensure!(written.header.err == ErrorCode::OperationTimeout.as_i32());
-                let refused = client.call(&requests::create("/refused", b"", NodeMode::Persistent))?;
-                ensure!(refused.header.err == ErrorCode::OperationTimeout.as_i32());
+                let rejected = client.call(&requests::create("/rejected", b"", NodeMode::Persistent))?;
+                ensure!(rejected.header.err == ErrorCode::OperationTimeout.as_i32());
                 Ok(client)
             })?;
             ensure!(client.call(&requests::exists("/known"))?.is_ok());
@@ -96,7 +96,7 @@ fn new_clients_read_without_quorum_and_keep_their_session_after_it() {
             })?;
             let mut client = eventually(REACTION_TIMEOUT, || Ok(resume()?))?;
             ensure!(
-                !client.call(&requests::exists("/refused"))?.is_ok(),
+                !client.call(&requests::exists("/rejected"))?.is_ok(),
                 "a refused write has appeared"
             );
             let path = format!("/owned-{survivor}");
@@ -125,7 +125,7 @@ fn new_consumers_start_without_quorum_and_register_after_it() {
         let registry = format!("zookeeper://{}?backup={}", addresses[0], addresses[1..].join(","));
         let java = |release| DubboApplication::new(scenario, release, &registry);
         let provider = java(DubboRelease::Java33).start_provider("provider")?.ready()?;
-        let sdk = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let sdk = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let applications = [
             ("sdk", DubboApplication::from_program(scenario, &sdk, &registry)),
             ("java27", java(DubboRelease::Java27)),

@@ -11,7 +11,7 @@ use super::api_server::{ApiServer, selects};
 use super::kubelet::{Kubelet, RELEASE, port_number};
 use super::page::{ManualPage, ReaderShell};
 use super::probes::{
-    check_anonymous_https_is_refused, check_anonymous_is_refused, check_application_logs_in, wait_for_administrator,
+    check_anonymous_https_is_rejected, check_anonymous_is_rejected, check_application_logs_in, wait_for_administrator,
 };
 use super::{TIMEOUT, list, run_isolated, text};
 
@@ -32,13 +32,13 @@ fn the_page_about_kubernetes_works() -> Result<()> {
         page.run_through("Install", shell, &mut kubelet)?;
         let generated = generated_secrets(&api)?;
         check_selectors_and_ports(&api)?;
-        shell.expect_refusal(
+        shell.expect_rejection(
             "kubectl -n orana run open --image=x --dry-run=server",
             "violates PodSecurity",
         )?;
         for address in kubelet.addresses() {
             wait_for_administrator(shell, address)?;
-            check_anonymous_is_refused(shell, address)?;
+            check_anonymous_is_rejected(shell, address)?;
         }
 
         page.run_through("Connect applications", shell, &mut kubelet)?;
@@ -55,7 +55,7 @@ fn the_page_about_kubernetes_works() -> Result<()> {
         scrape_as_the_monitor_says(&api, &kubelet)?;
 
         page.run_through("Upgrade, and change the members", shell, &mut kubelet)?;
-        shell.expect_refusal(&format!("{UPGRADE} --set members=1"), "the cluster has 3 members")?;
+        shell.expect_rejection(&format!("{UPGRADE} --set members=1"), "the cluster has 3 members")?;
         let log = scenario.dir().join("orana-0.log");
         let count_backups = || {
             anyhow::Ok(
@@ -111,7 +111,7 @@ clientAddresses: false";
              kubectl -n orana create secret generic password --from-literal=password=my-own-password
              helm install orana deploy/helm/orana -n orana -f values.yaml",
         )?;
-        shell.expect_refusal("kubectl -n orana get secret orana-authority", "not found")?;
+        shell.expect_rejection("kubectl -n orana get secret orana-authority", "not found")?;
         kubelet.roll_out()?;
         kubelet.open_tunnel()?;
         wait_for_administrator(shell, kubelet.addresses()[0])?;
@@ -129,14 +129,14 @@ clientAddresses: false";
         })?;
         ensure!(shell.run("orana users")?.contains("shop"));
         let address = kubelet.addresses()[2];
-        check_anonymous_https_is_refused(shell, address)?;
+        check_anonymous_https_is_rejected(shell, address)?;
         let in_plain_text = format!("orana services --registry zookeeper://{address}:2181");
-        shell.expect_refusal(&in_plain_text, "add `ssl-enabled=true`")
+        shell.expect_rejection(&in_plain_text, "add `ssl-enabled=true`")
     })
 }
 
 #[tier(interop)]
-fn the_chart_passes_the_lint_and_refuses_wrong_values() {
+fn the_chart_passes_the_lint_and_rejects_wrong_values() {
     run_scenario("deploy-values", 0, |scenario| {
         let shell = ReaderShell::new(scenario.dir(), &[("kubernetes-helm", "helm")])?;
         for values in ["members=1", "members=5", "restore.file=a,restore.identitySecret=b"] {
@@ -156,7 +156,7 @@ fn the_chart_passes_the_lint_and_refuses_wrong_values() {
             ("restore.file=a,restore.member=3", "is not a member"),
         ] {
             let command = format!("helm template orana deploy/helm/orana --set image=orana --set '{values}'");
-            shell.expect_refusal(&command, reason)?;
+            shell.expect_rejection(&command, reason)?;
         }
         let rendered =
             shell.run("helm template orana deploy/helm/orana --set image=orana,settings.dubbo=0.0.0.0:9090")?;

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::container::{Container, ContainerMount, PortTunnel, USER, create_volume, image_instruction};
 use super::page::{CommandStandIn, ManualPage, ReaderShell};
-use super::probes::{check_anonymous_is_refused, check_application_logs_in};
+use super::probes::{check_anonymous_is_rejected, check_application_logs_in};
 use super::{TIMEOUT, list, run_isolated, text, texts};
 
 /// Plays Docker for the service that the real Compose has resolved.
@@ -116,11 +116,11 @@ fn the_page_about_containers_works() -> Result<()> {
             server: None,
             published: BTreeMap::new(),
         };
-        shell.expect_refusal("docker-compose -f deploy/compose.yaml config", "no image is published")?;
+        shell.expect_rejection("docker-compose -f deploy/compose.yaml config", "no image is published")?;
         let mut page = ManualPage::read("operate/containers.md", &[])?;
 
         page.run_through("Log in", &shell, &mut engine)?;
-        check_anonymous_is_refused(&shell, Ipv4Addr::LOCALHOST)?;
+        check_anonymous_is_rejected(&shell, Ipv4Addr::LOCALHOST)?;
         page.run_through("Connect applications", &shell, &mut engine)?;
         check_application_logs_in(&shell, Ipv4Addr::LOCALHOST)?;
 

@@ -17,10 +17,10 @@ use super::{TIMEOUT, run_isolated, texts};
 /// Sends `METHOD PATH` as the administrator.
 fn call(shell: &ReaderShell, line: &str, body: &str) -> Result<Value> {
     let (method, path) = line.split_once(' ').context("expected `METHOD PATH`")?;
-    let answer = shell.run(&format!(
+    let response = shell.run(&format!(
         "curl -fsS --cacert ca.pem -u admin:$ORANA_PASSWORD -X {method} -d '{body}' https://localhost:7710{path}"
     ))?;
-    Ok(serde_json::from_str(&answer).unwrap_or(answer.into()))
+    Ok(serde_json::from_str(&response).unwrap_or(response.into()))
 }
 
 fn register(shell: &ReaderShell, service: &str, address: &str) -> Result<()> {
@@ -69,7 +69,7 @@ fn the_guide_about_deployments_works() -> Result<()> {
         shell.run("rm restarted")?;
         ensure!(!is_listed(shell, "shop", "10.0.0.9:20880")?);
         let of_bank = "ORANA_TOKEN=$(cat shop-drain.token) sh restart.sh 10.0.0.8:80";
-        shell.expect_refusal(of_bank, "outside the scopes")?;
+        shell.expect_rejection(of_bank, "outside the scopes")?;
         shell.run("test ! -e restarted")?;
         // The successor is serving without a further step.
         call(shell, "DELETE /v1/instances/shop/10.0.0.9:20880", "")?;
@@ -115,8 +115,8 @@ fn check_hook(api: &ApiServer, kubelet: &Kubelet<'_>) -> Result<()> {
 
     // A rejected port fails the hook, but only after the other ports are safe.
     pod.variables.push(("DRAIN_PORTS".to_owned(), "9090 8080".to_owned()));
-    let refusal = pod.run(&hook).err().context("the hook has drained a neighbour")?;
-    ensure!(refusal.to_string().contains("outside the scopes"), "{refusal}");
+    let rejection = pod.run(&hook).err().context("the hook has drained a neighbour")?;
+    ensure!(rejection.to_string().contains("outside the scopes"), "{rejection}");
     check_is_safe(8080)?;
     ensure!(is_listed(shell, "bank", &format!("{host}:9090"))?);
 

@@ -176,9 +176,9 @@ fn without_settings_the_image_is_closed_and_explains_how_to_start() -> Result<()
         image.expect_response("", CONFIG, 403, "")?;
         let address = image.container.network.address;
         for target in ["7710/v1/services", "8761/eureka/apps"] {
-            host.expect_refusal(&format!("curl -fsS http://{address}:{target}"), "401")?;
+            host.expect_rejection(&format!("curl -fsS http://{address}:{target}"), "401")?;
         }
-        host.expect_refusal(
+        host.expect_rejection(
             &format!("orana services --registry zookeeper://{address}:2181"),
             "not authorized",
         )?;

@@ -77,14 +77,14 @@ impl ReaderShell {
     }
 
     /// Fails unless the command fails with this reason.
-    pub(super) fn expect_refusal(&self, command: &str, reason: &str) -> Result<()> {
-        let refusal = self.run(command).err();
-        let refusal = refusal
+    pub(super) fn expect_rejection(&self, command: &str, reason: &str) -> Result<()> {
+        let rejection = self.run(command).err();
+        let rejection = rejection
             .with_context(|| format!("`{command}` has succeeded"))?
             .to_string();
         ensure!(
-            refusal.replace(command, "").contains(reason),
-            "expected `{reason}` from {refusal}"
+            rejection.replace(command, "").contains(reason),
+            "expected `{reason}` from {rejection}"
         );
         Ok(())
     }

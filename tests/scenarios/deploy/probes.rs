@@ -14,13 +14,13 @@ pub(super) fn wait_for_administrator(shell: &ReaderShell, address: Ipv4Addr) -> 
     ))
 }
 
-pub(super) fn check_anonymous_is_refused(shell: &ReaderShell, address: Ipv4Addr) -> Result<()> {
-    check_anonymous_https_is_refused(shell, address)?;
+pub(super) fn check_anonymous_is_rejected(shell: &ReaderShell, address: Ipv4Addr) -> Result<()> {
+    check_anonymous_https_is_rejected(shell, address)?;
     let anonymous = format!("orana services --registry zookeeper://{address}:2181");
-    shell.expect_refusal(&anonymous, "not authorized")
+    shell.expect_rejection(&anonymous, "not authorized")
 }
 
-pub(super) fn check_anonymous_https_is_refused(shell: &ReaderShell, address: Ipv4Addr) -> Result<()> {
+pub(super) fn check_anonymous_https_is_rejected(shell: &ReaderShell, address: Ipv4Addr) -> Result<()> {
     for target in [
         "7710/v1/services",
         "7710/metrics",

@@ -155,13 +155,13 @@ impl BackgroundInstances {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
         let port = listener.local_addr()?.port();
-        let answer = move || async move {
+        let response = move || async move {
             let body = json!({"status": "UP", "port": port}).to_string();
             ([(CONTENT_TYPE, "application/json")], body)
         };
         self.web_servers.spawn(async move {
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            axum::serve(listener, Router::new().fallback(answer)).await
+            axum::serve(listener, Router::new().fallback(response)).await
         });
         Ok(port)
     }

@@ -66,8 +66,8 @@ fn wait_for_even_shares(workers: &mut [InteropProcess]) -> Result<()> {
 fn take_shares(workers: &mut [InteropProcess]) -> Result<Vec<Vec<usize>>> {
     let mut shares = Vec::new();
     for worker in workers {
-        let answer = worker.request("", "RAN", MAX_WAIT)?;
-        let share: Result<Vec<usize>, _> = answer.split_whitespace().map(str::parse).collect();
+        let response = worker.request("", "RAN", MAX_WAIT)?;
+        let share: Result<Vec<usize>, _> = response.split_whitespace().map(str::parse).collect();
         shares.push(share?);
     }
     Ok(shares)

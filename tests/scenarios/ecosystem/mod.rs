@@ -24,10 +24,10 @@ use orana_tests::scenario::eventually;
 const MAX_WAIT: Duration = Duration::from_secs(180);
 
 /// Repeats a command until the peer answers it with `OK` and `expected`.
-fn wait_for_answer(peer: &mut InteropProcess, command: &str, expected: &str) -> Result<()> {
+fn wait_for_response(peer: &mut InteropProcess, command: &str, expected: &str) -> Result<()> {
     eventually(MAX_WAIT, || {
-        let answer = peer.request(command, "OK ", MAX_WAIT)?;
-        ensure!(answer == expected, "`{command}` gives `{answer}`, not `{expected}`");
+        let response = peer.request(command, "OK ", MAX_WAIT)?;
+        ensure!(response == expected, "`{command}` gives `{response}`, not `{expected}`");
         Ok(())
     })
 }

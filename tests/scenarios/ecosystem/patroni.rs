@@ -8,7 +8,7 @@ use orana_tests::{InteropProcess, PythonProgram, TestScenario, TreeClient, run_s
 use super::MAX_WAIT;
 use super::background_instances::{BackgroundInstances, SharedServer};
 
-const MACHINE: PythonProgram = PythonProgram {
+const HOST: PythonProgram = PythonProgram {
     project: "patroni",
     script: "machine.py",
 };
@@ -100,16 +100,16 @@ impl Database {
     fn start(scenario: &TestScenario, name: &str, zookeeper: &str) -> Result<Database> {
         let database_port = scenario.reserve_port()?.to_string();
         let api_port = scenario.reserve_port()?.to_string();
-        let peer = scenario.start_program(&MACHINE, name, &[name, zookeeper, &database_port, &api_port])?;
+        let peer = scenario.start_program(&HOST, name, &[name, zookeeper, &database_port, &api_port])?;
         Ok(Database { peer })
     }
 
     /// Returns the first value of the result.
     fn execute(&mut self, statement: &str) -> Result<String> {
-        let answer = self.peer.request(statement, "SQL ", MAX_WAIT)?;
-        let value = answer
+        let response = self.peer.request(statement, "SQL ", MAX_WAIT)?;
+        let value = response
             .strip_prefix("ok")
-            .with_context(|| format!("`{statement}`: {answer}"))?;
+            .with_context(|| format!("`{statement}`: {response}"))?;
         Ok(value.trim().to_owned())
     }
 

@@ -6,7 +6,7 @@ use orana_tests::{InteropProcess, JavaProgram, TestScenario, TreeClient, run_sce
 use serde_json::json;
 
 use super::background_instances::{BackgroundInstances, SharedServer};
-use super::{MAX_WAIT, wait_for_answer};
+use super::{MAX_WAIT, wait_for_response};
 
 const SOURCES: JavaProgram = JavaProgram {
     project: "seata",
@@ -32,16 +32,16 @@ fn coordinators_and_configuration_are_found_through_zookeeper() {
             ]);
         }
         let (mut coordinator, mut client) = start_both(scenario, &settings)?;
-        wait_for_answer(&mut client, LOOKUP, "[8091]")?;
-        wait_for_answer(&mut client, READ_RETRIES, "1")?;
+        wait_for_response(&mut client, LOOKUP, "[8091]")?;
+        wait_for_response(&mut client, READ_RETRIES, "1")?;
 
         server.kill_and_restart()?;
         tree.put("/seata/seata.properties", &properties("default", 2))?;
-        wait_for_answer(&mut client, READ_RETRIES, "2")?;
-        wait_for_answer(&mut coordinator, "REGISTER 8092", "")?;
-        wait_for_answer(&mut client, LOOKUP, "[8091, 8092]")?;
-        wait_for_answer(&mut coordinator, "UNREGISTER 8091", "")?;
-        wait_for_answer(&mut client, LOOKUP, "[8092]")?;
+        wait_for_response(&mut client, READ_RETRIES, "2")?;
+        wait_for_response(&mut coordinator, "REGISTER 8092", "")?;
+        wait_for_response(&mut client, LOOKUP, "[8091, 8092]")?;
+        wait_for_response(&mut coordinator, "UNREGISTER 8091", "")?;
+        wait_for_response(&mut client, LOOKUP, "[8092]")?;
         server.ensure_background_instances_undisturbed()
     });
 }
@@ -54,8 +54,8 @@ fn coordinators_and_configuration_are_found_through_nacos() {
         let mut settings = nacos_source("registry", &background_instances);
         settings.extend(nacos_source("config", &background_instances));
         let (mut coordinator, mut client) = start_both(scenario, &settings)?;
-        wait_for_answer(&mut client, LOOKUP, "[8091]")?;
-        wait_for_answer(&mut client, READ_RETRIES, "1")?;
+        wait_for_response(&mut client, LOOKUP, "[8091]")?;
+        wait_for_response(&mut client, READ_RETRIES, "1")?;
 
         // The client asks for the cluster `default`, which other protocols call a zone.
         for (port, zone) in [(8093, "other"), (8092, "default")] {
@@ -63,13 +63,13 @@ fn coordinators_and_configuration_are_found_through_nacos() {
             instance["metadata"] = json!({"zone": zone});
             background_instances.clients.register_in_eureka(&instance)?;
         }
-        wait_for_answer(&mut client, LOOKUP, "[8091, 8092]")?;
-        wait_for_answer(&mut coordinator, "UNREGISTER 8091", "")?;
-        wait_for_answer(&mut client, LOOKUP, "[8092]")?;
+        wait_for_response(&mut client, LOOKUP, "[8091, 8092]")?;
+        wait_for_response(&mut coordinator, "UNREGISTER 8091", "")?;
+        wait_for_response(&mut client, LOOKUP, "[8092]")?;
 
         let node = "/dubbo/config/SEATA_GROUP/seata.properties";
         background_instances.tree.put(node, &properties("default", 2))?;
-        wait_for_answer(&mut client, READ_RETRIES, "2")?;
+        wait_for_response(&mut client, READ_RETRIES, "2")?;
         background_instances.ensure_undisturbed()
     });
 }
@@ -90,12 +90,12 @@ fn coordinators_are_found_through_eureka() {
             ),
         ]);
         let (mut coordinator, mut client) = start_both(scenario, &settings)?;
-        wait_for_answer(&mut client, LOOKUP, "[8091]")?;
+        wait_for_response(&mut client, LOOKUP, "[8091]")?;
 
         background_instances.register_in_nacos("seata-server", 8092, json!({}), &[("clusterName", "default")])?;
-        wait_for_answer(&mut client, LOOKUP, "[8091, 8092]")?;
-        wait_for_answer(&mut coordinator, "UNREGISTER 8091", "")?;
-        wait_for_answer(&mut client, LOOKUP, "[8092]")?;
+        wait_for_response(&mut client, LOOKUP, "[8091, 8092]")?;
+        wait_for_response(&mut coordinator, "UNREGISTER 8091", "")?;
+        wait_for_response(&mut client, LOOKUP, "[8092]")?;
         background_instances.ensure_undisturbed()
     });
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::background_instances::{BackgroundInstances, DUBBO_APPLICATION, SharedServer};
 use super::spring::{DiscoveryClient, SpringApplication};
-use super::{MAX_WAIT, wait_for_answer};
+use super::{MAX_WAIT, wait_for_response};
 
 const APPLICATION: JavaProgram = JavaProgram {
     project: "springzookeeper",
@@ -32,14 +32,14 @@ fn it_finds_the_instances_of_all_protocols_and_their_clients_find_it() {
         let plain = r#"{"service":"search","address":"127.0.0.1:3","ttl":"1h"}"#;
         background_instances.clients.http("POST /v1/instances", plain)?;
         let expected = "[http://127.0.0.1:1 a, http://127.0.0.1:3 null, https://127.0.0.1:443 b]";
-        wait_for_answer(&mut spring.peer, "FIND search", expected)?;
+        wait_for_response(&mut spring.peer, "FIND search", expected)?;
         let find_dubbo = format!("FIND {DUBBO_APPLICATION}");
-        wait_for_answer(&mut spring.peer, &find_dubbo, "[http://127.0.0.1:1 null]")?;
+        wait_for_response(&mut spring.peer, &find_dubbo, "[http://127.0.0.1:1 null]")?;
 
         wait_until_listed(&background_instances, 1, "UP")?;
-        wait_for_answer(&mut spring.peer, "STATUS OUT_OF_SERVICE", "")?;
+        wait_for_response(&mut spring.peer, "STATUS OUT_OF_SERVICE", "")?;
         wait_until_listed(&background_instances, 0, "OUT_OF_SERVICE")?;
-        wait_for_answer(&mut spring.peer, "STATUS UP", "")?;
+        wait_for_response(&mut spring.peer, "STATUS UP", "")?;
         wait_until_listed(&background_instances, 1, "UP")
     });
 }
@@ -55,7 +55,7 @@ fn it_finds_instances_without_their_metadata_if_it_does_not_register() {
         ];
         let mut spring = SpringApplication::start(scenario, &APPLICATION, &discovery, &settings)?;
         background_instances.register_in_nacos("search", 1, json!({"zone": "a"}), &[])?;
-        wait_for_answer(&mut spring.peer, "FIND search", "[http://127.0.0.1:1 null]")
+        wait_for_response(&mut spring.peer, "FIND search", "[http://127.0.0.1:1 null]")
     });
 }
 
@@ -72,16 +72,16 @@ fn it_follows_its_configuration_and_stays_registered_across_a_restart() {
         ];
         let settings = ["spring.config.import=zookeeper:"];
         let mut spring = SpringApplication::start(scenario, &APPLICATION, &discovery, &settings)?;
-        wait_for_answer(&mut spring.peer, "PROPERTY greeting", "for all")?;
-        wait_for_answer(&mut spring.peer, "PROPERTY limit", "1")?;
+        wait_for_response(&mut spring.peer, "PROPERTY greeting", "for all")?;
+        wait_for_response(&mut spring.peer, "PROPERTY limit", "1")?;
         tree.put("/config/springzookeeper/limit", "2")?;
-        wait_for_answer(&mut spring.peer, "PROPERTY limit", "2")?;
+        wait_for_response(&mut spring.peer, "PROPERTY limit", "2")?;
 
         server.kill_and_restart()?;
         tree.put("/config/springzookeeper/greeting", "for one")?;
-        wait_for_answer(&mut spring.peer, "PROPERTY greeting", "for one")?;
+        wait_for_response(&mut spring.peer, "PROPERTY greeting", "for one")?;
         let itself = format!("[http://{HOST}:{} null]", spring.port);
-        wait_for_answer(&mut spring.peer, "FIND springzookeeper", &itself)?;
+        wait_for_response(&mut spring.peer, "FIND springzookeeper", &itself)?;
         server.ensure_background_instances_undisturbed()
     });
 }

@@ -45,6 +45,6 @@ fn the_application_uses_a_namespace_of_a_secured_cluster() {
         for question in questions {
             reader.shell.run(question)?;
         }
-        reader.ensure_no_refusal()
+        reader.ensure_no_rejection()
     });
 }

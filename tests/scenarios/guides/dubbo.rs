@@ -80,6 +80,6 @@ fn provider_and_consumer_log_in_at_a_secured_cluster_with_both_addresses() {
             ensure!(providers.contains(scheme), "{providers}");
             stock.stop(WAIT_TIMEOUT)?;
         }
-        reader.ensure_no_refusal()
+        reader.ensure_no_rejection()
     });
 }

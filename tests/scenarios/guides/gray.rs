@@ -11,16 +11,16 @@ use super::{alibaba, dubbo};
 
 const PAGE: &str = "docs/guides/gray-releases.md";
 
-/// How many of 100 calls of `url` have `answer` in their answer. All must succeed.
-fn count_answers(reader: &mut GuideReader<'_>, url: &str, answer: &str) -> Result<usize> {
-    let answers = reader.run_line(&format!("curl -s --fail-early -f '{url}?call=[1-100]'"))?;
-    Ok(answers.matches(answer).count())
+/// How many of 100 calls of `url` have `response` in their answer. All must succeed.
+fn count_responses(reader: &mut GuideReader<'_>, url: &str, response: &str) -> Result<usize> {
+    let responses = reader.run_line(&format!("curl -s --fail-early -f '{url}?call=[1-100]'"))?;
+    Ok(responses.matches(response).count())
 }
 
 /// Equal weights would give the new version 50 of 100 calls.
-fn wait_for_small_share(reader: &mut GuideReader<'_>, url: &str, answer: &str) -> Result<()> {
+fn wait_for_small_share(reader: &mut GuideReader<'_>, url: &str, response: &str) -> Result<()> {
     eventually(WAIT_TIMEOUT, || {
-        let count = count_answers(reader, url, answer)?;
+        let count = count_responses(reader, url, response)?;
         ensure!((1..=20).contains(&count), "the new version got {count} of 100 calls");
         Ok(())
     })
@@ -77,8 +77,8 @@ fn a_new_dubbo_provider_gets_calls_by_tag_by_caller_and_by_share() {
             .start(&reader, "tagged")?;
         let _shop = dubbo::consumer(&mut reader, &guide, DUBBO)?.start(&reader, "shop")?;
         reader.shell.run_all(&by_tag)?;
-        ensure!(count_answers(&mut reader, "127.0.0.1:8080/preview/tea", "port 20881")? == 100);
-        ensure!(count_answers(&mut reader, "127.0.0.1:8080/tea", "port 20880")? == 100);
+        ensure!(count_responses(&mut reader, "127.0.0.1:8080/preview/tea", "port 20881")? == 100);
+        ensure!(count_responses(&mut reader, "127.0.0.1:8080/tea", "port 20880")? == 100);
 
         tagged.stop(WAIT_TIMEOUT)?;
         let _new = provider(&mut reader, "10.0.0.6", 20881)?
@@ -86,7 +86,7 @@ fn a_new_dubbo_provider_gets_calls_by_tag_by_caller_and_by_share() {
             .start(&reader, "new")?;
         reader.shell.run_all(&by_caller)?;
         eventually(WAIT_TIMEOUT, || {
-            ensure!(count_answers(&mut reader, "127.0.0.1:8080/tea", "port 20881")? == 100);
+            ensure!(count_responses(&mut reader, "127.0.0.1:8080/tea", "port 20881")? == 100);
             Ok(())
         })?;
 

@@ -33,6 +33,6 @@ fn the_application_logs_in_at_a_secured_cluster() {
             .settings(secured.block("yaml")?)
             .start(&reader, "shop")?;
         reader.shell.run_all(&page.section("Run it")?)?;
-        reader.ensure_no_refusal()
+        reader.ensure_no_rejection()
     });
 }

@@ -26,7 +26,7 @@ pub(super) struct GuideReader<'s> {
 /// Runs a command that is on no page, and returns its output.
 fn run_line(shell: &mut PageShell, line: &str) -> Result<String> {
     shell.run(&PageCommand {
-        machine: String::new(),
+        host: String::new(),
         text: line.to_owned(),
         output: Vec::new(),
     })
@@ -117,9 +117,9 @@ impl<'s> GuideReader<'s> {
     }
 
     /// The rights that a page gives must cover all that its applications ask for. They would log errors otherwise.
-    pub(super) fn ensure_no_refusal(&mut self) -> Result<()> {
+    pub(super) fn ensure_no_rejection(&mut self) -> Result<()> {
         let audit = self.run_line("orana audit")?;
-        ensure!(!audit.contains("refused"), "{audit}");
+        ensure!(!audit.contains("rejected"), "{audit}");
         Ok(())
     }
 }

@@ -121,8 +121,8 @@ impl PrometheusServer {
 
     /// The series that have a number now, each with its `metric` and its `value`. Fails if there is none.
     pub(super) fn query(&self, expression: &str) -> Result<Vec<Value>> {
-        let mut answer = self.get(&format!("query?query={}", percent::encode(expression)))?;
-        let mut series: Vec<Value> = serde_json::from_value(answer["result"].take())?;
+        let mut response = self.get(&format!("query?query={}", percent::encode(expression)))?;
+        let mut series: Vec<Value> = serde_json::from_value(response["result"].take())?;
         series.retain(|one| one["value"][1] != "NaN");
         ensure!(!series.is_empty(), "no data for {expression}");
         Ok(series)

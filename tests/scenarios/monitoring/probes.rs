@@ -81,8 +81,8 @@ fn check_all_pass(ports: ProtocolPorts, server: &TestServer) -> Result<()> {
         AdminClient::new(ports.nacos).expect(200, &format!("GET {path}"), "")?;
     }
     for (word, expected) in [("ruok", "imok"), ("srvr", "\nMode: "), ("mntr", "zk_server_state\t")] {
-        let answer = server.four_letter_word(word)?;
-        ensure!(answer.contains(expected), "{word}: {answer}");
+        let response = server.four_letter_word(word)?;
+        ensure!(response.contains(expected), "{word}: {response}");
     }
     Ok(())
 }

@@ -63,8 +63,8 @@ impl MetricFamily {
 fn served_metrics(scenario: &TestScenario) -> Result<Vec<MetricFamily>> {
     let server = SecuredCluster::start(scenario, "server", 1)?;
     let text = eventually(TIMEOUT, || {
-        let answer = server.root.expect(200, "GET /metrics", "")?;
-        let text = answer.as_str().context("a text")?;
+        let response = server.root.expect(200, "GET /metrics", "")?;
+        let text = response.as_str().context("a text")?;
         ensure!(text.contains("orana_last_backup"), "the backup is not recorded");
         Ok(text.to_owned())
     })?;

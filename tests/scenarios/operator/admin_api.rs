@@ -326,8 +326,8 @@ fn check_drain(api: &AdminClient, tree: &TreeClient, ports: ProtocolPorts) -> Re
     )?;
     ensure!(tree.children(PROVIDERS)?.len() == 1 && tree.data(&provider(1))?.is_some());
 
-    let refusal = api.command("drain 10.0.0.2:20880").err().map(|error| error.to_string());
-    ensure!(refusal.is_some_and(|text| text.contains("last instance")));
+    let rejection = api.command("drain 10.0.0.2:20880").err().map(|error| error.to_string());
+    ensure!(rejection.is_some_and(|text| text.contains("last instance")));
     api.command("drain 10.0.0.2:20880 --force --for 1s")?;
     api.command("drain 10.0.0.1 --end")?;
     wait_for(api, "drains", json!({"total": 0}))?;

@@ -51,7 +51,7 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     watch.args(["instance", "watch", SERVICE, "-o", "json", "--registry", &registry]);
     let mut watch = InteropProcess::start(watch, "watch", LogFile::new(scenario.dir().join("watch.log")))?;
 
-    let application = DubboApplication::new(scenario, dubbo, server.address()).without_centres(Duration::from_secs(6));
+    let application = DubboApplication::new(scenario, dubbo, server.address()).without_centers(Duration::from_secs(6));
     let provider = application.start_provider("provider")?.ready()?;
     let address = format!("127.0.0.1:{}", provider.port);
     let seen = |watch: &mut InteropProcess, event: &str| {
@@ -91,10 +91,10 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
         );
     }
 
-    let answer = format!("{} Ada", provider.port);
+    let response = format!("{} Ada", provider.port);
     let (code, out, error) = ask(&["call", SERVICE, "greet", r#"["Ada", 0]"#])?;
     ensure!(
-        (code, out.trim()) == (Some(0), &*json!(answer).to_string()),
+        (code, out.trim()) == (Some(0), &*json!(response).to_string()),
         "{out}{error}"
     );
     ensure!(error.contains(&address), "the provider is not printed: {error}");
@@ -118,7 +118,7 @@ fn check_commands(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     let calls: Vec<Value> = out.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
     ensure!(code == Some(0) && calls.len() == 20, "{out}");
     for call in calls {
-        ensure!(call["result"] == *answer && call["provider"] == *address, "{call}");
+        ensure!(call["result"] == *response && call["provider"] == *address, "{call}");
         ensure!(
             call["elapsed_us"].as_u64().is_some_and(|elapsed| elapsed >= 5_000),
             "{call}"

@@ -277,8 +277,8 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
             format!("/tree?path={path}"),
             "/v1/tree/node?path=/jobs".to_owned(),
         ] {
-            let answer = viewer.expect(200, &format!("GET {target}"), "")?.to_string();
-            ensure!(!answer.contains("hunter2"), "{target}: {answer}");
+            let response = viewer.expect(200, &format!("GET {target}"), "")?.to_string();
+            ensure!(!response.contains("hunter2"), "{target}: {response}");
         }
         ensure!(viewer.get(&format!("tree/children?path={PROVIDERS}&q=hunter2"))?["total"] == 0);
         ensure!(viewer.get("tree/node?path=/binary")?["encoding"] == "redacted");

@@ -66,7 +66,7 @@ impl Operator {
         Ok(output.stdout)
     }
 
-    fn ensure_refused(&self, arguments: &str) -> Result<()> {
+    fn ensure_rejected(&self, arguments: &str) -> Result<()> {
         match self.run(arguments) {
             Err(error) if error.to_string().contains("not valid UTF-8") => Ok(()),
             other => bail!("orana {arguments}: {other:?}"),
@@ -109,9 +109,9 @@ fn put_clone_export_and_import_keep_every_byte() {
         let operator = Operator::start(scenario)?;
         let ports = operator.cluster.ports[0];
         fs::write(operator.directory.join("file"), LATIN_1)?;
-        operator.ensure_refused("config put G/a --file file")?;
+        operator.ensure_rejected("config put G/a --file file")?;
         operator.run("config put G/a --file file --yes")?;
-        operator.ensure_refused("config gray start G/a --file file --address 10.0.0.1 --yes")?;
+        operator.ensure_rejected("config gray start G/a --file file --address 10.0.0.1 --yes")?;
 
         // Other namespaces store their configs in JSON records.
         operator

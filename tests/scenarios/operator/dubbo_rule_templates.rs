@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::admin_client::{AdminClient, ensure_fields};
 use orana_tests::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{network, paths, run_scenario, scenario_size, tier};
 use serde_json::{Value, json};
 
@@ -57,7 +57,7 @@ fn both_lines_obey_rule_templates_and_drains() -> Result<()> {
                 .argument("rate=500")
                 .start_consumer(&format!("web-{release}"))
         });
-        let sdk = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let sdk = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let third =
             DubboApplication::from_program(scenario, &sdk, cluster.registry("zookeeper", |ports| ports.zookeeper))
                 .argument("rate=500")
@@ -208,10 +208,10 @@ impl RunningSystem {
     fn check_test_calls(&self) -> Result<()> {
         for port in self.ports {
             let call = json!({"service": SERVICE, "method": "greet", "arguments": ["Ada", 0]});
-            let answer = self
+            let response = self
                 .api
                 .expect(200, &format!("POST /v1/calls?address={HOST}:{port}"), call)?;
-            ensure_fields(&answer, json!({"result": format!("{port} Ada")}))?;
+            ensure_fields(&response, json!({"result": format!("{port} Ada")}))?;
         }
         Ok(())
     }

@@ -129,9 +129,9 @@ fn a_drain_in_one_namespace_leaves_the_others_alone() {
             ("instance-events", "dev", true),
             ("instance-events", "public", false),
         ] {
-            let answer = api.get(&format!("{list}?namespace={namespace}"))?.to_string();
-            let mentions_drain = answer.contains("127.0.0.1:1@dev") || answer.contains("\"drained\"");
-            ensure!(mentions_drain == has_drain, "{list} of {namespace}: {answer}");
+            let response = api.get(&format!("{list}?namespace={namespace}"))?.to_string();
+            let mentions_drain = response.contains("127.0.0.1:1@dev") || response.contains("\"drained\"");
+            ensure!(mentions_drain == has_drain, "{list} of {namespace}: {response}");
         }
 
         // Each namespace has its own last instance, and its own drains to end.
@@ -197,14 +197,14 @@ fn an_operator_of_one_namespace_changes_only_its_instances() {
             |account: Value| anyhow::Ok(admin.with_bearer(&admin.expect(201, "POST /v1/tokens", account)?["token"]));
         let limited = login(json!({"name": "dev", "role": "operator", "scopes": ["namespace:dev"]}))?;
         let viewer = login(json!({"name": "viewer", "role": "viewer"}))?;
-        for refused in [&limited, &viewer] {
-            refused.expect(403, "POST /v1/drains", json!({"address": "127.0.0.1:1"}))?;
-            refused.expect(
+        for rejected in [&limited, &viewer] {
+            rejected.expect(403, "POST /v1/drains", json!({"address": "127.0.0.1:1"}))?;
+            rejected.expect(
                 403,
                 "POST /v1/services/shop/instances",
                 json!({"address": "127.0.0.1:4"}),
             )?;
-            refused.expect(
+            rejected.expect(
                 403,
                 "DELETE /v1/services/shop/instances/127.0.0.1:3?namespace=public",
                 "",

@@ -101,8 +101,8 @@ fn an_undo_restores_the_whole_version_of_any_size() {
         }
         let creator = api.with("If-None-Match: *");
         creator.expect(201, "PUT /v1/configs/dev/G/largest", "x".repeat(10 << 20))?;
-        let refusal = creator.expect(413, "PUT /v1/configs/dev/G/larger", "x".repeat((10 << 20) + 1))?;
-        ensure_fields(&refusal, json!({"code": "payload_too_large"}))
+        let rejection = creator.expect(413, "PUT /v1/configs/dev/G/larger", "x".repeat((10 << 20) + 1))?;
+        ensure_fields(&rejection, json!({"code": "payload_too_large"}))
     });
 }
 
@@ -387,8 +387,8 @@ fn operators_see_the_weight_that_dubbo_consumers_use() {
         let registry = Registry::start(scenario, &[])?;
         registry.register_nodes(&[provider(1, "&weight=200")])?;
         let instance = format!("PUT /v1/{SERVICE}/instances/10.0.0.1:20880");
-        let refusal = registry.api.expect(409, &instance, json!({"weight": 7}))?;
-        ensure!(refusal.to_string().contains("orana rule set weight"));
+        let rejection = registry.api.expect(409, &instance, json!({"weight": 7}))?;
+        ensure!(rejection.to_string().contains("orana rule set weight"));
 
         // Nacos resets a weight that the request does not name.
         let update = format!("PUT /nacos/v1/ns/instance?serviceName=providers:{STOCK}::&ip=10.0.0.1&port=20880");
@@ -407,8 +407,8 @@ fn a_change_and_the_events_keep_to_their_namespace() {
         let api = &registry.api;
         registry.register_in_nacos("ip=127.0.0.2&port=80&namespaceId=dev")?;
         let disable = json!({"enabled": false});
-        let refusal = api.expect(404, "PUT /v1/services/shop/instances/127.0.0.2:80", &disable)?;
-        ensure!(refusal.to_string().contains("specify the namespace `dev`"));
+        let rejection = api.expect(404, "PUT /v1/services/shop/instances/127.0.0.2:80", &disable)?;
+        ensure!(rejection.to_string().contains("specify the namespace `dev`"));
         api.expect(404, "DELETE /v1/services/shop", "")?;
         api.expect(
             200,
@@ -517,8 +517,8 @@ fn an_account_of_one_namespace_learns_no_names_of_another() {
             (403, format!("POST /v1/changes/{change}/undo"), ""),
             (200, "GET /v1/audit".to_owned(), ""),
         ] {
-            let answer = limited.expect(status, &line, body)?;
-            ensure!(!answer.to_string().contains("secret"), "{line}: {answer}");
+            let response = limited.expect(status, &line, body)?;
+            ensure!(!response.to_string().contains("secret"), "{line}: {response}");
         }
         Ok(())
     });

@@ -39,7 +39,7 @@ fn a_generated_client_lists_services_and_drains_an_instance() {
 }
 
 #[tier(interop)]
-fn schemathesis_finds_no_failure_and_no_answer_outside_its_schema() {
+fn schemathesis_finds_no_failure_and_no_response_outside_its_schema() {
     run_scenario("openapi-schemathesis", 0, |scenario| run_script(scenario, "fuzz.py"));
 }
 

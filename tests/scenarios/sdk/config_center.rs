@@ -30,7 +30,7 @@ use tokio::time::timeout;
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[tier(interop, upstream)]
-fn the_configuration_centre_passes_the_contract_suite() {
+fn the_config_center_passes_the_contract_suite() {
     run_scenario("config-suite", 0, |scenario| {
         run_contract_suite(shared_server::start_subject(scenario)?)
     });
@@ -38,7 +38,7 @@ fn the_configuration_centre_passes_the_contract_suite() {
 
 /// ZooKeeper 3.5 has no persistent watches. It replies with an error and closes the connection.
 #[tier(interop, upstream)]
-fn the_configuration_centre_passes_the_contract_suite_without_persistent_watches() {
+fn the_config_center_passes_the_contract_suite_without_persistent_watches() {
     run_scenario("config-suite-old", 1, |scenario| {
         run_contract_suite(OldZooKeeper::launch(scenario)?)
     });
@@ -53,11 +53,11 @@ fn what_an_operator_writes_into_the_tree_is_followed() {
         let tree = TreeClient::new(subject.address())?;
         tree.put("/dubbo/config/dubbo/dubbo.properties", "dubbo.registry.check=false\n")?;
         run(async {
-            let centre = connect_center(&format!("zookeeper://{}", subject.address()))?;
+            let center = connect_center(&format!("zookeeper://{}", subject.address()))?;
             let colon_key = "com.example.Greeter:1.0.0:.condition-router";
-            let mut rule = centre.subscribe(DEFAULT_GROUP, colon_key).await?;
-            let mut shop = centre.subscribe("shop", "dubbo.properties").await?;
-            let global = centre.get(DEFAULT_GROUP, "dubbo.properties").await?;
+            let mut rule = center.subscribe(DEFAULT_GROUP, colon_key).await?;
+            let mut shop = center.subscribe("shop", "dubbo.properties").await?;
+            let global = center.get(DEFAULT_GROUP, "dubbo.properties").await?;
             ensure!(global.as_deref() == Some("dubbo.registry.check=false\n"), "{global:?}");
             ensure!(rule.current().text.is_none() && rule.current().freshness == Freshness::Fresh);
 
@@ -71,7 +71,7 @@ fn what_an_operator_writes_into_the_tree_is_followed() {
             on_other_thread(|| tree.delete(&path))?;
             wait_for_value(&mut rule, |value| value.text.is_none()).await?;
             // Documents that we write are at the path that Dubbo reads.
-            centre.publish(DEFAULT_GROUP, colon_key, "enabled: false").await?;
+            center.publish(DEFAULT_GROUP, colon_key, "enabled: false").await?;
             let data = on_other_thread(|| tree.data(&path))?;
             ensure!(data.as_deref() == Some(b"enabled: false"), "{data:?}");
             Ok(())
@@ -84,15 +84,15 @@ fn data_that_is_not_text_is_reported_and_the_previous_text_stays() {
     run_scenario("config-no-text", 0, |scenario| {
         let subject = scenario.start_default_server()?;
         run(async {
-            let centre = connect_center(&format!("zookeeper://{}", subject.address()))?;
-            centre.publish(DEFAULT_GROUP, "a.tag-router", "good").await?;
-            let mut rule = centre.subscribe(DEFAULT_GROUP, "a.tag-router").await?;
+            let center = connect_center(&format!("zookeeper://{}", subject.address()))?;
+            center.publish(DEFAULT_GROUP, "a.tag-router", "good").await?;
+            let mut rule = center.subscribe(DEFAULT_GROUP, "a.tag-router").await?;
             put_bytes(&subject, "/dubbo/config/dubbo/a.tag-router", b"\xff\xfe").await?;
             let value = wait_for_value(&mut rule, |value| value.problem.is_some()).await?;
             ensure!(value.text.as_deref() == Some("good"), "{value:?}");
             let problem = value.problem.context("a problem")?;
             ensure!(problem.contains("/dubbo/config/dubbo/a.tag-router"), "{problem}");
-            centre.publish(DEFAULT_GROUP, "a.tag-router", "better").await?;
+            center.publish(DEFAULT_GROUP, "a.tag-router", "better").await?;
             let value = wait_for_value(&mut rule, |value| value.text.as_deref() == Some("better")).await?;
             ensure!(value.problem.is_none(), "{value:?}");
             Ok(())
@@ -101,7 +101,7 @@ fn data_that_is_not_text_is_reported_and_the_previous_text_stays() {
 }
 
 #[tier(basic, upstream)]
-fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
+fn a_registry_is_also_a_config_center_in_its_own_group() {
     run_scenario("config-of-registry", 0, |scenario| {
         let subject = scenario.start_default_server()?;
         let dead = scenario.reserve_port()?;
@@ -111,10 +111,10 @@ fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
                 "zookeeper://127.0.0.1:{dead}?backup={}&group=shop",
                 subject.address()
             ))?;
-            let centres = ConfigCenterFactory::default();
+            let centers = ConfigCenterFactory::default();
             let at = ConfigCenter::url_from_registry(&registry).context("a ZooKeeper registry is a config center")?;
-            let (one, other) = (centres.get(&at)?, centres.get(&at)?);
-            ensure!(centres.in_use().len() == 1);
+            let (one, other) = (centers.get(&at)?, centers.get(&at)?);
+            ensure!(centers.in_use().len() == 1);
             let mut rule = one.subscribe(DEFAULT_GROUP, "a.configurators").await?;
             other.publish(DEFAULT_GROUP, "a.configurators", "text").await?;
             wait_for_value(&mut rule, |value| value.text.as_deref() == Some("text")).await?;
@@ -127,7 +127,7 @@ fn a_registry_is_also_a_configuration_centre_in_its_own_group() {
                 .await
                 .context("the other client was not closed")?;
             // A later `get` opens a new client.
-            ensure!(centres.get(&at)?.get(DEFAULT_GROUP, "a.configurators").await?.is_some());
+            ensure!(centers.get(&at)?.get(DEFAULT_GROUP, "a.configurators").await?.is_some());
             Ok(())
         })
     });
@@ -142,15 +142,15 @@ fn two_thousand_subscriptions_are_restored_after_a_disconnect() {
         run(async {
             let name =
                 |nth: usize| format!("com.example.many.configuration.Service{nth:04}:1.0.0:group.condition-router");
-            let centre = connect_center(&format!("zookeeper://{}?retry.period=200", proxy.address()))?;
+            let center = connect_center(&format!("zookeeper://{}?retry.period=200", proxy.address()))?;
             let writer = connect_center(&format!("zookeeper://{}", subject.address()))?;
             let start = Instant::now();
             let mut subscriptions = Vec::new();
             for nth in 0..2000 {
-                subscriptions.push(centre.subscribe(DEFAULT_GROUP, &name(nth)).await?);
+                subscriptions.push(center.subscribe(DEFAULT_GROUP, &name(nth)).await?);
             }
             eprintln!("    2000 subscriptions began in {:?}", start.elapsed());
-            let mut link = centre.connection_status();
+            let mut link = center.connection_status();
             let before = link.borrow().epoch();
             proxy.cut();
             timeout(REACTION_TIMEOUT, link.wait_for(|link| !link.is_connected()))
@@ -163,13 +163,13 @@ fn two_thousand_subscriptions_are_restored_after_a_disconnect() {
                 .await
                 .context("not connected again")??;
             ensure!(
-                centre.connection_status().borrow().epoch() == before,
+                center.connection_status().borrow().epoch() == before,
                 "the session has ended"
             );
             let [changed, other] = subscriptions.get_disjoint_mut([7, 1999])?;
             wait_for_value(changed, |value| value.text.as_deref() == Some("meanwhile")).await?;
             eprintln!("    back after {:?}", start.elapsed());
-            while !centre.is_settled() {
+            while !center.is_settled() {
                 ensure!(start.elapsed() < REACTION_TIMEOUT, "not everything is watched again");
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use orana::{Application, Context, Export, Provider};
 use orana_tests::{
     run_scenario,
-    sdk::programs::{BuiltProgram, ProgramKind},
+    sdk::programs::{BuiltBinary, ProgramKind},
     tier,
 };
 
@@ -57,7 +57,7 @@ fn the_deadline_of_a_java_consumer_reaches_the_provider_behind_a_rust_one() {
         );
         let left = |name: &str, flags: String| {
             let flags: Vec<String> = flags.split(' ').map(str::to_owned).collect();
-            let rust = BuiltProgram(PathBuf::new());
+            let rust = BuiltBinary(PathBuf::new());
             let mut consumer = ProgramKind::Java33.start(scenario, &rust, name, &flags)?;
             consumer.wait_for("left", WAIT_TIMEOUT)
         };

@@ -16,7 +16,7 @@ use orana_tests::{
     run_scenario,
     scenario::eventually,
     scenario_size,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     sdk_drill::{
         BlackholeProxy,
         outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},
@@ -89,7 +89,7 @@ fn restarted_providers_are_called_again_without_a_registry() {
         drill.restart_provider(0)?;
         drill.restart_provider(1)?;
         let start = Instant::now();
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         let took = start.elapsed();
         eprintln!("    all providers are called {took:.1?} after they were ready");
         drill.reset_calls()?;
@@ -97,7 +97,7 @@ fn restarted_providers_are_called_again_without_a_registry() {
         drill.wait_registered()?;
         thread::sleep(SESSION_TIMEOUT + Duration::from_secs(1));
         drill.wait_registered()?;
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("registry back", 0).map(drop)
     });
 }
@@ -127,7 +127,7 @@ fn dropped_packets_to_the_registry_fail_no_call() {
         path.forward_packets();
         let took = drill.wait_registered()?;
         eprintln!("    registered again {took:.1?} after packets passed");
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.application = direct;
         drill.add_provider()?;
         drill.check_calls("registry reachable", 0).map(drop)
@@ -145,7 +145,7 @@ fn a_consumer_that_starts_without_a_registry_uses_its_cached_providers() {
         drill.consumer.peer.stop(Duration::from_secs(20))?;
         drill.consumer = drill.application.start_consumer("consumer")?.ready()?;
         drill.reset_calls()?;
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("registry still down", 0)?;
         drill.registry.restart()?;
         drill.add_provider()?;
@@ -166,7 +166,7 @@ fn a_killed_provider_fails_only_its_calls_in_flight() {
         thread::sleep(SESSION_TIMEOUT + Duration::from_secs(2));
         drill.check_calls("provider unregistered", 0)?;
         drill.restart_provider(1)?;
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("provider back", 0).map(drop)
     });
 }
@@ -178,7 +178,7 @@ fn a_stopped_provider_fails_no_call() {
         thread::sleep(Duration::from_secs(1));
         drill.stop_provider(1)?;
         drill.providers.pop();
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("provider stopped", 0).map(drop)
     });
 }
@@ -191,7 +191,7 @@ fn a_rolling_restart_fails_no_call() {
         for place in 0..3 {
             drill.stop_provider(place)?;
             drill.restart_provider(place)?;
-            drill.wait_all_answer()?;
+            drill.wait_all_respond()?;
         }
         drill.check_calls("all providers restarted", 0).map(drop)
     });
@@ -220,7 +220,7 @@ fn dropped_packets_to_a_provider_fail_only_calls_until_the_first_timeout() {
         thread::sleep(Duration::from_secs(10));
         drill.check_calls("packets still lost", 0)?;
         path.forward_packets();
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("packets pass", 0).map(drop)
     });
 }
@@ -245,7 +245,7 @@ fn a_provider_that_was_paused_beyond_its_session_registers_again_at_once() {
             took < Duration::from_millis(4_500),
             "registered again only after {took:.1?}"
         );
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("provider back", 0).map(drop)
     });
 }
@@ -264,7 +264,7 @@ fn a_paused_provider_gets_no_calls_until_it_responds() {
         drill.check_calls("provider still paused", 0)?;
         drill.wait_registered()?;
         drill.provider(1)?.peer.process().resume()?;
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         drill.check_calls("provider back", 0).map(drop)
     });
 }
@@ -281,7 +281,7 @@ fn a_consumer_recovers_when_all_providers_return() {
         drill.restart_provider(0)?;
         drill.restart_provider(1)?;
         let start = Instant::now();
-        drill.wait_all_answer()?;
+        drill.wait_all_respond()?;
         eprintln!(
             "    all providers are called {:.1?} after they were ready",
             start.elapsed()
@@ -313,8 +313,8 @@ fn outage_time() -> Result<Duration> {
     Ok(Duration::from_secs(scenario_size("PAUSE", 3, 300)?.try_into()?))
 }
 
-fn rust_program() -> BuiltProgram {
-    BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into())
+fn rust_program() -> BuiltBinary {
+    BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into())
 }
 
 /// Whether the files of a directory contain all these ports.

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use orana_tests::{
     dubbo::{ConsumerProcess, DubboApplication, DubboRelease},
     run_scenario,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     sdk_drill::outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},
     tier,
 };
@@ -23,7 +23,7 @@ fn stopped_java_providers_and_a_registry_restart_fail_no_call_of_a_rust_consumer
         let registry = scenario.start_server(outage::registry_setup()?)?;
         let start = |dubbo: DubboRelease, name: &str| {
             let java = DubboApplication::new(scenario, dubbo, registry.address());
-            java.without_centres(JAVA_SESSION)
+            java.without_centers(JAVA_SESSION)
                 .start_provider(&format!("{dubbo}-{name}"))
         };
         let starting = [
@@ -47,7 +47,7 @@ fn stopped_java_providers_and_a_registry_restart_fail_no_call_of_a_rust_consumer
         drill.consumer.set_delay(Duration::from_millis(10))?;
         while let Some(mut leaving) = drill.providers.pop() {
             leaving.peer.stop(Duration::from_secs(30))?;
-            drill.wait_all_answer()?;
+            drill.wait_all_respond()?;
             drill.check_calls(&format!("{} has stopped", leaving.peer.name()), 0)?;
             if drill.providers.len() == 1 {
                 break;
@@ -71,7 +71,7 @@ fn a_stopped_rust_provider_fails_no_call_of_java_consumers() {
         };
         let ports = [first.port, second.port];
         let starting = [DubboRelease::Java33, DubboRelease::Java27].map(|dubbo| {
-            let java = DubboApplication::new(scenario, dubbo, registry.address()).without_centres(SESSION_TIMEOUT);
+            let java = DubboApplication::new(scenario, dubbo, registry.address()).without_centers(SESSION_TIMEOUT);
             java.argument(format!("rate={CALLS_PER_SECOND}"))
                 .start_consumer(&format!("consumer-{dubbo}"))
         });
@@ -115,6 +115,6 @@ fn wait_answered_by(consumers: &mut [ConsumerProcess], ports: &[u16]) -> Result<
     Ok(())
 }
 
-fn rust_program() -> BuiltProgram {
-    BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into())
+fn rust_program() -> BuiltBinary {
+    BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use orana_tests::{
     InteropProcess, TestScenario, run_scenario,
-    sdk::programs::{BuiltProgram, ProgramKind},
+    sdk::programs::{BuiltBinary, ProgramKind},
     tier,
 };
 
@@ -19,7 +19,7 @@ fn java_calls_the_example_provider_which_shuts_down_orderly() {
             format!("zookeeper://{}", registry.address()),
             scenario.reserve_port()?.to_string(),
         );
-        let example = BuiltProgram::example("provider")?;
+        let example = BuiltBinary::example("provider")?;
         let flags = [
             "--registry",
             &registry,
@@ -54,7 +54,7 @@ fn the_example_consumer_calls_java_through_the_registry() {
         let registry = scenario.start_default_server()?;
         let registry = format!("zookeeper://{}", registry.address());
         let port = scenario.reserve_port()?;
-        let consumer = BuiltProgram::example("consumer")?;
+        let consumer = BuiltBinary::example("consumer")?;
         let flags = words(&format!("--registry {registry} --application java --port {port}"));
         let mut provider = ProgramKind::Java33.start(scenario, &consumer, "greeter-provider", &flags)?;
         provider.wait_for("READY", WAIT_TIMEOUT)?;
@@ -68,7 +68,7 @@ fn the_example_consumer_calls_java_through_the_registry() {
     });
 }
 
-fn run_example(scenario: &TestScenario, program: &BuiltProgram, name: &str, flags: &str) -> Result<Vec<String>> {
+fn run_example(scenario: &TestScenario, program: &BuiltBinary, name: &str, flags: &str) -> Result<Vec<String>> {
     let mut peer: InteropProcess = scenario.start_program(program, name, &words(flags))?;
     peer.finish(WAIT_TIMEOUT)
 }

@@ -20,7 +20,7 @@ use orana_tests::{
     paths,
     program::{InteropProgram, JavaProgram},
     run_scenario, scenario_size,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     tier,
 };
 
@@ -149,7 +149,7 @@ fn compare(test: &str, release: JavaRelease, providers: ProviderKind, selected: 
     }
     run_scenario(test, providers.jvms(), |scenario| {
         let registry = scenario.start_default_server()?;
-        let rust = BuiltProgram(PathBuf::from(env!("CARGO_BIN_EXE_rule-peer")));
+        let rust = BuiltBinary(PathBuf::from(env!("CARGO_BIN_EXE_rule-peer")));
         let _providers = providers.start(scenario, &rust, &registry.address())?;
         let identities: Vec<_> = IDENTITIES.iter().collect();
         let mut languages = vec![language];
@@ -210,7 +210,7 @@ impl ProviderKind {
         }
     }
 
-    fn start(self, scenario: &TestScenario, rust: &BuiltProgram, registry: &str) -> Result<Vec<InteropProcess>> {
+    fn start(self, scenario: &TestScenario, rust: &BuiltBinary, registry: &str) -> Result<Vec<InteropProcess>> {
         let registry = format!("zookeeper://{registry}");
         let mut peers = match self {
             ProviderKind::Rust => vec![scenario.start_program(rust, "fleet", &["fleet", "--registry", &registry])?],

@@ -127,7 +127,7 @@ impl LiveCheck {
         while !missing.is_empty() {
             let call = check.calls.next().await.context("calls go on")?;
             check.propagation.record_call(&call)?;
-            if let Ok(Some(port)) = call.answer {
+            if let Ok(Some(port)) = call.response {
                 missing.remove(&port);
             }
         }
@@ -293,7 +293,7 @@ impl LiveCheck {
                     kept += 1;
                 }
                 Err(error) => {
-                    ensure!(call.answer.is_ok(), error);
+                    ensure!(call.response.is_ok(), error);
                     (since, kept) = (None, 0);
                 }
             }

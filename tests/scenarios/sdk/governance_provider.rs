@@ -13,7 +13,7 @@ use orana_tests::{
     TreeClient,
     dubbo::{ConsumerProcess, DubboApplication, DubboRelease, SERVICE},
     run_scenario,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     sdk_drill::outage::{self, SESSION_TIMEOUT},
     tier,
 };
@@ -34,7 +34,7 @@ const CHANGES: u32 = 60;
 #[tier(interop, upstream)]
 fn a_provider_follows_rules_while_it_is_called() {
     run_scenario("governance-provider", 1, |scenario| {
-        let rust = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let rust = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let registry = scenario.start_server(outage::registry_setup()?)?;
         let applications = DubboApplication::from_program(scenario, &rust, registry.address())
             .argument(format!("rate={CALLS_PER_SECOND}"));
@@ -43,7 +43,7 @@ fn a_provider_follows_rules_while_it_is_called() {
         let (first, second) = (first?, second?);
         let both = [first.port, second.port];
         let java =
-            DubboApplication::new(scenario, DubboRelease::Java33, registry.address()).without_centres(SESSION_TIMEOUT);
+            DubboApplication::new(scenario, DubboRelease::Java33, registry.address()).without_centers(SESSION_TIMEOUT);
         let java = java
             .argument(format!("rate={CALLS_PER_SECOND}"))
             .start_consumer("java")?;

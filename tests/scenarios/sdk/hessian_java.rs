@@ -40,22 +40,22 @@ fn echo(library: &JavaProgram, streams: &[BytesMut]) -> Result<Vec<Vec<u8>>> {
         lines.iter().try_for_each(|line| input.write_all(line.as_bytes()))?;
         Ok(())
     });
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for (line, sent) in output.lines().zip(streams) {
         let line = line?;
         let hex = line.strip_prefix("ok ");
         let hex = hex.with_context(|| format!("java cannot read {}: {line}", hex_of(sent)))?;
-        answers.push(bytes_of(hex)?);
+        responses.push(bytes_of(hex)?);
     }
     writer.join().expect("the writer does not panic")?;
     ensure!(java.wait()?.success(), "java failed");
     ensure!(
-        answers.len() == streams.len(),
+        responses.len() == streams.len(),
         "java answered {} of {}",
-        answers.len(),
+        responses.len(),
         streams.len()
     );
-    Ok(answers)
+    Ok(responses)
 }
 
 fn hex_of(bytes: &[u8]) -> String {

@@ -12,7 +12,7 @@ use orana_tests::{
     InteropProcess, TestScenario, TreeClient, health, run_scenario,
     sdk::{
         faulty_provider::{FaultyProvider, ProtocolFault},
-        programs::BuiltProgram,
+        programs::BuiltBinary,
     },
     tier,
 };
@@ -68,7 +68,7 @@ fn a_consumer_avoids_faulty_providers() {
         )?;
         put(&tree, "configurators", "%%%")?;
 
-        let consumer = BuiltProgram::example("consumer")?;
+        let consumer = BuiltBinary::example("consumer")?;
         let flags = format!("--registry {registry} --application victim --calls {CALLS} --rate 20");
         let mut consumer = scenario.start_program(&consumer, "consumer", &words(&flags))?;
         consumer.wait_for("READY", WAIT_TIMEOUT)?;
@@ -151,7 +151,7 @@ fn a_provider_tolerates_faulty_consumers() {
                 streams.push(stream);
             }
         }
-        let consumer = BuiltProgram::example("consumer")?;
+        let consumer = BuiltBinary::example("consumer")?;
         let flags = format!("--registry {registry} --application good --calls 60 --rate 20");
         let mut consumer = scenario.start_program(&consumer, "consumer", &words(&flags))?;
         let output = consumer.finish(WAIT_TIMEOUT)?;
@@ -177,7 +177,7 @@ fn a_provider_tolerates_faulty_consumers() {
 fn provider(scenario: &TestScenario, name: &str, registry: &str) -> Result<(InteropProcess, u16)> {
     let port = scenario.reserve_port()?;
     let flags = format!("--registry {registry} --application {name} --port {port}");
-    let mut provider = scenario.start_program(&BuiltProgram::example("provider")?, name, &words(&flags))?;
+    let mut provider = scenario.start_program(&BuiltBinary::example("provider")?, name, &words(&flags))?;
     provider.wait_for("READY", WAIT_TIMEOUT)?;
     Ok((provider, port))
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use orana_tests::{
     run_scenario,
-    sdk::programs::{BuiltProgram, MatrixCell, ProgramKind},
+    sdk::programs::{BuiltBinary, MatrixCell, ProgramKind},
     tier,
 };
 
@@ -93,7 +93,7 @@ fn check_calls(protocol: &str, provider: ProgramKind, consumer: ProgramKind, exc
         let registry = scenario.start_default_server()?;
         let cell = MatrixCell {
             protocol,
-            rust: &BuiltProgram(PathBuf::from(env!("CARGO_BIN_EXE_rust-peer"))),
+            rust: &BuiltBinary(PathBuf::from(env!("CARGO_BIN_EXE_rust-peer"))),
             provider,
             consumer,
             except,

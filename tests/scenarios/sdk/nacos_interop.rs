@@ -13,7 +13,7 @@ use orana_tests::{
     nacos_server::NacosServer,
     run_scenario,
     scenario::eventually,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     tier,
 };
 
@@ -37,7 +37,7 @@ struct NacosApplications {
 #[tier(interop, upstream)]
 fn java_and_rust_applications_call_each_other_through_nacos() {
     run_scenario("nacos-fleet", 4, |scenario| {
-        let rust = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let rust = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let server = NacosServer::start(scenario)?;
         let url = format!("nacos://{}", server.address());
         let applications = [
@@ -63,7 +63,7 @@ fn java_and_rust_applications_call_each_other_through_nacos() {
             call: ("greet", r#"["Ada", 0]"#),
         };
         cli_check::check_cli(expected_service, scenario.dir())?;
-        all.check_configuration_centre()?;
+        all.check_config_center()?;
         for (index, application) in applications.iter().enumerate().filter(|(index, _)| *index != 1) {
             all.check_killed_provider(index, application)?;
         }
@@ -116,7 +116,7 @@ impl NacosApplications {
 
     /// All implementations follow the same documents, written like those of an operator of Java
     /// services.
-    fn check_configuration_centre(&mut self) -> Result<()> {
+    fn check_config_center(&mut self) -> Result<()> {
         let provider_near = self.providers.first().context("a first provider")?.port;
         let route = format!("{SERVICE}::.condition-router");
         self.server.publish(

@@ -13,7 +13,7 @@ use orana_discovery::{
 use orana_tests::cli_check::{self, ExpectedService};
 use orana_tests::{
     InteropProcess, JavaProgram, PythonProgram, TestScenario, eureka::EurekaServer, run_scenario, scenario::eventually,
-    sdk::programs::BuiltProgram, tier,
+    sdk::programs::BuiltBinary, tier,
 };
 use tokio::runtime::Runtime;
 
@@ -105,7 +105,7 @@ fn two_processes_of_the_sdk_call_each_other() {
             "--port",
             &port,
         ];
-        let mut provider = scenario.start_program(&BuiltProgram::example("provider")?, "provider", &flags)?;
+        let mut provider = scenario.start_program(&BuiltBinary::example("provider")?, "provider", &flags)?;
         provider.wait_for("READY", WAIT_TIMEOUT)?;
         let flags = [
             "--registry",
@@ -115,7 +115,7 @@ fn two_processes_of_the_sdk_call_each_other() {
             "--calls",
             "3",
         ];
-        let mut consumer = scenario.start_program(&BuiltProgram::example("consumer")?, "consumer", &flags)?;
+        let mut consumer = scenario.start_program(&BuiltBinary::example("consumer")?, "consumer", &flags)?;
         let output = consumer.finish(WAIT_TIMEOUT)?;
         ensure!(
             output == ["READY", "Hello Rust 1", "Hello Rust 2", "Hello Rust 3"],

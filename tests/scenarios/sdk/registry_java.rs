@@ -40,7 +40,7 @@ fn our_client_and_dubbo_27_see_each_other() {
 
 fn check_both_directions(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     let server = scenario.start_default_server()?;
-    let application = DubboApplication::new(scenario, dubbo, server.address()).without_centres(SESSION);
+    let application = DubboApplication::new(scenario, dubbo, server.address()).without_centers(SESSION);
     let (provider, consumer) = (
         application.start_provider("provider")?,
         application.start_consumer("consumer")?,

@@ -24,7 +24,7 @@ use orana_tests::{
     network::{self, MULTICAST_ON_LOOPBACK, NetworkHost, ProgramOnHost},
     run_scenario,
     scenario::eventually,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     tier,
 };
 use tokio::runtime::Runtime;
@@ -243,7 +243,7 @@ impl RegistryTestClient for GroupMember {
 // ---- Dubbo Java ----
 
 fn check_both_directions(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
-    let rust_program = BuiltProgram(PathBuf::from(env!("CARGO_BIN_EXE_sdk-drill")));
+    let rust_program = BuiltBinary(PathBuf::from(env!("CARGO_BIN_EXE_sdk-drill")));
     let java = DubboApplication::new(scenario, dubbo, GROUP).argument("centres=off");
     let rust = DubboApplication::from_program(
         scenario,
@@ -364,8 +364,8 @@ fn two_hosts(scenario: &TestScenario) -> Result<()> {
         };
         alone.set_read_timeout(Some(timeout))?;
         alone.send_to(question.as_bytes(), "224.5.6.7:1234")?;
-        let answer = alone.recv_from(&mut buffer);
-        let told = answer.map(|(length, from)| (String::from_utf8_lossy(&buffer[..length]).into_owned(), from));
+        let response = alone.recv_from(&mut buffer);
+        let told = response.map(|(length, from)| (String::from_utf8_lossy(&buffer[..length]).into_owned(), from));
         match (&told, heard) {
             (Ok((text, from)), true) => ensure!(
                 text.starts_with("register dubbo://10.91.0.2") && from.ip() == Ipv4Addr::new(10, 91, 0, 2),
@@ -385,7 +385,7 @@ fn two_hosts(scenario: &TestScenario) -> Result<()> {
     // Several members on one host need multicast responses.
     let ours = registry(&format!("{GROUP}?repeat=1000&session=60000"))?;
     let mut subscription = runtime.block_on(ours.subscribe(&consumer(SERVICE)?))?;
-    let rust_program = BuiltProgram(PathBuf::from(env!("CARGO_BIN_EXE_sdk-drill")));
+    let rust_program = BuiltBinary(PathBuf::from(env!("CARGO_BIN_EXE_sdk-drill")));
     let rust =
         DubboApplication::from_program(scenario, &rust_program, format!("{GROUP}?repeat=0")).argument("host=10.91.0.1");
     let rust_provider = rust.start_provider("rust-provider")?.ready()?;

@@ -77,7 +77,7 @@ fn the_registry_passes_the_contract_suite() {
 }
 
 #[tier(interop, upstream)]
-fn the_configuration_centre_passes_the_contract_suite() {
+fn the_config_center_passes_the_contract_suite() {
     run_scenario("nacos-config-suite", 0, |scenario| {
         let product = NacosServers::start(scenario)?;
         let mut failures = Vec::new();
@@ -215,7 +215,7 @@ fn a_persistent_registration_stays() {
 
 /// Nacos 1 has no gRPC port.
 #[tier(interop, upstream)]
-fn nacos_1_is_refused_with_a_clear_error() {
+fn nacos_1_is_rejected_with_a_clear_error() {
     run_scenario("nacos-first-version", 0, |scenario| {
         let port = scenario.reserve_port_pair(1000)?;
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
@@ -240,7 +240,7 @@ fn nacos_1_is_refused_with_a_clear_error() {
                 .err()
                 .context("the registration has succeeded")?;
             ensure!(
-                error.kind() == RegistryErrorKind::Refused && !error.retryable(),
+                error.kind() == RegistryErrorKind::Rejected && !error.retryable(),
                 "{error}"
             );
             ensure!(

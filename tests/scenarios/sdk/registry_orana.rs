@@ -35,7 +35,7 @@ fn the_back_end_passes_the_contract_suite() {
 }
 
 #[tier(interop)]
-fn the_configuration_centre_passes_the_contract_suite() {
+fn the_config_center_passes_the_contract_suite() {
     run_scenario("orana-config-suite", 0, |scenario| {
         let server = ServerUnderTest::start(scenario)?;
         check_results(
@@ -65,10 +65,10 @@ fn a_new_client_of_a_busy_member_is_told_when_to_return() {
             writer.send(&requests::set_data("/", &[0; 1_500]))?;
         }
         std::thread::sleep(Duration::from_secs(1));
-        let refusal = http::exchange(ports.http, "POST /v1/leases HTTP/1.0\r\nContent-Length: 0\r\n\r\n")?;
+        let rejection = http::exchange(ports.http, "POST /v1/leases HTTP/1.0\r\nContent-Length: 0\r\n\r\n")?;
         ensure!(
-            refusal.contains(" 503 ") && refusal.contains("retry-after: "),
-            "{refusal}"
+            rejection.contains(" 503 ") && rejection.contains("retry-after: "),
+            "{rejection}"
         );
         let application =
             Application::new("web").registry(&format!("orana://127.0.0.1:{}?timeout=20000", ports.http))?;

@@ -264,11 +264,11 @@ fn passwords_databases_and_groups_are_used_and_a_wrong_password_causes_no_retry_
             let backend = connect(&format!("redis://{address}?{login}&{}", session()))?;
             let error = runtime.block_on(backend.register(&parse_url(&provider(1, ""))?));
             let error = error.err().with_context(|| format!("`{login}` was accepted"))?;
-            ensure!(error.kind() == RegistryErrorKind::Refused, "{login}: {error}");
+            ensure!(error.kind() == RegistryErrorKind::Rejected, "{login}: {error}");
             ensure!(!error.to_string().contains("guess"), "{error}");
             thread::sleep(Duration::from_secs(1));
             ensure!(
-                matches!(*backend.connection_status().borrow(), ConnectionStatus::Refused { .. }),
+                matches!(*backend.connection_status().borrow(), ConnectionStatus::Rejected { .. }),
                 "{:?}",
                 *backend.connection_status().borrow()
             );
@@ -532,7 +532,7 @@ fn failover_uses_the_next_server_and_replicate_registers_at_all_servers() {
 }
 
 #[tier(interop)]
-fn unsupported_servers_are_refused_with_a_clear_error() {
+fn unsupported_servers_are_rejected_with_a_clear_error() {
     let runtime = runtime().unwrap();
     let _entered = runtime.enter();
     // Other servers on this port are detected, and retries have a growing delay.

@@ -104,10 +104,10 @@ fn a_wrong_certificate_is_an_error_that_names_the_parameter() {
         let settings = format!("bind 127.0.0.1 127.0.0.2\n{}", certificates.server(port));
         let _redis = RedisProcess::start_with(scenario, "redis", &settings, None)?;
         let url = |host: &str, tls: &str| format!("redis://{host}:{port}?{}{tls}", session());
-        let refused = RegistryErrorKind::Refused;
+        let rejected = RegistryErrorKind::Rejected;
         let unreachable = RegistryErrorKind::Unreachable;
-        expect_error(&url("127.0.0.1", &foreign.identity()), refused, "set `ssl-ca`")?;
-        expect_error(&url("127.0.0.2", &certificates.identity()), refused, "use a host name")?;
+        expect_error(&url("127.0.0.1", &foreign.identity()), rejected, "set `ssl-ca`")?;
+        expect_error(&url("127.0.0.2", &certificates.identity()), rejected, "use a host name")?;
         expect_error(
             &url("127.0.0.1", &certificates.trust()),
             unreachable,
@@ -181,11 +181,11 @@ fn a_client_leaves_a_master_that_still_answers_when_the_sentinels_name_another()
         );
         let sentinel = RedisProcess::start_sentinel(scenario, "sentinel", &settings, Some("secret"))?;
         let address = format!("redis://127.0.0.1:{port}?password=secret{}", certificates.identity());
-        let refused = RegistryErrorKind::Refused;
-        expect_error(&address, refused, "set `redis-client=sentinel`")?;
+        let rejected = RegistryErrorKind::Rejected;
+        expect_error(&address, rejected, "set `redis-client=sentinel`")?;
         expect_error(
             &format!("{address}&redis-client=sentinel"),
-            refused,
+            rejected,
             "set `master.name`",
         )?;
 
@@ -253,7 +253,11 @@ fn searches_clean_ups_and_the_metadata_report_reach_all_masters_of_a_cluster() {
         )?;
         let single = RedisProcess::start(scenario, "single")?;
         let no_cluster = format!("redis://{}?redis-client=cluster", single.address());
-        expect_error(&no_cluster, RegistryErrorKind::Refused, "remove `redis-client=cluster`")
+        expect_error(
+            &no_cluster,
+            RegistryErrorKind::Rejected,
+            "remove `redis-client=cluster`",
+        )
     });
 }
 

@@ -12,7 +12,7 @@ use orana_tests::{
     redis::RedisProcess,
     run_scenario,
     scenario::eventually,
-    sdk::programs::BuiltProgram,
+    sdk::programs::BuiltBinary,
     tier,
 };
 use tokio::runtime::Runtime;
@@ -30,9 +30,9 @@ fn our_client_and_dubbo_27_see_and_call_each_other() {
     run_scenario("redis-java27", 2, |scenario| {
         let redis = RedisProcess::start(scenario, "redis")?;
         let address = format!("redis://{}", redis.address());
-        let java = DubboApplication::new(scenario, DubboRelease::Java27, &address).without_centres(SESSION);
-        let program = BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into());
-        let rust = DubboApplication::from_program(scenario, &program, &address).without_centres(SESSION);
+        let java = DubboApplication::new(scenario, DubboRelease::Java27, &address).without_centers(SESSION);
+        let program = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
+        let rust = DubboApplication::from_program(scenario, &program, &address).without_centers(SESSION);
         let java_provider = java.start_provider("java-provider")?;
         let java_consumer = java.start_consumer("java-consumer")?;
         let rust_provider = rust.start_provider("rust-provider")?.ready()?;

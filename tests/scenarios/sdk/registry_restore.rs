@@ -153,7 +153,7 @@ fn each_node_that_is_deleted_by_hand_returns_with_a_log_line() {
 
 #[tier(basic)]
 fn the_log_says_why_an_instance_cannot_return() {
-    run_scenario("restore-refused", 0, |scenario| {
+    run_scenario("restore-rejected", 0, |scenario| {
         let server = scenario.start_default_server()?;
         let tree = TreeClient::new(server.address())?;
         let mut program = RunningProgram::start(scenario, "program")?;

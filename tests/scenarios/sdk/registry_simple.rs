@@ -521,9 +521,9 @@ impl Service for Teller {
                 self.callbacks.lock().expect("no panic").remove(&callback.id());
                 return encode_reply(&());
             }
-            let answer = call_back(&callback, &words.unwrap_or_default()).await?;
+            let response = call_back(&callback, &words.unwrap_or_default()).await?;
             self.callbacks.lock().expect("no panic").insert(callback.id(), callback);
-            encode_reply(&answer)
+            encode_reply(&response)
         })
     }
 }
@@ -577,8 +577,8 @@ fn check_callbacks(scenario: &TestScenario, group: Option<&str>) -> Result<()> {
     java.wait_for("READY", START_TIMEOUT)?;
     java.send_line("WATCH hello")?;
     ensure!(java.wait_for("TOLD", RECONNECT_TIMEOUT)? == "hello");
-    let answer = java.wait_for("ANSWER", RECONNECT_TIMEOUT)?;
-    ensure!(answer == "heard hello", "{answer}");
+    let response = java.wait_for("ANSWER", RECONNECT_TIMEOUT)?;
+    ensure!(response == "heard hello", "{response}");
     let callback = callbacks
         .lock()
         .expect("no panic")
@@ -588,20 +588,20 @@ fn check_callbacks(scenario: &TestScenario, group: Option<&str>) -> Result<()> {
         .context("the callback is stored")?;
     for number in 0..20 {
         let words = format!("number {number}");
-        let answer = runtime.block_on(call_back(&callback, &words))?;
-        ensure!(answer == format!("heard {words}"), "{answer}");
+        let response = runtime.block_on(call_back(&callback, &words))?;
+        ensure!(response == format!("heard {words}"), "{response}");
         ensure!(java.wait_for("TOLD", RECONNECT_TIMEOUT)? == words);
     }
     java.send_line("FORGET")?;
-    let answer = java.wait_for("ANSWER", RECONNECT_TIMEOUT)?;
-    ensure!(answer == "forgotten", "{answer}");
+    let response = java.wait_for("ANSWER", RECONNECT_TIMEOUT)?;
+    ensure!(response == "forgotten", "{response}");
     ensure!(
         callbacks.lock().expect("no panic").is_empty(),
         "the callback is still stored"
     );
     match runtime.block_on(call_back(&callback, "still there?")) {
         Err(error) => eprintln!("    after the caller has released the callback: {error}"),
-        Ok(answer) => bail!("a released callback returned `{answer}`"),
+        Ok(response) => bail!("a released callback returned `{response}`"),
     }
     let connection = callback.connection().clone();
     java.process().kill()?;

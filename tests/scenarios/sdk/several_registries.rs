@@ -94,7 +94,7 @@ impl RunningRegistry {
 
     /// A Dubbo Java application that only uses this registry.
     fn java<'d>(&self, scenario: &'d TestScenario) -> DubboApplication<'d> {
-        DubboApplication::new(scenario, self.java, self.url()).without_centres(SESSION)
+        DubboApplication::new(scenario, self.java, self.url()).without_centers(SESSION)
     }
 }
 
@@ -172,10 +172,10 @@ async fn wait_replies_from(reference: &Reference, ports: &[u16]) -> Result<()> {
         let mut seen = BTreeSet::new();
         for _ in 0..30 {
             let arguments = [Value::from("Ada"), Value::from(0)];
-            let answer = reference
+            let response = reference
                 .call("greet", &["java.lang.String", "int"], &arguments)
                 .await?;
-            let text = answer.as_text().unwrap_or_default();
+            let text = response.as_text().unwrap_or_default();
             seen.extend(text.split_whitespace().next().and_then(|port| port.parse::<u16>().ok()));
         }
         if seen == wanted {

@@ -18,7 +18,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use orana_tests::process::LogFile;
 use orana_tests::program::java;
 use orana_tests::scenario::eventually;
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{InteropProcess, InteropProgram, JavaProgram, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, ClientAuthentication, TlsIdentity, TlsPolicy, create_certificates};
 use prost::Message;
@@ -117,7 +117,7 @@ fn start_rust(
     endpoint: &str,
     variables: &[(&str, &str)],
 ) -> Result<InteropProcess> {
-    static TRACED: LazyLock<BuiltProgram> = LazyLock::new(|| BuiltProgram::example("traced").unwrap());
+    static TRACED: LazyLock<BuiltBinary> = LazyLock::new(|| BuiltBinary::example("traced").unwrap());
     let mut command = TRACED.command(scenario.dir())?;
     command.args(arguments).env_clear();
     command.env("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint);
@@ -223,7 +223,7 @@ fn spans_reach_a_collector_that_requires_a_client_certificate() {
 
 #[tier(basic)]
 fn a_set_up_that_cannot_work_fails_at_the_start() {
-    run_scenario("traces-refused", 0, |scenario| {
+    run_scenario("traces-rejected", 0, |scenario| {
         for (setup, variable, expected) in [
             ("late", ("RUST_LOG", "info"), "`TraceExporter::layer`"),
             ("drop", ("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc"), "use `http/protobuf`"),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use futures_util::stream::{self, TryStreamExt};
 use orana::{Application, Stream};
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{
     GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, http, paths, run_scenario, tier,
 };
@@ -31,7 +31,7 @@ fn all_clients_call_the_example_services() {
         let (server, port) = (scenario.start_default_server()?, scenario.reserve_port()?);
         let registry = format!("zookeeper://{}", server.address());
         let flags = format!("--protocol tri --port {port} --registry {registry} --register-mode instance");
-        let mut services = scenario.start_program(&BuiltProgram::example("services")?, "services", &words(&flags))?;
+        let mut services = scenario.start_program(&BuiltBinary::example("services")?, "services", &words(&flags))?;
         services.wait_for("READY", TIMEOUT)?;
         check_talk(scenario, &format!("--registry {registry} --compress gzip"))?;
         run_check(scenario, &GO, "go", &format!("check {port}"))?;
@@ -157,8 +157,8 @@ fn streams_of_java_values_flow_in_both_directions() {
                 .direct(&format!("127.0.0.1:{port}"))
                 .await?;
             ensure!(texts.count("商".into()).await?.try_collect::<Vec<_>>().await? == ["商", "商"]);
-            let answers = texts.chat(stream::iter([Ok("a".into()), Ok("b".into())])).await?;
-            ensure!(answers.try_collect::<Vec<_>>().await? == ["a", "b"]);
+            let responses = texts.chat(stream::iter([Ok("a".into()), Ok("b".into())])).await?;
+            ensure!(responses.try_collect::<Vec<_>>().await? == ["a", "b"]);
 
             for port in [port, provider.address().port()] {
                 let path = "/org.example.peer.StreamPeer$Texts/count";
@@ -183,7 +183,7 @@ fn run_check(scenario: &TestScenario, program: &dyn InteropProgram, name: &str, 
 
 /// Compares the texts of the answers, the attachment of the reply, and the final status.
 fn check_talk(scenario: &TestScenario, target: &str) -> Result<()> {
-    let talk = BuiltProgram::example("talk")?;
+    let talk = BuiltBinary::example("talk")?;
     for (arguments, expected) in [
         ("echo --text a --size 100000", r#""a" "a" 0"#),
         ("echo --text status:5:missing", "5"),

@@ -79,12 +79,12 @@ async fn call_all(url: &ServiceUrl) -> Result<()> {
     let echoed: Word = decode_message_reply(&reply)?;
     ensure!(echoed.number == 3 && echoed.heard.get("peer-name").is_some_and(|name| name == "Zoë"));
     ensure!(reply_attachments(&reply).get("peer-reply") == Some("hi"));
-    let refused = call(
+    let rejected = call(
         "Echo",
         MethodKind::Unary,
         encode_message(&word("status:5:gone ü+ 100 %", 0)),
     );
-    let error = talk.invoke(&refused).await.err().context("a status other than OK")?;
+    let error = talk.invoke(&rejected).await.err().context("a status other than OK")?;
     ensure!(error.status().0 == 5 && error.message() == "gone ü+ 100 %", "{error}");
 
     let large = Word {
@@ -119,9 +119,9 @@ async fn call_all(url: &ServiceUrl) -> Result<()> {
     );
 
     let chat = ["a", "b", "bye", "c"].map(|text| word(text, 1)).to_vec();
-    let answers = words(&*talk, "Chat", MethodKind::BidirectionalStream, chat).await;
-    let answers: Vec<Word> = answers.into_iter().collect::<Result<_, _>>()?;
-    ensure!(answers == [word("a", 1), word("b", 1)], "{answers:?}");
+    let responses = words(&*talk, "Chat", MethodKind::BidirectionalStream, chat).await;
+    let responses: Vec<Word> = responses.into_iter().collect::<Result<_, _>>()?;
+    ensure!(responses == [word("a", 1), word("b", 1)], "{responses:?}");
     Ok(())
 }
 

@@ -135,7 +135,7 @@ fn every_http_route_needs_its_role() {
         ensure!(foreign.starts_with("HTTP/1.0 4"), "{foreign}");
         ensure_fields(
             &root.get("audit?q=viewer0")?,
-            json!({"entries": [{"result": "refused"}]}),
+            json!({"entries": [{"result": "rejected"}]}),
         )
     });
 }
@@ -211,7 +211,7 @@ fn every_zookeeper_operation_needs_a_user() {
 }
 
 #[tier(basic)]
-fn every_method_of_the_registry_service_refuses_anonymous_clients() {
+fn every_method_of_the_registry_service_rejects_anonymous_clients() {
     run_scenario("access-registry-service", 0, |scenario| {
         let (_cluster, ports, _) = start(scenario, 1)?;
         for package in [JavaPackage::Apache, JavaPackage::Alibaba] {
@@ -441,8 +441,8 @@ fn anonymous_clients_of_a_remote_port_cannot_operate() -> Result<()> {
     ] {
         client.expect(401, line, "{}")?;
     }
-    let refusal = client.expect(403, "POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
-    ensure!(refusal.to_string().contains("TLS"), "{refusal}");
+    let rejection = client.expect(403, "POST /v1/session", json!({"name": "root", "password": PASSWORD}))?;
+    ensure!(rejection.to_string().contains("TLS"), "{rejection}");
     ensure!(
         !RawClient::connect(2181, 20_000)?
             .call(&requests::get_children("/"))?

@@ -80,7 +80,7 @@ fn all_ports_share_the_limits_of_connections() {
         let settings = [("max-connections", "12"), ("max-connections-per-address", "6")];
         let mut server = Server::start(scenario, &settings)?;
         let mut held = Vec::new();
-        for (host, refused, limit) in [
+        for (host, rejected, limit) in [
             (1, 1, "`max-connections-per-address` (6)"),
             (2, 3, "`max-connections` (12)"),
         ] {
@@ -93,9 +93,9 @@ fn all_ports_share_the_limits_of_connections() {
                 Ok(())
             })?;
             for port in TestedPort::ALL {
-                ensure!(server.greet(port, refused).is_err(), "{port:?} ignores {limit}");
+                ensure!(server.greet(port, rejected).is_err(), "{port:?} ignores {limit}");
             }
-            server.expect_warning(refused, limit)?;
+            server.expect_warning(rejected, limit)?;
         }
         let (status, reason) = http::request(server.ports.http, "GET", "/v1/status", "", "")?;
         ensure!(
@@ -310,7 +310,7 @@ fn one_address_has_a_bounded_number_of_long_polls() {
         let mut streams = (1..).step_by(2);
         eventually(TIMEOUT, || {
             multiplexer.send(&http2_get(streams.next().context("a stream")?, path));
-            ensure!(server.metric("client_requests_refused_total")? > 0);
+            ensure!(server.metric("client_requests_rejected_total")? > 0);
             Ok(())
         })?;
         server.expect_warning(1, "4 open requests")?;

@@ -76,7 +76,7 @@ fn expect_end(client: &mut RawClient) -> Result<()> {
 }
 
 #[tier(basic)]
-fn flags_that_do_not_belong_to_the_operation_are_refused() {
+fn flags_that_do_not_belong_to_the_operation_are_rejected() {
     with_client("deliberate-flags", |_, client| {
         for flags in 5..=6 {
             expect(
@@ -111,7 +111,7 @@ fn flags_that_do_not_belong_to_the_operation_are_refused() {
 }
 
 #[tier(basic)]
-fn watches_without_a_path_are_refused_and_the_session_can_be_closed() {
+fn watches_without_a_path_are_rejected_and_the_session_can_be_closed() {
     with_client("deliberate-null-watches", |port, client| {
         let nowhere = ClientRequest::AddWatch(AddWatchRequest { path: None, mode: 0 });
         expect(client, &nowhere, ErrorCode::MarshallingError)?;
@@ -130,7 +130,7 @@ fn watches_without_a_path_are_refused_and_the_session_can_be_closed() {
         }
         expect(client, &ClientRequest::Ping, ErrorCode::Ok)?;
         client.send(&ClientRequest::CloseSession)?;
-        ensure!(matches!(client.receive(REACTION_TIMEOUT)?, ReceivedFrame::Reply(answer) if answer.is_ok()));
+        ensure!(matches!(client.receive(REACTION_TIMEOUT)?, ReceivedFrame::Reply(response) if response.is_ok()));
         expect_end(client)?;
         RawClient::connect(port, 20_000)?.close()?;
         Ok(())
@@ -138,7 +138,7 @@ fn watches_without_a_path_are_refused_and_the_session_can_be_closed() {
 }
 
 #[tier(basic)]
-fn operations_between_servers_are_refused_and_close_the_connection() {
+fn operations_between_servers_are_rejected_and_close_the_connection() {
     with_client("deliberate-internal", |port, client| {
         expect(client, &ClientRequest::Create(create("/a", 0)), ErrorCode::Ok)?;
         let path = || Some("/a".into());
@@ -152,12 +152,12 @@ fn operations_between_servers_are_refused_and_close_the_connection() {
             ClientRequest::CreateSession(5000),
         ] {
             let mut connection = RawClient::connect(port, 20_000)?;
-            let answer = connection.call(&request)?;
+            let response = connection.call(&request)?;
             ensure!(
-                answer.header.err == ErrorCode::Unimplemented.as_i32(),
-                "{request:?}: {answer:?}"
+                response.header.err == ErrorCode::Unimplemented.as_i32(),
+                "{request:?}: {response:?}"
             );
-            ensure!(answer.header.zxid == -1, "{request:?}: {answer:?}");
+            ensure!(response.header.zxid == -1, "{request:?}: {response:?}");
             expect_end(&mut connection)?;
         }
         expect(client, &ClientRequest::Exists(read("/a", false)), ErrorCode::Ok)
@@ -205,8 +205,8 @@ fn a_wrong_password_does_not_disturb_the_connected_client() {
             password: key.password.map(|byte| !byte),
             ..key
         };
-        let refused = RawClient::open(port, &ConnectOptions::resume(20_000, wrong));
-        ensure!(matches!(refused, Err(RawError::Refused)), "{refused:?}");
+        let rejected = RawClient::open(port, &ConnectOptions::resume(20_000, wrong));
+        ensure!(matches!(rejected, Err(RawError::Rejected)), "{rejected:?}");
         expect(client, &ClientRequest::Create(create("/a", 1)), ErrorCode::Ok)?;
         // The right password moves the session to this connection.
         let mut moved = RawClient::open(port, &ConnectOptions::resume(20_000, key))?;
@@ -238,9 +238,9 @@ fn an_auth_request_is_performed_in_order() {
         client.flush()?;
         for (xid, code) in xids.into_iter().zip(expected) {
             match client.receive(REACTION_TIMEOUT)? {
-                ReceivedFrame::Reply(answer) => ensure!(
-                    (answer.header.xid, answer.header.err) == (xid, code.as_i32()),
-                    "{answer:?} instead of {xid} {code}"
+                ReceivedFrame::Reply(response) => ensure!(
+                    (response.header.xid, response.header.err) == (xid, code.as_i32()),
+                    "{response:?} instead of {xid} {code}"
                 ),
                 ReceivedFrame::Event(event) => anyhow::bail!("{event:?}"),
             }
@@ -268,12 +268,12 @@ fn a_node_without_read_permission_is_invisible_to_exists_and_watches() {
         };
         expect(client, &ClientRequest::SetAcl(open), ErrorCode::Ok)?;
         expect(client, &ClientRequest::Exists(read("/hidden", false)), ErrorCode::Ok)?;
-        let answer = client.call(&set_data("/hidden"))?;
+        let response = client.call(&set_data("/hidden"))?;
         // The watcher receives only the event of the last change, with its zxid. It could not read the
         // earlier ones.
         let event = connection.next_event(REACTION_TIMEOUT)?;
         let expected = RawEvent {
-            zxid: answer.header.zxid,
+            zxid: response.header.zxid,
             kind: EventKind::NodeDataChanged,
             path: "/hidden".to_owned(),
         };
@@ -308,9 +308,9 @@ fn create2_in_a_multi_returns_a_stat() {
             MultiOp::CreateContainer(create("/b", 4)),
             MultiOp::CreateTtl(ttl),
         ]);
-        let answer = client.call(&multi)?;
-        let ServerReply::Multi(results) = answer.reply(OpCode::Multi)? else {
-            anyhow::bail!("{answer:?}");
+        let response = client.call(&multi)?;
+        let ServerReply::Multi(results) = response.reply(OpCode::Multi)? else {
+            anyhow::bail!("{response:?}");
         };
         let with_stats = results
             .iter()
@@ -370,7 +370,7 @@ fn a_connection_cannot_collect_many_or_large_identities() {
 }
 
 #[tier(basic)]
-fn a_huge_acl_is_refused_and_the_session_continues() {
+fn a_huge_acl_is_rejected_and_the_session_continues() {
     with_client("access-list-limits", |_, client| {
         for user in 0..32 {
             add_digest(client, &format!("u{user}:x"))?;

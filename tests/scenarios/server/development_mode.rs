@@ -51,15 +51,15 @@ fn anyone_can_change_everything_but_accounts() {
                 json!({"secret": "x", "name": "eve", "password": PASSWORD}),
             ),
         ] {
-            let refusal = api.expect(403, line, body)?.to_string();
-            ensure!(refusal.contains("development mode has no users"), "{refusal}");
+            let rejection = api.expect(403, line, body)?.to_string();
+            ensure!(rejection.contains("development mode has no users"), "{rejection}");
         }
         Ok(())
     });
 }
 
 #[tier(basic)]
-fn data_survives_restarts_and_is_refused_once_it_has_accounts() {
+fn data_survives_restarts_and_is_rejected_once_it_has_accounts() {
     run_scenario("development-data", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[("dev", "true")])?;
         let ports = cluster.ports[0];
@@ -81,8 +81,11 @@ fn data_survives_restarts_and_is_refused_once_it_has_accounts() {
         AdminClient::new(ports.http).set_up(&server.data())?;
         server.terminate()?;
         server.change_setting("dev", "true");
-        let refusal = server.restart().err().context("development mode has started")?;
-        ensure!(format!("{refusal:#}").contains("it has users or tokens"), "{refusal:#}");
+        let rejection = server.restart().err().context("development mode has started")?;
+        ensure!(
+            format!("{rejection:#}").contains("it has users or tokens"),
+            "{rejection:#}"
+        );
         Ok(())
     });
 }

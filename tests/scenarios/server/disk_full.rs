@@ -50,8 +50,8 @@ impl AcknowledgedWrites {
         for number in first..first + max {
             let (path, data) = (path(number), data(number));
             match client.call(&requests::create(&path, &data, NodeMode::Persistent)) {
-                Ok(answer) if answer.is_ok() => self.0.push(number),
-                Ok(answer) => return Ok(Ok(ErrorCode::from_i32(answer.header.err).context("an error")?)),
+                Ok(response) if response.is_ok() => self.0.push(number),
+                Ok(response) => return Ok(Ok(ErrorCode::from_i32(response.header.err).context("an error")?)),
                 Err(error) => return Ok(Err(error)),
             }
         }
@@ -66,9 +66,9 @@ impl AcknowledgedWrites {
         for number in &self.0 {
             let request_path = path(*number);
             let request = requests::get_data(&request_path);
-            let answer = client.call(&request)?;
-            ensure!(answer.is_ok(), "the acknowledged node {request_path} is missing");
-            match answer.reply(request.op())? {
+            let response = client.call(&request)?;
+            ensure!(response.is_ok(), "the acknowledged node {request_path} is missing");
+            match response.reply(request.op())? {
                 ServerReply::Data(Some(found), _) if found == data(*number) => {}
                 other => bail!("the acknowledged node {request_path} has other data: {other:.60?}"),
             }
@@ -89,7 +89,7 @@ fn server(scenario: &TestScenario, disk: &MemoryDisk, reserve: &str, snapshot: &
 }
 
 #[tier(disks)]
-fn writes_are_refused_before_the_disk_is_full_and_accepted_once_there_is_space() {
+fn writes_are_rejected_before_the_disk_is_full_and_accepted_once_there_is_space() {
     run_scenario("disk-reserve", 0, |scenario| {
         let disk = MemoryDisk::mount("reserve", 160)?;
         let filler = disk.fill(40)?;
@@ -103,14 +103,14 @@ fn writes_are_refused_before_the_disk_is_full_and_accepted_once_there_is_space()
                 .is_ok()
         );
         let mut written = AcknowledgedWrites::default();
-        let refusal = written.fill(&mut client, 4_000)??;
+        let rejection = written.fill(&mut client, 4_000)??;
         let free = disk.free_bytes()?;
         eprintln!(
-            "{} MB were written, {} MiB are free: {refusal:?}",
+            "{} MB were written, {} MiB are free: {rejection:?}",
             written.0.len() * CHUNK / 1_000_000,
             free / MIB
         );
-        ensure!(refusal == ErrorCode::OperationTimeout, "{refusal:?}");
+        ensure!(rejection == ErrorCode::OperationTimeout, "{rejection:?}");
         ensure!(free > 8 * MIB, "only {free} bytes are left");
         health::wait_for_line(server.log(), 0, &["ERROR", "writes are rejected"], REACTION_TIMEOUT)?;
         let metrics = server.four_letter_word("mntr")?;
@@ -144,11 +144,11 @@ fn writes_are_refused_before_the_disk_is_full_and_accepted_once_there_is_space()
             requests::set_data(&path(0), b"x"),
             ClientRequest::Multi(Vec::new()),
         ] {
-            let answer = client.call(&request)?;
+            let response = client.call(&request)?;
             ensure!(
-                answer.header.err == ErrorCode::OperationTimeout.as_i32(),
+                response.header.err == ErrorCode::OperationTimeout.as_i32(),
                 "{:?}",
-                answer.header
+                response.header
             );
         }
 
@@ -158,19 +158,19 @@ fn writes_are_refused_before_the_disk_is_full_and_accepted_once_there_is_space()
         let mut client = RawClient::open(port, &ConnectOptions::resume(SESSION_MS, key))?;
         written.check(&mut client)?;
         eventually(REACTION_TIMEOUT, || {
-            let answer = client.call(&requests::set_data(&path(0), b"x"))?;
+            let response = client.call(&requests::set_data(&path(0), b"x"))?;
             ensure!(
-                answer.header.err == ErrorCode::OperationTimeout.as_i32(),
+                response.header.err == ErrorCode::OperationTimeout.as_i32(),
                 "{:?}",
-                answer.header
+                response.header
             );
             Ok(())
         })?;
 
         drop(filler);
         eventually(REACTION_TIMEOUT, || {
-            let answer = client.call(&requests::create("/again", b"", NodeMode::Persistent))?;
-            ensure!(answer.is_ok(), "still rejected with {}", answer.header.err);
+            let response = client.call(&requests::create("/again", b"", NodeMode::Persistent))?;
+            ensure!(response.is_ok(), "still rejected with {}", response.header.err);
             Ok(())
         })?;
         health::wait_for_line(server.log(), 0, &["writes are accepted"], REACTION_TIMEOUT)?;
@@ -198,14 +198,14 @@ fn a_snapshot_that_would_fill_the_disk_is_not_started() {
         let port = server.port();
         let mut client = RawClient::connect(port, SESSION_MS)?;
         let mut written = AcknowledgedWrites::default();
-        let refusal = written.fill(&mut client, 4_000)?;
+        let rejection = written.fill(&mut client, 4_000)?;
         health::ensure_healthy(&mut server)?;
         eprintln!(
-            "{} MB were written, {} MiB are free: {refusal:?}",
+            "{} MB were written, {} MiB are free: {rejection:?}",
             written.0.len() * CHUNK / 1_000_000,
             disk.free_bytes()? / MIB
         );
-        ensure!(matches!(refusal, Ok(ErrorCode::OperationTimeout)), "{refusal:?}");
+        ensure!(matches!(rejection, Ok(ErrorCode::OperationTimeout)), "{rejection:?}");
         written.check(&mut client)?;
         server.kill()?;
         server.restart()?;
@@ -213,8 +213,8 @@ fn a_snapshot_that_would_fill_the_disk_is_not_started() {
         written.check(&mut client)?;
         disk.resize(512)?;
         eventually(REACTION_TIMEOUT, || {
-            let answer = client.call(&requests::create("/again", b"", NodeMode::Persistent))?;
-            ensure!(answer.is_ok(), "still rejected with {}", answer.header.err);
+            let response = client.call(&requests::create("/again", b"", NodeMode::Persistent))?;
+            ensure!(response.is_ok(), "still rejected with {}", response.header.err);
             Ok(())
         })?;
         health::ensure_healthy(&mut server)
@@ -229,11 +229,11 @@ fn a_completely_full_disk_leaves_reads_and_loses_no_acknowledged_data() {
         let port = server.port();
         let mut client = RawClient::connect(port, SESSION_MS)?;
         let mut written = AcknowledgedWrites::default();
-        let refusal = written.fill(&mut client, 4_000)?;
+        let rejection = written.fill(&mut client, 4_000)?;
         // The outcome of the failed write is unknown.
         ensure!(
-            matches!(refusal, Err(RawError::Closed)),
-            "a failed write was answered with {refusal:?}"
+            matches!(rejection, Err(RawError::Closed)),
+            "a failed write was answered with {rejection:?}"
         );
         let message = health::wait_for_line(server.log(), 0, &["ERROR", "is failing"], REACTION_TIMEOUT)?;
         eprintln!("{} MB were written; {message}", written.0.len() * CHUNK / 1_000_000);
@@ -241,11 +241,11 @@ fn a_completely_full_disk_leaves_reads_and_loses_no_acknowledged_data() {
         let mut client = RawClient::open(port, &ConnectOptions::resume(SESSION_MS, client.session()))?;
         written.check(&mut client)?;
         written.check(&mut RawClient::connect(port, SESSION_MS)?)?;
-        let refused = client.call(&requests::create("/refused", b"", NodeMode::Persistent))?;
+        let rejected = client.call(&requests::create("/rejected", b"", NodeMode::Persistent))?;
         ensure!(
-            refused.header.err == ErrorCode::OperationTimeout.as_i32(),
+            rejected.header.err == ErrorCode::OperationTimeout.as_i32(),
             "{:?}",
-            refused.header
+            rejected.header
         );
         check_backup(scenario, &server, &written)?;
 
@@ -348,11 +348,11 @@ fn an_unusable_data_directory_is_named_in_the_error() {
         let disk = MemoryDisk::mount("readonly", 64)?;
         let data = disk.path().join("data");
         fs::write(&data, "a file where a directory should be")?;
-        let refused = server(scenario, &disk, "0", "64MiB")
+        let rejected = server(scenario, &disk, "0", "64MiB")
             .err()
             .context("the server has started")?
             .to_string();
-        ensure!(refused.contains(&*data.to_string_lossy()), "{refused}");
+        ensure!(rejected.contains(&*data.to_string_lossy()), "{rejected}");
         health::ensure_no_panic(&orana_tests::process::LogFile::new(scenario.dir().join("none")))
     });
 }

@@ -12,7 +12,7 @@ const JSON: &str = "Accept: application/json\r\nContent-Type: application/json\r
 const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[tier(basic, upstream)]
-fn each_request_has_the_answer_that_clients_depend_on() {
+fn each_request_has_the_response_that_clients_depend_on() {
     run_scenario("eureka-requests", 1, |scenario| {
         let server = EurekaServer::launch_subject(scenario)?;
         let status = |method: &str, path: &str, body: &str| -> Result<u16> {
@@ -29,9 +29,9 @@ fn each_request_has_the_answer_that_clients_depend_on() {
             fields.to_string()
         };
         let status_of = |id: &str| -> Result<String> {
-            let answer = server.request("GET", &format!("apps/SHOP/{id}"), "")?;
-            let answer: Value = serde_json::from_str(&answer)?;
-            Ok(answer["instance"]["status"].as_str().context("a status")?.to_owned())
+            let response = server.request("GET", &format!("apps/SHOP/{id}"), "")?;
+            let response: Value = serde_json::from_str(&response)?;
+            Ok(response["instance"]["status"].as_str().context("a status")?.to_owned())
         };
 
         // Registrations and renewals.
@@ -71,12 +71,12 @@ fn each_request_has_the_answer_that_clients_depend_on() {
         // Lists.
         eventually(CACHE_TIMEOUT, || {
             for path in ["apps", "apps/", "apps/delta", "vips/shop", "svips/shop"] {
-                let answer = server.request("GET", path, "")?;
+                let response = server.request("GET", path, "")?;
                 ensure!(
-                    answer.contains("\"a1\"") && answer.contains("\"a2\""),
-                    "{path}: {answer}"
+                    response.contains("\"a1\"") && response.contains("\"a2\""),
+                    "{path}: {response}"
                 );
-                ensure!(answer.contains("\"color\":\"red\""), "{path}: {answer}");
+                ensure!(response.contains("\"color\":\"red\""), "{path}: {response}");
             }
             Ok(())
         })?;
@@ -101,8 +101,8 @@ fn invalid_input_gets_an_error_and_harms_no_other_client() {
     run_scenario("eureka-invalid", 0, |scenario| {
         let server = EurekaServer::launch_orana(scenario)?;
         let send = |method: &str, path: &str, body: &str| {
-            let answer = server.send(method, path, JSON, body);
-            answer.with_context(|| format!("{method} {path} {}", body.get(..200).unwrap_or(body)))
+            let response = server.send(method, path, JSON, body);
+            response.with_context(|| format!("{method} {path} {}", body.get(..200).unwrap_or(body)))
         };
         let mut values = vec![
             Value::Null,
@@ -123,21 +123,21 @@ fn invalid_input_gets_an_error_and_harms_no_other_client() {
                     Some(value) => drop(instance.insert(field.clone(), value.clone())),
                     None => drop(instance.remove(field)),
                 }
-                let (status, answer) = send("POST", "apps/SHOP", &changed.to_string())?;
+                let (status, response) = send("POST", "apps/SHOP", &changed.to_string())?;
                 let is_clear = match status {
-                    204 => answer.is_empty(),
-                    400 | 413 => !answer.is_empty(),
+                    204 => response.is_empty(),
+                    400 | 413 => !response.is_empty(),
                     _ => false,
                 };
-                ensure!(is_clear, "`{field}`: {status} {answer}");
+                ensure!(is_clear, "`{field}`: {status} {response}");
             }
         }
         for body in ["", "{", "[]", "null", "{\"instance\":[]}", "<instance>", "\u{0}"] {
             for path in ["apps/SHOP", "peerreplication/batch/"] {
-                let (status, answer) = send("POST", path, body)?;
+                let (status, response) = send("POST", path, body)?;
                 ensure!(
-                    status == 400 && !answer.is_empty(),
-                    "{path} `{body}`: {status} {answer}"
+                    status == 400 && !response.is_empty(),
+                    "{path} `{body}`: {status} {response}"
                 );
             }
         }
@@ -172,8 +172,11 @@ fn invalid_input_gets_an_error_and_harms_no_other_client() {
             "value=UP&lastDirtyTimestamp=x",
             "value=%FF",
         ] {
-            let (status, answer) = send("PUT", &format!("apps/SHOP/a1/status?{parameters}"), "")?;
-            ensure!(status == 400 && !answer.is_empty(), "{parameters}: {status} {answer}");
+            let (status, response) = send("PUT", &format!("apps/SHOP/a1/status?{parameters}"), "")?;
+            ensure!(
+                status == 400 && !response.is_empty(),
+                "{parameters}: {status} {response}"
+            );
         }
         // The registration that was complete is still there, and clients can read everything.
         ensure!(send("POST", "apps/SHOP", &complete.to_string())?.0 == 204);

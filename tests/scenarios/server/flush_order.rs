@@ -107,10 +107,14 @@ fn create_many(client: &mut RawClient, name: &str, count: usize) -> Result<Vec<T
     }
     client.flush()?;
     for write in &writes {
-        let ReceivedFrame::Reply(answer) = client.receive(WAIT_TIMEOUT)? else {
+        let ReceivedFrame::Reply(response) = client.receive(WAIT_TIMEOUT)? else {
             return Err(anyhow!("unexpected event"));
         };
-        ensure!(answer.is_ok() && answer.header.xid == write.xid, "{:?}", answer.header);
+        ensure!(
+            response.is_ok() && response.header.xid == write.xid,
+            "{:?}",
+            response.header
+        );
     }
     Ok(writes)
 }

@@ -79,8 +79,8 @@ fn malformed_input_is_answered_with_an_error_or_a_close_and_logged_with_the_addr
             let check_reaction = || -> Result<()> {
                 match reaction {
                     ExpectedReaction::Error(code) | ExpectedReaction::PlainError(code) => {
-                        let answer = connection.read_frame(REACTION_TIMEOUT)?;
-                        ensure!(error_of(&answer) == Some(code), "responded with {answer:?}");
+                        let response = connection.read_frame(REACTION_TIMEOUT)?;
+                        ensure!(error_of(&response) == Some(code), "responded with {response:?}");
                         let ping = connection.read_frame(REACTION_TIMEOUT)?;
                         ensure!(error_of(&ping) == Some(ErrorCode::Ok), "the ping after it: {ping:?}");
                     }
@@ -137,8 +137,8 @@ fn a_wrong_password_gets_no_session_and_does_not_disturb_the_owner() {
             let mut connection = connector.connect_from(address(number))?;
             connection.send(&connect_request(10_000, Some(key)))?;
             let frames = connection.read_until_closed(REACTION_TIMEOUT)?;
-            let refusal = ConnectResponse::decode(frames.first().context("no response")?)?;
-            ensure!(refusal.is_refused() && frames.len() == 1, "{refusal:?}");
+            let rejection = ConnectResponse::decode(frames.first().context("no response")?)?;
+            ensure!(rejection.is_rejected() && frames.len() == 1, "{rejection:?}");
             wait_for_warning(&server, address(number))?;
             ensure!(
                 owner.call(&requests::exists("/mine"))?.is_ok(),
@@ -336,7 +336,7 @@ fn requests_of_the_maximum_size_do_not_delay_other_clients() {
 }
 
 #[tier(interop)]
-fn connections_beyond_the_limits_are_refused_and_logged() {
+fn connections_beyond_the_limits_are_rejected_and_logged() {
     run_scenario("hostile-limits", 0, |scenario| {
         let setup = ServerSetup::new(ServerProduct::Orana)
             .setting(ServerProduct::Orana, "max-connections", "20")
@@ -406,9 +406,9 @@ fn incomplete_requests_cost_their_senders_the_connection_and_affect_no_other_cli
             sender.open_session(40_000)?;
             sender.send(&frame(1_000_000, &vec![0; 900_000]))?;
             senders.push(sender);
-            let answer = honest.call(&requests::set_data("/large", &data));
-            let answer = answer.with_context(|| format!("beside {} requests that never end", number + 1))?;
-            ensure!(answer.is_ok());
+            let response = honest.call(&requests::set_data("/large", &data));
+            let response = response.with_context(|| format!("beside {} requests that never end", number + 1))?;
+            ensure!(response.is_ok());
         }
         eprintln!(
             "{} MiB at most beside {SENDERS} requests that never end; {}",

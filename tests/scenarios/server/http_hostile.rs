@@ -45,12 +45,15 @@ fn each_field_can_be_absent_null_empty_mistyped_odd_or_huge() {
         let mut failures = Vec::new();
         let mut send = |method: &str, path: &str, headers: &str, body: &str, field: &str| -> Result<()> {
             let request = format!("{method} {path:.60} with a bad `{field}`");
-            let (status, answer) = http::request(ports.http, method, path, headers, body).context(request.clone())?;
+            let (status, response) = http::request(ports.http, method, path, headers, body).context(request.clone())?;
             // An error that repeats a huge value is not clear any more.
             // 501 says that the server does not support such a request.
             let has_failed = status >= 500 && status != 501;
-            if has_failed || (status >= 400 && answer.len() > 10_000) {
-                failures.push(format!("{request}: {status}, {} bytes: {answer:.100}", answer.len()));
+            if has_failed || (status >= 400 && response.len() > 10_000) {
+                failures.push(format!(
+                    "{request}: {status}, {} bytes: {response:.100}",
+                    response.len()
+                ));
             }
             Ok(())
         };

@@ -32,7 +32,7 @@ const REACTION_TIMEOUT: Duration = Duration::from_secs(8);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[tier(disks)]
-fn a_device_that_refuses_writes_leaves_reads_and_loses_no_acknowledged_write() {
+fn a_device_that_rejects_writes_leaves_reads_and_loses_no_acknowledged_write() {
     run_failures("io-device", DiskFailure::Device);
 }
 
@@ -94,12 +94,12 @@ fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: Dis
             reader.call(&requests::exists("/"))?.is_ok(),
             "{failure:?}: a client cannot read"
         );
-        let refused = reader.call(&requests::create("/refused", b"", NodeMode::Persistent))?;
+        let rejected = reader.call(&requests::create("/rejected", b"", NodeMode::Persistent))?;
         let expected = ErrorCode::OperationTimeout.as_i32();
         ensure!(
-            refused.header.err == expected,
+            rejected.header.err == expected,
             "{failure:?}: a write was answered with {:?}",
-            refused.header
+            rejected.header
         );
     }
     let text = server.four_letter_word("srvr")?;
@@ -112,7 +112,7 @@ fn fail_and_repair(server: &mut TestServer, disk: &mut FailingDisk, failure: Dis
     disk.repair()?;
     health::wait_for_line(server.log(), before, &["has recovered"], RECOVERY_TIMEOUT)?;
     ensure!(
-        !client.call(&requests::exists("/refused"))?.is_ok(),
+        !client.call(&requests::exists("/rejected"))?.is_ok(),
         "a refused write has taken effect"
     );
     let created = client.call(&requests::create("/ephemeral", b"", NodeMode::Ephemeral))?;

@@ -47,7 +47,7 @@ fn is_there(client: &mut RawClient, path: &str) -> Result<bool> {
 fn is_unknown(port: u16, key: SessionKey) -> Result<bool> {
     match RawClient::open(port, &ConnectOptions::resume(LONG_MS, key)) {
         Ok(_) => Ok(false),
-        Err(RawError::Refused) => Ok(true),
+        Err(RawError::Rejected) => Ok(true),
         Err(error) => Err(error.into()),
     }
 }
@@ -175,8 +175,8 @@ fn a_paused_server_keeps_the_sessions_of_clients_that_ping_afterwards() {
         // Half of the clients ping at once, the others later but within the rest of their timeout.
         let ping = |clients: &mut [(String, RawClient)]| -> Result<()> {
             for (name, client) in clients {
-                let answer = client.call(&ClientRequest::Ping);
-                answer.with_context(|| format!("the owner of {name} after a pause of {pause:?}"))?;
+                let response = client.call(&ClientRequest::Ping);
+                response.with_context(|| format!("the owner of {name} after a pause of {pause:?}"))?;
             }
             Ok(())
         };
@@ -234,7 +234,7 @@ fn a_resumed_session_closes_its_previous_connection() {
 }
 
 #[tier(basic, upstream)]
-fn sessions_that_do_not_exist_are_refused_with_zeros() {
+fn sessions_that_do_not_exist_are_rejected_with_zeros() {
     run_scenario("leases-unknown", 0, |scenario| {
         let product = ServerProduct::under_test();
         let server = server(scenario, product)?;
@@ -264,10 +264,10 @@ fn sessions_that_do_not_exist_are_refused_with_zeros() {
                 };
                 let length = if read_only.is_some() { 37 } else { 36 };
                 ensure!(body.len() == length, "{} bytes with {read_only:?}", body.len());
-                let refusal = ConnectResponse::decode(body)?;
+                let rejection = ConnectResponse::decode(body)?;
                 ensure!(
-                    refusal.timeout_ms == 0 && refusal.session_id == 0 && refusal.password == [0; 16],
-                    "{refusal:?}"
+                    rejection.timeout_ms == 0 && rejection.session_id == 0 && rejection.password == [0; 16],
+                    "{rejection:?}"
                 );
             }
         }
@@ -319,25 +319,25 @@ fn closing_a_session_deletes_its_nodes_notifies_watchers_first_and_closes_the_co
         closing.queue(&ClientRequest::Ping);
         closing.flush()?;
         let expired = ErrorCode::SessionExpired.as_i32();
-        let (mut events, mut answers) = (Vec::new(), Vec::new());
+        let (mut events, mut responses) = (Vec::new(), Vec::new());
         loop {
             match closing.receive(WAIT_TIMEOUT) {
                 Ok(ReceivedFrame::Event(event)) => {
-                    ensure!(answers.len() == 1, "an event after {answers:?}");
+                    ensure!(responses.len() == 1, "an event after {responses:?}");
                     events.push(event.path);
                 }
                 // ZooKeeper may reply to later requests before it closes the connection.
-                Ok(ReceivedFrame::Reply(answer)) if answer.header.err == expired && answers.contains(&close) => {}
-                Ok(ReceivedFrame::Reply(answer)) => {
-                    ensure!(answer.is_ok(), "{:?}", answer.header);
-                    answers.push(answer.header.xid);
+                Ok(ReceivedFrame::Reply(response)) if response.header.err == expired && responses.contains(&close) => {}
+                Ok(ReceivedFrame::Reply(response)) => {
+                    ensure!(response.is_ok(), "{:?}", response.header);
+                    responses.push(response.header.xid);
                 }
                 Err(RawError::Closed) => break,
                 Err(error) => return Err(error.into()),
             }
         }
         events.sort();
-        ensure!(answers == [before, close], "answers {answers:?}");
+        ensure!(responses == [before, close], "answers {responses:?}");
         ensure!(events == ["/one", "/two"], "events {events:?}");
         let mut notified = [
             other.next_event(WAIT_TIMEOUT)?.path,

@@ -46,8 +46,8 @@ fn write_until_the_end(port: u16, name: &str) -> Result<usize> {
         // Replies that arrived before a failure still count.
         let _ = client.flush();
         match client.receive(Duration::from_secs(10)) {
-            Ok(ReceivedFrame::Reply(answer)) => {
-                ensure!(answer.is_ok(), "{name}-{acknowledged}: {:?}", answer.header);
+            Ok(ReceivedFrame::Reply(response)) => {
+                ensure!(response.is_ok(), "{name}-{acknowledged}: {:?}", response.header);
                 acknowledged += 1;
             }
             Ok(ReceivedFrame::Event(event)) => return Err(anyhow!("{event:?}")),
@@ -97,10 +97,10 @@ fn sigterm_ends_a_busy_server_within_seconds_and_no_acknowledged_write_is_lost()
                 if nth % 200 == 199 || nth + 1 == count {
                     client.flush()?;
                     for _ in 0..nth % 200 + 1 {
-                        let ReceivedFrame::Reply(answer) = client.receive(SHUTDOWN_TIMEOUT)? else {
+                        let ReceivedFrame::Reply(response) = client.receive(SHUTDOWN_TIMEOUT)? else {
                             return Err(anyhow!("unexpected event"));
                         };
-                        ensure!(answer.is_ok(), "an acknowledged write up to {path} is missing");
+                        ensure!(response.is_ok(), "an acknowledged write up to {path} is missing");
                     }
                 }
             }
@@ -171,10 +171,10 @@ fn a_second_process_on_the_same_data_names_the_first_one() {
         let mut server = scenario.start_server(orana())?;
         let owner = server.process()?.id();
         let data = server.data();
-        let refused = refusal(scenario, &data)?;
+        let rejected = rejection(scenario, &data)?;
         ensure!(
-            refused.contains(&format!("`{}` is in use by process {owner}", data.display())),
-            "{refused}"
+            rejected.contains(&format!("`{}` is in use by process {owner}", data.display())),
+            "{rejected}"
         );
         // The first process is unaffected, and the lock of a dead process does not block a start.
         let mut client = RawClient::connect(server.port(), 20_000)?;
@@ -206,12 +206,12 @@ fn an_address_in_use_is_named_in_the_error() {
 }
 
 /// Starts a server on this data directory, which must fail with exit code 1. Returns the error message.
-fn refusal(scenario: &TestScenario, data: &Path) -> Result<String> {
-    let refused = scenario
+fn rejection(scenario: &TestScenario, data: &Path) -> Result<String> {
+    let rejected = scenario
         .start_server(orana().data(data))
         .err()
         .context("the server has started")?;
-    let text = format!("{refused:#}");
+    let text = format!("{rejected:#}");
     ensure!(text.contains("exit status: 1"), "{text}");
     let line = text.lines().find(|line| line.starts_with("error: "));
     Ok(line.with_context(|| format!("no message in {text}"))?.to_owned())
@@ -225,11 +225,11 @@ fn newest_snapshot(data: &Path) -> Result<PathBuf> {
 }
 
 /// Damages a data directory. Returns the file that the error message must name.
-type DamageFn = fn(&Path) -> Result<PathBuf>;
+type CorruptionFn = fn(&Path) -> Result<PathBuf>;
 
 #[tier(interop)]
-fn a_damaged_data_directory_is_refused_with_the_file_and_the_next_step() {
-    run_scenario("life-damage", 0, |scenario| {
+fn a_corrupt_data_directory_is_rejected_with_the_file_and_the_next_step() {
+    run_scenario("life-corruption", 0, |scenario| {
         let setup = orana()
             .setting(ServerProduct::Orana, "snapshot-log-bytes", "256KiB")
             .tick(Duration::from_millis(100));
@@ -255,7 +255,7 @@ fn a_damaged_data_directory_is_refused_with_the_file_and_the_next_step() {
             );
         }
         server.kill()?;
-        let cases: [(&str, DamageFn); 6] = [
+        let cases: [(&str, CorruptionFn); 6] = [
             ("no identity", |data| remove(data.join("identity"))),
             ("no log", |data| remove(data.join("log"))),
             ("no marker", |data| remove(data.join("marker"))),
@@ -273,21 +273,21 @@ fn a_damaged_data_directory_is_refused_with_the_file_and_the_next_step() {
                 Ok(newest)
             }),
         ];
-        for (nth, (what, damage)) in cases.into_iter().enumerate() {
+        for (nth, (what, corruption)) in cases.into_iter().enumerate() {
             let copy = scenario.dir().join(format!("copy-{nth}"));
             let copied = Command::new("cp").arg("-a").arg(&data).arg(&copy).status()?;
             ensure!(copied.success(), "no copy");
-            let file = damage(&copy).with_context(|| what.to_owned())?;
+            let file = corrupt(&copy).with_context(|| what.to_owned())?;
             for attempt in ["first", "second"] {
-                let refused = refusal(scenario, &copy).with_context(|| format!("{what}, at the {attempt} start"))?;
+                let rejected = rejection(scenario, &copy).with_context(|| format!("{what}, at the {attempt} start"))?;
                 ensure!(
-                    refused.contains(&*file.to_string_lossy()),
-                    "{what}: the message does not name {}: {refused}",
+                    rejected.contains(&*file.to_string_lossy()),
+                    "{what}: the message does not name {}: {rejected}",
                     file.display()
                 );
                 ensure!(
-                    refused.contains("expected") && refused.contains("restore the data directory from a backup"),
-                    "{what}: {refused}"
+                    rejected.contains("expected") && rejected.contains("restore the data directory from a backup"),
+                    "{what}: {rejected}"
                 );
             }
         }

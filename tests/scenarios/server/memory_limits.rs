@@ -38,7 +38,7 @@ fn with_server(
 }
 
 /// Fails unless the request has failed with this text.
-fn ensure_refused<T>(result: Result<T>, reason: &str) -> Result<()> {
+fn ensure_rejected<T>(result: Result<T>, reason: &str) -> Result<()> {
     let Err(error) = result else {
         bail!("the request was accepted; expected `{reason}`")
     };
@@ -103,7 +103,7 @@ const REGISTRARS: [(&str, Register); 4] = [
 ];
 
 #[tier(basic)]
-fn a_full_server_refuses_data_and_keeps_registering_until_data_are_deleted() {
+fn a_full_server_rejects_data_and_keeps_registering_until_data_are_deleted() {
     with_server("state-limit", &[("max-state-bytes", "4MiB")], |cluster, clients| {
         let text = "x".repeat(50_000);
         let mut writer = RawClient::connect(clients.ports.zookeeper, SESSION_MS)?;
@@ -115,15 +115,15 @@ fn a_full_server_refuses_data_and_keeps_registering_until_data_are_deleted() {
             "{published} texts fit, each with one version"
         );
 
-        ensure_refused(publish(clients, "dev", "other", &text), "max-state-bytes")?;
+        ensure_rejected(publish(clients, "dev", "other", &text), "max-state-bytes")?;
         // A node has no history, so it may fit where a configuration does not.
         for path in ["/rest-1", "/rest-2", "/rest-3"] {
             writer.call(&requests::create(path, text.as_bytes(), NodeMode::Persistent))?;
         }
         let create = requests::create("/data", text.as_bytes(), NodeMode::Persistent);
-        ensure_refused(call(&mut writer, &create), "operation timeout")?;
+        ensure_rejected(call(&mut writer, &create), "operation timeout")?;
         let grow = requests::set_data("/counter", text.as_bytes());
-        ensure_refused(call(&mut writer, &grow), "operation timeout")?;
+        ensure_rejected(call(&mut writer, &grow), "operation timeout")?;
         call(&mut writer, &requests::set_data("/counter", b"2"))?;
         for (port, (protocol, register)) in (1..).zip(REGISTRARS) {
             register(clients, port, &text).context(protocol)?;
@@ -168,9 +168,9 @@ fn the_versions_of_deleted_configurations_do_not_keep_a_server_full() {
 fn a_quota_stops_only_its_namespace() {
     with_server("namespace-quota", &[("namespace-quotas", "dev=1MiB")], |_, clients| {
         let text = "x".repeat(100_000);
-        let refusal = (0..20).find_map(|key| publish(clients, "dev", &format!("k{key}"), &text).err());
-        ensure_refused(
-            Err::<(), _>(refusal.context("the quota has no effect")?),
+        let rejection = (0..20).find_map(|key| publish(clients, "dev", &format!("k{key}"), &text).err());
+        ensure_rejected(
+            Err::<(), _>(rejection.context("the quota has no effect")?),
             "the namespace `dev`",
         )?;
         let metadata = json!({"a": "x".repeat(200_000)}).to_string();
@@ -187,7 +187,7 @@ fn a_quota_stops_only_its_namespace() {
         };
         // The second name has no path in the tree.
         for name in ["a", "a/b"] {
-            ensure_refused(register(name), "the namespace `dev`")?;
+            ensure_rejected(register(name), "the namespace `dev`")?;
         }
         (0..20).try_for_each(|key| publish(clients, "test", &format!("k{key}"), &text).map(drop))?;
         let instance = [
@@ -205,7 +205,7 @@ fn one_address_cannot_take_the_room_for_all_leases() {
     with_server("lease-share", &[("max-state-bytes", "1MiB")], |_, clients| {
         let grant = || clients.http("POST /v1/leases", r#"{"ttl":"1h"}"#);
         (0..500).try_for_each(|_| grant().map(drop))?;
-        ensure_refused(grant(), "500 leases")?;
+        ensure_rejected(grant(), "500 leases")?;
         publish(clients, "", "a", "text").map(drop)
     });
 }
@@ -222,12 +222,12 @@ fn a_small_request_does_not_multiply_a_large_instance() {
         let beat =
             json!({"action": "Heartbeat", "appName": "SHOP", "id": "id-0", "lastDirtyTimestamp": 1, "status": "UP"});
         let batch = json!({"replicationList": vec![beat; 100]});
-        let answer = clients
+        let response = clients
             .eureka("POST peerreplication/batch/", &batch.to_string())?
             .to_string();
         ensure!(
-            answer.matches("\"statusCode\":409").count() == 100 && answer.matches("instanceId").count() == 32,
-            "{answer}"
+            response.matches("\"statusCode\":409").count() == 100 && response.matches("instanceId").count() == 32,
+            "{response}"
         );
 
         let metadata = json!({"a": "x".repeat(200_000)}).to_string();
@@ -246,7 +246,7 @@ fn a_small_request_does_not_multiply_a_large_instance() {
 }
 
 #[tier(interop)]
-fn a_command_that_is_too_large_for_the_members_is_refused() {
+fn a_command_that_is_too_large_for_the_members_is_rejected() {
     run_scenario("large-command", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 3, &[("max-request-bytes", "40MiB")])?;
         let mut client = RawClient::connect(cluster.ports[0].zookeeper, SESSION_MS)?;
@@ -302,8 +302,9 @@ const SUBSCRIBERS: [(&str, &str, Subscribe); 6] = [
     }),
     ("Nacos long poll", SHARE_SETTING, |ports, names| {
         let keys: String = names.iter().map(|name| format!("{name}\x02G\x02\x01")).collect();
-        let answer = ProtocolClients::new(ports)?.nacos("POST cs/configs/listener", &[("Listening-Configs", &keys)])?;
-        Ok(Box::new(answer))
+        let response =
+            ProtocolClients::new(ports)?.nacos("POST cs/configs/listener", &[("Listening-Configs", &keys)])?;
+        Ok(Box::new(response))
     }),
     ("event stream", SHARE_SETTING, |ports, names| {
         let topics: BTreeMap<_, _> = names
@@ -334,7 +335,7 @@ fn open_stream(ports: ProtocolPorts, topics: &Value) -> Result<BufReader<TcpStre
 }
 
 #[tier(basic)]
-fn a_client_with_too_many_subscriptions_is_refused_and_the_others_subscribe() {
+fn a_client_with_too_many_subscriptions_is_rejected_and_the_others_subscribe() {
     let settings = [(SHARE_SETTING, "3MiB"), ("dubbo-max-callbacks", "10000")];
     with_server("subscription-share", &settings, |cluster, clients| {
         let names = |prefix: &str, count: usize| -> Vec<String> {
@@ -343,7 +344,7 @@ fn a_client_with_too_many_subscriptions_is_refused_and_the_others_subscribe() {
                 .collect()
         };
         for (protocol, reason, subscribe) in SUBSCRIBERS {
-            ensure_refused(subscribe(clients.ports, &names("refused", 2000)), reason).context(protocol)?;
+            ensure_rejected(subscribe(clients.ports, &names("rejected", 2000)), reason).context(protocol)?;
             eventually(TIMEOUT, || {
                 let metrics = cluster.members.server(0).http_request("GET", "/metrics", "")?;
                 ensure!(
@@ -366,10 +367,10 @@ fn a_client_with_too_many_subscriptions_is_refused_and_the_others_subscribe() {
 }
 
 #[tier(basic)]
-fn large_metadata_are_refused_and_a_list_that_is_too_large_fails_alone() {
+fn large_metadata_are_rejected_and_a_list_that_is_too_large_fails_alone() {
     with_server("large-metadata", &[], |cluster, clients| {
         for (port, (protocol, register)) in (1..).zip(REGISTRARS) {
-            ensure_refused(register(clients, port, &"x".repeat(300_000)), "bytes of metadata").context(protocol)?;
+            ensure_rejected(register(clients, port, &"x".repeat(300_000)), "bytes of metadata").context(protocol)?;
             register(clients, port, &"x".repeat(100_000)).context(protocol)?;
         }
 
@@ -395,7 +396,7 @@ fn large_metadata_are_refused_and_a_list_that_is_too_large_fails_alone() {
             );
             Ok(())
         })?;
-        ensure_refused(subscribe("shop"), "reduce the metadata")?;
+        ensure_rejected(subscribe("shop"), "reduce the metadata")?;
         subscribe("cart")?;
         ensure!(clients.ports.nacos_list("cart")?.len() == 1);
         Ok(())
@@ -413,7 +414,7 @@ fn a_search_returns_a_page_of_limited_size() {
                 &[("search", "blur"), ("pageNo", "1"), ("pageSize", size)],
             )
         };
-        ensure_refused(search("100"), "smaller `pageSize`")?;
+        ensure_rejected(search("100"), "smaller `pageSize`")?;
         ensure!(search("1")?["totalCount"] == 3);
         Ok(())
     });

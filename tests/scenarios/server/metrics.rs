@@ -175,7 +175,7 @@ fn each_protocol_counts_its_connections_requests_errors_and_pushes() {
 
 #[tier(basic)]
 fn certificates_backups_and_a_nearly_full_state_are_reported() {
-    run_scenario("metrics-upkeep", 0, |scenario| {
+    run_scenario("metrics-maintenance", 0, |scenario| {
         let directory = scenario.dir().join("certificates");
         let request = CertificateRequest {
             members: vec!["localhost".to_owned()],
@@ -238,18 +238,18 @@ fn the_cluster_page_says_when_the_next_failure_stops_writes_and_draws_each_membe
 
         // Only the second member gets these requests, and the first one shows them.
         let second = ProtocolClients::new(cluster.ports[1])?;
-        let centre = second.operate(&GetClusterHealth {})?;
+        let center = second.operate(&GetClusterHealth {})?;
         let query = GetMetricHistory {
-            member: Some(centre.member.clone()),
+            member: Some(center.member.clone()),
         };
         eventually(TIMEOUT, || {
             second.eureka("GET apps", "")?;
             let history = clients.operate(&query)?;
             let latest = history.samples.last().context("no sample")?;
-            ensure!(history.member == centre.member && latest.requests > 0.0 && latest.clients["eureka"] == 1);
+            ensure!(history.member == center.member && latest.requests > 0.0 && latest.clients["eureka"] == 1);
             Ok(())
         })?;
-        let lost = centre.members.iter().find(|member| member.id == centre.member);
+        let lost = center.members.iter().find(|member| member.id == center.member);
         let lost = &lost.context("the second member")?.name;
         page_shows(ports, &format!("/cluster?member={lost}"), "Push delay, p99")?;
 

@@ -36,7 +36,7 @@ impl Client {
         Ok(())
     }
 
-    fn refused(&self, status: u16, method: &str, path: &str, fields: &[(&str, &str)]) -> Result<()> {
+    fn rejected(&self, status: u16, method: &str, path: &str, fields: &[(&str, &str)]) -> Result<()> {
         let (found, body) = self.0.request(method, path, fields)?;
         ensure!(found == status, "{method} {path} {fields:?}: {found} {body}");
         Ok(())
@@ -117,10 +117,10 @@ fn operators_change_instances_and_services() {
         ensure!(get()?["metadata"]["zone"] == "b", "{}", get()?);
         client.done("PUT", INSTANCE, &[&shop("1")[..], &[("enabled", "false")]].concat())?;
         ensure!(client.list("shop")? == [2]);
-        client.refused(404, "PATCH", INSTANCE, &[&shop("3")[..], &[("weight", "1")]].concat())?;
+        client.rejected(404, "PATCH", INSTANCE, &[&shop("3")[..], &[("weight", "1")]].concat())?;
 
-        client.refused(400, "POST", SERVICE, &[("serviceName", "shop")])?;
-        client.refused(400, "DELETE", SERVICE, &[("serviceName", "shop")])?;
+        client.rejected(400, "POST", SERVICE, &[("serviceName", "shop")])?;
+        client.rejected(400, "DELETE", SERVICE, &[("serviceName", "shop")])?;
         client.done("POST", SERVICE, &[("serviceName", "planned"), ("groupName", "west")])?;
         let pages = |group: &str, page: &str, size: &str| {
             let fields = [("groupName", group), ("pageNo", page), ("pageSize", size)];
@@ -130,7 +130,7 @@ fn operators_change_instances_and_services() {
         ensure!(pages("", "1", "10")? == r#"{"count":1,"doms":["shop"]}"#);
         ensure!(pages("", "2", "10")? == r#"{"count":1,"doms":[]}"#);
         client.done("DELETE", SERVICE, &[("serviceName", "west@@planned")])?;
-        client.refused(400, "GET", SERVICE, &[("serviceName", "west@@planned")])?;
+        client.rejected(400, "GET", SERVICE, &[("serviceName", "west@@planned")])?;
 
         // Too few healthy instances: all are listed as healthy.
         client.done("POST", INSTANCE, &[&shop("3")[..], &[("healthy", "false")]].concat())?;
@@ -181,8 +181,8 @@ fn persistent_instances_are_checked() {
 fn newer_versions_have_envelopes_and_wrong_requests_clear_errors() {
     with_server("nacos-versions", |client| {
         let shop = [("serviceName", "shop"), ("ip", "10.0.0.1"), ("port", "1")];
-        let answer = client.json("POST", "/nacos/v2/ns/instance", &shop)?;
-        ensure!(answer["code"] == 0 && answer["data"] == "ok", "{answer}");
+        let response = client.json("POST", "/nacos/v2/ns/instance", &shop)?;
+        ensure!(response["code"] == 0 && response["data"] == "ok", "{response}");
         let list = client.json("GET", "/nacos/v2/ns/instance/list", &[("serviceName", "shop")])?;
         ensure!(list["data"]["hosts"][0]["port"] == 1, "{list}");
         let list = client.json("GET", "/nacos/v3/client/ns/instance/list", &[("serviceName", "shop")])?;
@@ -215,7 +215,7 @@ fn newer_versions_have_envelopes_and_wrong_requests_clear_errors() {
         let long = "x".repeat(1 << 20);
         for name in ["", "@@", "@@x", "a@@", "a b", "\u{5546}", &long] {
             let fields = [("serviceName", name), ("ip", "10.0.0.1"), ("port", "1")];
-            client.refused(400, "POST", INSTANCE, &fields)?;
+            client.rejected(400, "POST", INSTANCE, &fields)?;
         }
         for (field, value) in [
             ("port", "65536"),
@@ -230,9 +230,9 @@ fn newer_versions_have_envelopes_and_wrong_requests_clear_errors() {
             let mut fields = vec![("serviceName", "shop"), ("ip", "10.0.0.1")];
             fields.extend((field != "port").then_some(("port", "1")));
             fields.push((field, value));
-            client.refused(400, "POST", INSTANCE, &fields)?;
+            client.rejected(400, "POST", INSTANCE, &fields)?;
         }
-        client.refused(501, "GET", "/nacos/v1/ns/nothing", &[])?;
+        client.rejected(501, "GET", "/nacos/v1/ns/nothing", &[])?;
         for odd in ["a:b", "a%b", "a/b", "..", &"x".repeat(500)] {
             let fields = [("serviceName", odd), ("ip", "10.0.0.1"), ("port", "1")];
             client.done("POST", INSTANCE, &fields)?;

@@ -192,8 +192,8 @@ fn what_is_not_supported_gets_501_with_a_reason_and_has_no_effect() {
                 ("GET v3/console/cs/config/list?", "console"),
             ] {
                 let line = format!("{}&{of_b}", request.replacen(' ', " /nacos/", 1));
-                let answer = client.expect(501, &line, "")?.to_string();
-                ensure!(answer.contains(reason), "{line}: {answer}");
+                let response = client.expect(501, &line, "")?.to_string();
+                ensure!(response.contains(reason), "{line}: {response}");
             }
         }
         ensure!(nacos.expect(200, &format!("GET {CONFIGS}?group=G&dataId=b&beta=false"), "")? == "two");

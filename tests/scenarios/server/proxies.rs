@@ -189,8 +189,8 @@ fn forwarded_headers_count_for_subscribers_and_logins() {
 
         api.set_up(&cluster.members.server(0).data())?;
         let log_in = |client: &AdminClient, name: &str, password: &str| {
-            let answer = client.request("POST /v1/session", json!({"name": name, "password": password}));
-            answer.map(|(status, _)| status)
+            let response = client.request("POST /v1/session", json!({"name": name, "password": password}));
+            response.map(|(status, _)| status)
         };
         let secure = |client| from(ports.http, client).with("X-Forwarded-Proto: https");
         ensure!(log_in(&from(ports.http, "10.1.0.1"), "root", PASSWORD)? == 403);
@@ -309,8 +309,8 @@ fn grpc_works_on_the_nacos_port_and_on_a_port_of_choice() {
             connection.call(&ConfigPublishRequest::new(config_key("shared"), "by-grpc"))?;
             let path = "/nacos/v1/cs/configs?dataId=shared&group=shop";
             ensure!(http::request(nacos, "GET", path, "", "")?.1 == "by-grpc");
-            let answer = connection.post_form(path, "content=by-http2")?;
-            ensure!(answer == (200, "true".to_owned()), "{answer:?}");
+            let response = connection.post_form(path, "content=by-http2")?;
+            ensure!(response == (200, "true".to_owned()), "{response:?}");
             ensure!(http::request(nacos, "GET", path, "", "")?.1 == "by-http2");
         }
         Ok(())

@@ -388,17 +388,17 @@ fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
         let settings = [("dubbo-max-registrations", "2"), ("dubbo-max-callbacks", "2")];
         let mut registry = RegistryServer::start(scenario, &settings)?;
         let mut client = registry.client(Apache)?;
-        let refusal = |result: Result<()>| result.err().map(|error| error.to_string()).unwrap_or_default();
+        let rejection = |result: Result<()>| result.err().map(|error| error.to_string()).unwrap_or_default();
         client.register(&provider(1, ""))?;
         client.register(&provider(2, ""))?;
         client.register(&provider(1, ""))?;
-        let received = refusal(client.register(&provider(3, "")));
+        let received = rejection(client.register(&provider(3, "")));
         ensure!(received.contains("dubbo-max-registrations"), "{received}");
         client.unregister(&provider(1, ""))?;
         client.register(&provider(3, ""))?;
         client.subscribe(&consumer("&group=a"), 1)?;
         client.subscribe(&consumer("&group=b"), 2)?;
-        let received = refusal(client.subscribe(&consumer("&group=c"), 3));
+        let received = rejection(client.subscribe(&consumer("&group=c"), 3));
         ensure!(received.contains("callbacks"), "{received}");
         client.unsubscribe(&consumer("&group=a"), 1)?;
         client.subscribe(&consumer("&group=c"), 3)?;
@@ -408,11 +408,11 @@ fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
             ("dubbo://127.0.0.1:1/*", "interface"),
             ("dubbo://127.0.0.1:1/a.B?category=a/b", "category"),
         ] {
-            let received = refusal(client.register(url));
+            let received = rejection(client.register(url));
             ensure!(received.contains(word), "{url}: {received}");
         }
         let long = format!("dubbo://127.0.0.1:1/a.B?note={}", "x".repeat(100_000));
-        let received = refusal(client.register(&long));
+        let received = rejection(client.register(&long));
         ensure!(received.contains("bytes"), "{received}");
         for odd in [
             "dubbo://h:1/a.B$C",
@@ -423,7 +423,7 @@ fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
         ] {
             let mut fresh = registry.client(Alibaba)?;
             // The request may be rejected, but there must be a response.
-            let taken = refusal(fresh.register(odd));
+            let taken = rejection(fresh.register(odd));
             let found = fresh.lookup(&odd.replace("dubbo://", "consumer://"))?.len();
             ensure!(
                 taken.is_empty() == (found == 1),

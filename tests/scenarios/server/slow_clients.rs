@@ -58,8 +58,8 @@ impl SlowClientScenario {
     }
 
     fn create(&mut self, path: &str, data: &[u8]) -> Result<()> {
-        let answer = self.client.call(&requests::create(path, data, NodeMode::Persistent))?;
-        ensure!(answer.is_ok(), "{path} was rejected with {}", answer.header.err);
+        let response = self.client.call(&requests::create(path, data, NodeMode::Persistent))?;
+        ensure!(response.is_ok(), "{path} was rejected with {}", response.header.err);
         Ok(())
     }
 
@@ -106,11 +106,11 @@ fn write_many(client: &mut RawClient, count: usize, mut one: impl FnMut(usize, &
         }
         client.flush()?;
         match client.receive(WAIT_TIMEOUT)? {
-            ReceivedFrame::Reply(answer) => {
+            ReceivedFrame::Reply(response) => {
                 ensure!(
-                    answer.is_ok(),
+                    response.is_ok(),
                     "write {answered} was rejected with {}",
-                    answer.header.err
+                    response.header.err
                 );
                 answered += 1;
             }
@@ -183,16 +183,16 @@ fn a_client_that_reads_gets_all_replies_to_a_large_burst() {
             }
             client.flush()?;
             for (nth, xid) in expected.into_iter().enumerate() {
-                let ReceivedFrame::Reply(answer) = client
+                let ReceivedFrame::Reply(response) = client
                     .receive(WAIT_TIMEOUT)
                     .with_context(|| format!("after {nth} answers"))?
                 else {
                     bail!("unexpected event");
                 };
                 ensure!(
-                    answer.is_ok() && answer.header.xid == xid,
+                    response.is_ok() && response.header.xid == xid,
                     "{:?} instead of {xid}",
-                    answer.header
+                    response.header
                 );
                 // A moderately slow reader.
                 thread::sleep(Duration::from_millis(1));
@@ -206,12 +206,12 @@ fn a_client_that_reads_gets_all_replies_to_a_large_burst() {
         client.flush()?;
         thread::sleep(Duration::from_millis(300));
         for (nth, xid) in expected.into_iter().enumerate() {
-            let answer = client
+            let response = client
                 .receive(WAIT_TIMEOUT)
                 .with_context(|| format!("after {nth} answers"))?;
             ensure!(
-                matches!(&answer, ReceivedFrame::Reply(answer) if answer.header.xid == xid),
-                "not {xid}: {answer:.60?}"
+                matches!(&response, ReceivedFrame::Reply(response) if response.header.xid == xid),
+                "not {xid}: {response:.60?}"
             );
         }
         ensure!(matches!(client.receive(WAIT_TIMEOUT), Err(RawError::Closed)));
@@ -314,8 +314,8 @@ fn a_very_long_list_of_children_is_encoded_once_and_delays_no_client() {
             }
             for _ in 0..5 {
                 let request = requests::get_children("/many");
-                let answer = setup.client.call(&request)?;
-                let ServerReply::ChildrenStat(names, stat) = answer.reply(request.op())? else {
+                let response = setup.client.call(&request)?;
+                let ServerReply::ChildrenStat(names, stat) = response.reply(request.op())? else {
                     bail!("another answer")
                 };
                 ensure!(
@@ -418,10 +418,10 @@ fn a_thousand_watchers_of_one_node_do_not_delay_other_clients() {
                 watcher.send(&ClientRequest::GetData(requests::with_watch("/hot")))?;
             }
             for watcher in &mut watchers {
-                let ReceivedFrame::Reply(answer) = watcher.receive(WAIT_TIMEOUT)? else {
+                let ReceivedFrame::Reply(response) = watcher.receive(WAIT_TIMEOUT)? else {
                     bail!("unexpected event")
                 };
-                ensure!(answer.is_ok());
+                ensure!(response.is_ok());
             }
             let start = Instant::now();
             ensure!(setup.client.call(&requests::set_data("/hot", &[round]))?.is_ok());

@@ -287,10 +287,10 @@ fn a_batch_of_a_eureka_server_keeps_the_order_for_each_instance() {
         let batch = json!({"replicationList": operations.map(|(action, id)| operation(action, id))});
         let headers = "Accept: application/json\r\nContent-Type: application/json\r\n";
         let path = "/eureka/peerreplication/batch/";
-        let (_, answer) = http::request(near.eureka, "POST", path, headers, &batch.to_string())?;
-        let results: Value = serde_json::from_str(&answer)?;
+        let (_, response) = http::request(near.eureka, "POST", path, headers, &batch.to_string())?;
+        let results: Value = serde_json::from_str(&response)?;
         let statuses = [0, 1, 2, 3].map(|index| results["responseList"][index]["statusCode"].as_u64());
-        ensure!(statuses == [200, 404, 200, 200].map(Some), "{answer}");
+        ensure!(statuses == [200, 404, 200, 200].map(Some), "{response}");
         let list = near.http_list("shop")?;
         ensure!(list.len() == 1 && list[0]["id"] == "y", "{list:?}");
         Ok(())
@@ -391,8 +391,8 @@ fn a_member_that_has_not_caught_up_gives_no_short_list() {
                     })
                 });
                 cluster.members.restart(&[2])?;
-                let first_answers = readers.map(|reader| reader.join().ok().flatten().map(|list| list.len()));
-                ensure!(first_answers == [Some(count.into()); 3], "{first_answers:?}");
+                let first_responses = readers.map(|reader| reader.join().ok().flatten().map(|list| list.len()));
+                ensure!(first_responses == [Some(count.into()); 3], "{first_responses:?}");
                 Ok(())
             })?;
         }

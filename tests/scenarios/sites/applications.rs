@@ -202,7 +202,7 @@ impl<'a> SiteFixture<'a> {
         }
         self.east.restart()?;
         self.east
-            .wait_for_link("west", |link| link.state == LinkState::NoAnswer)?;
+            .wait_for_link("west", |link| link.state == LinkState::NoResponse)?;
         self.wait_listed(&self.east, &self.remote_ports())?;
         self.migrate_without_failure(&self.remote_ports())?;
 

@@ -20,7 +20,7 @@ use super::links::{metadata_document, register, tree, wait_for_ports};
 /// Gives the same answer to each request for its offer.
 struct FakeSite {
     url: String,
-    answer: Arc<Mutex<String>>,
+    response: Arc<Mutex<String>>,
     _runtime: Runtime,
 }
 
@@ -29,8 +29,8 @@ impl FakeSite {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0"))?;
         let url = format!("http://{}", listener.local_addr()?);
-        let answer = Arc::new(Mutex::new(String::new()));
-        let shared = answer.clone();
+        let response = Arc::new(Mutex::new(String::new()));
+        let shared = response.clone();
         let respond = move |_request: String| async move {
             tokio::time::sleep(Duration::from_millis(100)).await;
             shared.lock().expect("no thread has panicked").clone()
@@ -39,13 +39,13 @@ impl FakeSite {
         runtime.spawn(async move { axum::serve(listener, router).await });
         Ok(FakeSite {
             url,
-            answer,
+            response,
             _runtime: runtime,
         })
     }
 
     fn answer(&self, text: impl ToString) {
-        *self.answer.lock().expect("no thread has panicked") = text.to_string();
+        *self.response.lock().expect("no thread has panicked") = text.to_string();
     }
 
     /// Offers one instance of `shop`, and waits until `east` has started to follow with at most three copies.
@@ -86,14 +86,14 @@ fn wait_for_error(east: &TestSite, expected: &str) -> Result<SiteLink> {
 }
 
 #[tier(basic)]
-fn nonsense_is_refused_and_the_lists_stay() {
+fn nonsense_is_rejected_and_the_lists_stay() {
     run_scenario("links-nonsense", 0, |scenario| {
         let mut east = TestSite::start(scenario, "east")?;
         register(&east, "bank", 7)?;
         let west = FakeSite::start()?;
         let other = || page("/services/shop", &[instance("bad", 2)]);
         let rule = page("/dubbo/config/dubbo", &[instance("shop.tag-router", 2)]);
-        for (answer, expected) in [
+        for (response, expected) in [
             ("<html>".to_owned(), "not an offer"),
             (" ".repeat(MAX_OFFER_BYTES + 1), "more than 8388608 bytes"),
             (
@@ -115,9 +115,12 @@ fn nonsense_is_refused_and_the_lists_stay() {
             (rule.to_string(), "not a directory of providers"),
         ] {
             west.link(&east)?;
-            west.answer(answer);
+            west.answer(response);
             let link = wait_for_error(&east, expected)?;
-            ensure!(link.state == LinkState::Refused && link.instance_count == 1, "{link:?}");
+            ensure!(
+                link.state == LinkState::Rejected && link.instance_count == 1,
+                "{link:?}"
+            );
             wait_for_ports(&east, "shop", &[1])?;
             wait_for_ports(&east, "bank", &[7])?;
         }
@@ -145,7 +148,7 @@ fn rules_foreign_texts_and_too_many_instances_are_skipped() {
             let offer = page("/services/bank", std::slice::from_ref(&application));
             with(offer, "/directories/0", field, value)
         };
-        for (answer, expected, copies) in [
+        for (response, expected, copies) in [
             (page("/dubbo/a.B/providers", &[rule]), "its URL is not a provider", 1),
             (page("/services/shop", &[large]), "bytes of metadata", 1),
             (
@@ -160,7 +163,7 @@ fn rules_foreign_texts_and_too_many_instances_are_skipped() {
             ),
         ] {
             west.link(&east)?;
-            west.answer(answer);
+            west.answer(response);
             let link = wait_for_error(&east, expected)?;
             ensure!(
                 link.state == LinkState::Following && link.instance_count <= copies,
@@ -180,7 +183,10 @@ fn rules_foreign_texts_and_too_many_instances_are_skipped() {
         let many: Vec<Value> = (1..=5).map(|port| instance(&format!("good{port}"), port)).collect();
         west.answer(page("/services/shop", &many));
         let link = wait_for_error(&east, "more than 3 instances")?;
-        ensure!(link.state == LinkState::Refused && link.instance_count <= 3, "{link:?}");
+        ensure!(
+            link.state == LinkState::Rejected && link.instance_count <= 3,
+            "{link:?}"
+        );
         west.answer(page("/services/shop", &many[3..]));
         wait_for_ports(&east, "shop", &[4, 5])?;
         east.wait_following("west").map(drop)

@@ -32,7 +32,7 @@ fn text(site: &TestSite, namespace: &str, group: &str, key: &str) -> Result<Cont
 /// Runs a command that must print these lines, as on a page.
 fn expect(shell: &mut PageShell, text: &str, output: &[&str]) -> Result<String> {
     shell.run(&PageCommand {
-        machine: String::new(),
+        host: String::new(),
         text: text.to_owned(),
         output: output.iter().map(|line| (*line).to_owned()).collect(),
     })

@@ -84,7 +84,7 @@ fn has_follower(status: &DrainStatus, site: &str, state: FollowerDrainState) -> 
     followers.any(|follower| follower.site == site && follower.state == state)
 }
 
-fn ensure_refused(site: &TestSite, arguments: &str, reason: &str) -> Result<()> {
+fn ensure_rejected(site: &TestSite, arguments: &str, reason: &str) -> Result<()> {
     match site.command(arguments) {
         Ok(output) => bail!("`orana {arguments}` is not rejected: {output}"),
         Err(error) if error.to_string().contains(reason) => Ok(()),
@@ -179,14 +179,14 @@ fn an_unresponsive_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
             register(&east, "shop", address)?;
         }
         let link = follow(&west, &east, AddSite::default())?;
-        let is_unresponsive = |status: &DrainStatus| has_follower(status, "west", FollowerDrainState::NoAnswer);
+        let is_unresponsive = |status: &DrainStatus| has_follower(status, "west", FollowerDrainState::NoResponse);
 
         link.relay.cut();
         east.restart()?;
         east.command("drain 10.1.0.1:80")?;
         let status = wait_for_drain(&east, "10.1.0.1:80", is_unresponsive)?;
         ensure!(!status.safe);
-        ensure_refused(&east, "drain 10.1.0.1:80 --wait --timeout 1s", "site west")?;
+        ensure_rejected(&east, "drain 10.1.0.1:80 --wait --timeout 1s", "site west")?;
 
         // Another reader confirms the drain under the same name, and then leaves.
         let reader = add_token(&east, json!({"name": "reader", "role": "viewer"}))?;
@@ -215,7 +215,7 @@ fn an_unresponsive_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
         wait_for_drain(&east, "10.1.0.3:80", is_unresponsive)?;
         east.command("site forget west")?;
         wait_for_drain(&east, "10.1.0.3:80", |status| status.safe)?;
-        ensure_refused(&east, "site forget west", "no site `west` follows")
+        ensure_rejected(&east, "site forget west", "no site `west` follows")
     });
 }
 
@@ -264,10 +264,10 @@ fn the_last_instance_is_drained_only_while_another_site_can_take_over() {
         let (drain, last) = (format!("drain {IN_EAST}"), "is the last instance of shop");
         ensure!(east.command(&format!("{drain} --wait"))?.contains("taken over by west"));
         wait_for_callable(&east, "shop", &[IN_WEST])?;
-        ensure_refused(&west, &format!("drain {IN_WEST}"), last)?;
+        ensure_rejected(&west, &format!("drain {IN_WEST}"), last)?;
 
         // The copy is the last instance here. Its drain concerns this site only.
-        ensure_refused(&east, &format!("drain {IN_WEST}"), last)?;
+        ensure_rejected(&east, &format!("drain {IN_WEST}"), last)?;
         let printed = east.command(&format!("drain {IN_WEST} --force --wait"))?;
         ensure!(
             printed.contains("drain it in site west") && !printed.contains("safe to stop"),
@@ -275,17 +275,17 @@ fn the_last_instance_is_drained_only_while_another_site_can_take_over() {
         );
         wait_for_callable(&west, "shop", &[IN_WEST])?;
         east.command(&format!("{drain} --end"))?;
-        ensure_refused(&east, &drain, last)?;
+        ensure_rejected(&east, &drain, last)?;
         east.command(&format!("drain {IN_WEST} --end"))?;
 
         east.command("site policy update shop local")?;
-        ensure_refused(&east, &drain, last)?;
+        ensure_rejected(&east, &drain, last)?;
         east.command("site policy update shop both")?;
         to_west.relay.cut();
         east.wait_for_link("west", |link| {
-            link.state == LinkState::NoAnswer && link.shown_count == 1
+            link.state == LinkState::NoResponse && link.shown_count == 1
         })?;
-        ensure_refused(&east, &drain, last)?;
+        ensure_rejected(&east, &drain, last)?;
         to_west.relay.restore();
         east.wait_following("west")?;
         check_rules(&east, &west)
@@ -304,7 +304,7 @@ fn check_rules(east: &TestSite, west: &TestSite) -> Result<()> {
     let route = json!({"template": "route", "service": STOCK, "when": "", "then": "region=r1", "force": true});
     east.admin().expect(201, "POST /v1/changes", route)?;
     ensure_fields(&preview()?, json!({"services": [{"needs_force": true}]}))?;
-    ensure_refused(east, "drain 10.1.0.7", "is the last instance")?;
+    ensure_rejected(east, "drain 10.1.0.7", "is the last instance")?;
 
     register_providers(west, &[("10.2.0.8:20880", "application=stock&region=r1")])?;
     east.wait_for_link("west", |link| link.instance_count == 3)?;
@@ -323,7 +323,7 @@ fn a_whole_site_is_drained_for_maintenance() {
         shell.run_all(&page.section("Empty a site for maintenance")?)?;
         wait_for_callable(&east, "shop", &[IN_EAST])?;
 
-        ensure_refused(&east, "drain --site west", "belongs to the site `east`")?;
+        ensure_rejected(&east, "drain --site west", "belongs to the site `east`")?;
         let (status, _) = east
             .admin()
             .request("POST /v1/drains", json!({"address": "*", "force": true}))?;
@@ -332,13 +332,13 @@ fn a_whole_site_is_drained_for_maintenance() {
         limited.expect(403, "POST /v1/sites/east/drain", json!({}))?;
 
         register(&east, "cart", "10.1.0.6:8080")?;
-        ensure_refused(&east, "drain --site east", "no other site can take over cart;")?;
+        ensure_rejected(&east, "drain --site east", "no other site can take over cart;")?;
         east.command("drain --site east --force --wait")?;
         west.wait_for_link("east", |link| link.instance_count == 0)?;
         register(&east, "shop", "10.1.0.9:8080")?;
         wait_for_callable(&east, "shop", &[IN_WEST])?;
-        ensure_refused(&west, "drain --site west", "no other site can take over shop;")?;
-        ensure_refused(&east, "drain --site west --end", "belongs to the site `east`")?;
+        ensure_rejected(&west, "drain --site west", "no other site can take over shop;")?;
+        ensure_rejected(&east, "drain --site west --end", "belongs to the site `east`")?;
         ensure!(limited.request("DELETE /v1/drains/*", "")?.0 >= 400);
         let drains_at = |address: &str| east.admin().get(&format!("addresses/{address}"));
         ensure_fields(&drains_at(IN_EAST)?, json!({"drains": [{"whole_site": "east"}]}))?;
@@ -347,7 +347,7 @@ fn a_whole_site_is_drained_for_maintenance() {
         east.command("drain --site east --for 1s")?;
         wait_for_callable(&east, "shop", &[IN_EAST, "10.1.0.9:8080"])?;
         west.wait_for_link("east", |link| link.instance_count == 3)?;
-        ensure_refused(&east, "drain --site east --end", "this site is not drained")?;
+        ensure_rejected(&east, "drain --site east --end", "this site is not drained")?;
         check_console(&east)
     });
 }

@@ -30,8 +30,8 @@ pub(super) fn register(site: &TestSite, service: &str, port: u16) -> Result<()> 
 
 fn deregister(site: &TestSite, service: &str, port: u16) -> Result<()> {
     let line = format!("DELETE /v1/instances/{service}/10.0.0.1:{port}");
-    let (status, answer) = site.admin().request(&line, "")?;
-    ensure!((200..300).contains(&status), "{line}: {answer}");
+    let (status, response) = site.admin().request(&line, "")?;
+    ensure!((200..300).contains(&status), "{line}: {response}");
     Ok(())
 }
 
@@ -82,7 +82,7 @@ fn add_token(site: &TestSite, name: &str, role: &str, scopes: &[&str]) -> Result
     Ok(added["token"].as_str().context("a token")?.to_owned())
 }
 
-fn ensure_refused(site: &TestSite, arguments: &str, expected: &str) -> Result<()> {
+fn ensure_rejected(site: &TestSite, arguments: &str, expected: &str) -> Result<()> {
     let error = site.command(arguments).err().context("the command has succeeded")?;
     ensure!(
         error.to_string().contains(expected),
@@ -122,7 +122,7 @@ fn three_sites_offer_only_their_own_instances() {
         );
         east.command("site delete north")?;
         ensure!(east.ports().nacos_list("bank")?.is_empty());
-        ensure_refused(&east, "site delete north", "does not follow")?;
+        ensure_rejected(&east, "site delete north", "does not follow")?;
         let audit = json!({"entries": [{"action": "remove site", "subject": "north"}]});
         ensure_fields(&east.admin().get("audit?q=remove")?, audit)
     });
@@ -148,8 +148,8 @@ fn a_link_survives_restarts_and_changes_of_leader() {
             eventually(SITE_TIMEOUT, || ensure_fields(&member.get("sites")?, expected.clone()))?;
         }
         let written = || {
-            let answer = tree(&east)?.data("/services/shop/10.0.0.1:1@west")?;
-            answer.context("ZooKeeper clients do not see the copy")
+            let response = tree(&east)?.data("/services/shop/10.0.0.1:1@west")?;
+            response.context("ZooKeeper clients do not see the copy")
         };
         let before = written()?;
 
@@ -180,9 +180,9 @@ fn copies_outlive_a_cut_for_the_stated_time_and_no_longer() {
         register(&west, "shop", 1)?;
         let link = east.follow(&west)?;
         link.relay.cut();
-        let cut = east.wait_for_link("west", |link| link.state == LinkState::NoAnswer)?;
-        let answered_at = cut.answered_at.context("the time of the last answer")?;
-        ensure!(cut.copies_end_at == Some(answered_at + 600_000), "{cut:?}");
+        let cut = east.wait_for_link("west", |link| link.state == LinkState::NoResponse)?;
+        let responded_at = cut.responded_at.context("the time of the last answer")?;
+        ensure!(cut.copies_end_at == Some(responded_at + 600_000), "{cut:?}");
         let problems = json!(east.operate(&GetOverview::default())?.problems).to_string();
         ensure!(problems.contains("site_link_down"), "{problems}");
         let metrics = east.admin().expect(200, "GET /metrics", "")?;
@@ -190,7 +190,7 @@ fn copies_outlive_a_cut_for_the_stated_time_and_no_longer() {
         ensure!(metrics.contains("orana_site_link_up{site=\"west\"} 0"), "{metrics}");
 
         east.restart()?;
-        let restarted = east.wait_for_link("west", |link| link.state == LinkState::NoAnswer)?;
+        let restarted = east.wait_for_link("west", |link| link.state == LinkState::NoResponse)?;
         ensure!(restarted.copies_end_at == cut.copies_end_at, "{restarted:?}");
         wait_for_ports(&east, "shop", &[1])?;
         register(&west, "shop", 2)?;
@@ -244,13 +244,13 @@ fn a_link_is_limited_by_its_options_its_token_and_acls() {
             (&only_bank, "", vec![], vec![2], vec![]),
         ] {
             let exists = !east.operate(&ListSites {})?.links.is_empty();
-            let (verb, wrong_verb, refusal) = if exists {
+            let (verb, wrong_verb, rejection) = if exists {
                 ("update", "create", "already exists")
             } else {
                 ("create", "update", "no site `west`")
             };
             let link = format!("west --url {} --token {token}{options}", west.url());
-            ensure_refused(&east, &format!("site {wrong_verb} {link}"), refusal)?;
+            ensure_rejected(&east, &format!("site {wrong_verb} {link}"), rejection)?;
             east.command(&format!("site {verb} {link}"))?;
             ensure!(east.command("site get west")?.contains(&west.url()));
             let link = east.wait_following("west")?;
@@ -412,9 +412,9 @@ fn a_link_is_tried_before_it_is_stored() {
                 "needs `https://`",
             ),
         ] {
-            ensure_refused(&east, &format!("site create {arguments}"), expected)?;
+            ensure_rejected(&east, &format!("site create {arguments}"), expected)?;
         }
-        ensure_refused(
+        ensure_rejected(
             &nameless,
             &format!("site create east --url {}", east.url()),
             "has no name",
@@ -461,8 +461,8 @@ fn the_follower_keeps_a_key_that_reads_only_the_offer_and_ends_with_its_token() 
         ensure!(!shown.contains(&token) && !shown.contains(&key), "{shown}");
 
         west.command("token delete strong")?;
-        let refused = east.wait_for_link("west", |link| link.state == LinkState::Refused)?;
-        ensure!(refused.error.is_some_and(|error| error.contains("rejects the token")));
+        let rejected = east.wait_for_link("west", |link| link.state == LinkState::Rejected)?;
+        ensure!(rejected.error.is_some_and(|error| error.contains("rejects the token")));
         wait_for_ports(&east, "shop", &[1])?;
         east.follow(&west).map(drop)
     });

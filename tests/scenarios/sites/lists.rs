@@ -397,8 +397,8 @@ fn no_client_and_no_operator_changes_a_remote_instance() {
             format!("PUT apps/SHOP/{id}/metadata?zone=east"),
             format!("DELETE apps/SHOP/{id}"),
         ] {
-            let answer = local.requests.try_eureka(&line, "")?;
-            ensure!(matches!(answer.0, 400 | 404), "{line}: {answer:?}");
+            let response = local.requests.try_eureka(&line, "")?;
+            ensure!(matches!(response.0, 400 | 404), "{line}: {response:?}");
         }
         let update = local.nacos_instance("PUT", &shop, REMOTE, &[("enabled", "false")]);
         ensure!(format!("{update:?}").contains("the site `west`"), "{update:?}");
@@ -420,8 +420,8 @@ fn no_client_and_no_operator_changes_a_remote_instance() {
             address,
             ..RemoveInstance::default()
         });
-        for answer in [change.map(drop), removal.map(drop)] {
-            ensure!(format!("{answer:?}").contains("the site `west`"), "{answer:?}");
+        for response in [change.map(drop), removal.map(drop)] {
+            ensure!(format!("{response:?}").contains("the site `west`"), "{response:?}");
         }
         sites.local.wait_for(&shop, |rows| rows == [ListRow::remote()])
     });

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use orana_tests::manual_page::ManualPage;
-use orana_tests::page_machines::{PageMachines, TYPED_PASSWORD};
+use orana_tests::page_hosts::{PageHosts, TYPED_PASSWORD};
 use orana_tests::{network, run_scenario, tier};
 
 const SITES: [&str; 2] = ["east", "west"];
@@ -27,26 +27,26 @@ fn each_command_of_the_page_holds() -> Result<()> {
         return network::run_test_inside("");
     }
     run_scenario("manual-sites", 0, |scenario| {
-        let machines = PageMachines::start_named(scenario, &SITES)?;
+        let hosts = PageHosts::start_named(scenario, &SITES)?;
         for site in SITES {
-            start_server(&machines, site)?;
+            start_server(&hosts, site)?;
         }
         for (site, service, address) in INSTANCES {
-            register(&machines, site, service, address)?;
+            register(&hosts, site, service, address)?;
         }
         for (site, key, text) in CONFIGS {
-            machines.run(
+            hosts.run(
                 site,
                 &format!("echo '{text}' > {key} && orana config put {key} --file {key} --yes"),
             )?;
         }
-        machines.follow(&ManualPage::read("docs/operate/sites.md")?)
+        hosts.follow(&ManualPage::read("docs/operate/sites.md")?)
     });
     Ok(())
 }
 
 /// The steps of the page on clusters, for one member.
-fn start_server(machines: &PageMachines, site: &str) -> Result<()> {
+fn start_server(hosts: &PageHosts, site: &str) -> Result<()> {
     for step in [
         &format!("orana init --members {site}"),
         &format!("cp -r orana-cluster/{site}/* /etc/orana && chown -R orana: /etc/orana/certificates"),
@@ -54,14 +54,14 @@ fn start_server(machines: &PageMachines, site: &str) -> Result<()> {
         "orana user setup admin",
         "orana login --user admin",
     ] {
-        machines.run(site, step)?;
+        hosts.run(site, step)?;
     }
     Ok(())
 }
 
-fn register(machines: &PageMachines, site: &str, service: &str, address: &str) -> Result<()> {
+fn register(hosts: &PageHosts, site: &str, service: &str, address: &str) -> Result<()> {
     let instance = serde_json::json!({"service": service, "address": address, "ttl": "1h"});
     let curl = "curl --silent --show-error --fail --cacert /etc/orana/certificates/ca.pem";
     let request = format!("--user admin:{TYPED_PASSWORD} --data '{instance}' https://{site}:7710/v1/instances");
-    machines.run(site, &format!("{curl} {request}")).map(drop)
+    hosts.run(site, &format!("{curl} {request}")).map(drop)
 }

@@ -34,11 +34,11 @@ fn wait_for_mapping(site: &TestSite, interface: &str, expected: &str) -> Result<
 }
 
 fn reason_codes(site: &TestSite, id: &str) -> Result<Vec<String>> {
-    let answer = site.operate(&GetServiceSites {
+    let response = site.operate(&GetServiceSites {
         id: id.to_owned(),
         ..GetServiceSites::default()
     })?;
-    Ok(answer.reasons().map(|reason| reason.code.to_string()).collect())
+    Ok(response.reasons().map(|reason| reason.code.to_string()).collect())
 }
 
 #[tier(basic)]

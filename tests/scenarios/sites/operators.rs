@@ -27,15 +27,15 @@ impl TwoSites {
     /// Waits until east gives a reason with this code for the calls of a service.
     pub(super) fn expect_reason(&self, id: &str, code: &str) -> Result<ServiceSites> {
         eventually(SITE_TIMEOUT, || {
-            let answer = self.east.operate(&GetServiceSites {
+            let response = self.east.operate(&GetServiceSites {
                 id: id.to_owned(),
                 ..GetServiceSites::default()
             })?;
             ensure!(
-                answer.reasons().any(|reason| reason.code == code),
-                "no `{code}` in {answer:?}"
+                response.reasons().any(|reason| reason.code == code),
+                "no `{code}` in {response:?}"
             );
-            Ok(answer)
+            Ok(response)
         })
     }
 
@@ -49,11 +49,11 @@ impl TwoSites {
     fn page(&self, path: &str) -> Result<String> {
         let mut page = String::new();
         for language in ["zh", "en"] {
-            let answer = self
+            let response = self
                 .east
                 .admin()
                 .expect(200, &format!("GET {path}?lang={language}"), "")?;
-            page = answer.as_str().context("no page")?.to_owned();
+            page = response.as_str().context("no page")?.to_owned();
             ensure!(
                 !page.contains('⟦') && !page.contains("{$"),
                 "{path} lacks a sentence: {page}"
@@ -150,9 +150,12 @@ fn the_policy_of_an_interface_holds_for_the_applications_that_dubbo_maps_it_to()
         }
         sites.east.wait_for_link("west", |link| link.instance_count == 1)?;
         for (policy, count) in [(SitePolicy::Both, 2), (SitePolicy::Fallback, 1)] {
-            let answer = sites.set_policy("org.shop.Cart", &policy.to_string())?;
-            let applications = answer.applications.iter().map(|one| (one.service.as_str(), one.policy));
-            ensure!(applications.eq([("shop", policy)]), "{answer:?}");
+            let response = sites.set_policy("org.shop.Cart", &policy.to_string())?;
+            let applications = response
+                .applications
+                .iter()
+                .map(|one| (one.service.as_str(), one.policy));
+            ensure!(applications.eq([("shop", policy)]), "{response:?}");
             let rows = sites.local.read(&shop, Channel::NacosGrpc)?;
             ensure!(rows.len() == count, "{rows:?}");
             let nodes = sites.local.nodes(&shop)?;
@@ -166,7 +169,7 @@ fn the_policy_of_an_interface_holds_for_the_applications_that_dubbo_maps_it_to()
 }
 
 #[tier(basic)]
-fn a_site_that_has_none_differs_from_one_that_does_not_answer_or_is_not_asked() {
+fn a_site_that_has_none_differs_from_one_that_does_not_respond_or_is_not_asked() {
     run_with_two_sites("site-silence", |sites| {
         let shop = TestService::application("shop");
         let mail = TestService::application("mail");
@@ -179,9 +182,9 @@ fn a_site_that_has_none_differs_from_one_that_does_not_answer_or_is_not_asked() 
         sites.link.relay.cut();
         sites
             .east
-            .wait_for_link("west", |link| link.state == LinkState::NoAnswer)?;
-        sites.expect_reason("mail", "site-no-answer")?;
-        let remote = &sites.expect_reason("shop", "site-no-answer-with-copies")?.own.sites[0];
+            .wait_for_link("west", |link| link.state == LinkState::NoResponse)?;
+        sites.expect_reason("mail", "site-no-response")?;
+        let remote = &sites.expect_reason("shop", "site-no-response-with-copies")?.own.sites[0];
         ensure!(remote.shown == 1 && remote.age_ms.is_some(), "{remote:?}");
         sites.expect_on_page("/services/shop", &["Not responding; the list is"])?;
         sites.expect_on_page("/cluster", &["Not responding", "are kept until"])?;
@@ -238,14 +241,14 @@ fn explain_overview_and_console_name_the_site_that_takes_the_calls() {
         let form = format!("{page}/site-policy");
         sites.expect_on_page(&form, &["value=\"fallback\" checked"])?;
         let headers = format!("{}{FORM}", sites.east.admin().headers());
-        let answer = http::request(
+        let response = http::request(
             sites.east.ports().http,
             "POST",
             &form,
             &headers,
             "policy=local&do=confirm",
         )?;
-        ensure!(answer.0 == 303, "{answer:?}");
+        ensure!(response.0 == 303, "{response:?}");
         sites.local.wait_for_ports(&cart, &[])?;
         sites.expect_on_page(&page, &["Standby", "its policy is <code>local</code>"])?;
         sites.expect_on_page("/changes", &["set the site policy of"])

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result};
 use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports};
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::test_sites::TestSite;
 use orana_tests::{JavaProgram, TestScenario, TreeClient};
 
@@ -48,7 +48,7 @@ pub(super) struct ShopApplications<'s> {
     scenario: &'s TestScenario,
     pub(super) framework: Framework,
     protocol: RegistryProtocol,
-    sdk: BuiltProgram,
+    sdk: BuiltBinary,
 }
 
 impl<'s> ShopApplications<'s> {
@@ -57,7 +57,7 @@ impl<'s> ShopApplications<'s> {
             scenario,
             framework,
             protocol,
-            sdk: BuiltProgram(env!("CARGO_BIN_EXE_sdk-drill").into()),
+            sdk: BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into()),
         }
     }
 

@@ -69,7 +69,7 @@ async fn consume(arguments: &ProgramArguments, commands: mpsc::Receiver<String>,
     }
     let greeter = refer.check(false).retries(0).timeout(timeout).await?;
     let caller = SteadyCaller::new(greeter);
-    caller.first_answer().await;
+    caller.first_response().await;
     println!("READY {}", started.elapsed().as_millis());
     let rate = arguments.number("rate")?.unwrap_or(50);
     let calls = tokio::spawn({

@@ -19,7 +19,7 @@ pub const MIN_OCCURRENCES: usize = 20;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CoverageGoal {
     /// An operation and the error in its reply.
-    Answer(&'static str, String),
+    Reply(&'static str, String),
     /// An event and the kind of watch that caused it.
     Event(EventKind, &'static str),
 }
@@ -64,9 +64,9 @@ impl CoverageCounts {
                         self.watches[*slot] = ArmedWatches::default()
                     }
                     Observation::Reply { op, code, parts, .. } => {
-                        self.count(CoverageGoal::Answer(op, code.clone()));
+                        self.count(CoverageGoal::Reply(op, code.clone()));
                         for (op, code) in parts {
-                            self.count(CoverageGoal::Answer(op, code.clone()));
+                            self.count(CoverageGoal::Reply(op, code.clone()));
                         }
                         if let Some(request) = asks.next().and_then(|ask| ask.request()) {
                             self.watches[*slot].arm(request, code);
@@ -80,7 +80,7 @@ impl CoverageCounts {
                             self.count(CoverageGoal::Event(*kind, sort));
                         }
                     }
-                    Observation::Refused | Observation::Broken(_) => {}
+                    Observation::Rejected | Observation::Broken(_) => {}
                 }
             }
         }
@@ -197,7 +197,7 @@ impl ArmedWatches {
 impl fmt::Display for CoverageGoal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CoverageGoal::Answer(op, code) => write!(out, "{op} {code}"),
+            CoverageGoal::Reply(op, code) => write!(out, "{op} {code}"),
             CoverageGoal::Event(kind, sort) => write!(out, "{kind:?} {sort}"),
         }
     }
@@ -208,7 +208,7 @@ impl fmt::Display for CoverageCounts {
         let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (goal, count) in &self.counts {
             let (row, cell) = match goal {
-                CoverageGoal::Answer(op, code) => ((*op).to_owned(), format!("{code} {count}")),
+                CoverageGoal::Reply(op, code) => ((*op).to_owned(), format!("{code} {count}")),
                 CoverageGoal::Event(kind, sort) => (format!("event {kind:?}"), format!("{sort} {count}")),
             };
             rows.entry(row).or_default().push(cell);

@@ -98,7 +98,7 @@ impl ScriptGenerator {
             }
             75..85 => self.reconnect(slot),
             85..88 => self.move_session(slot),
-            88..91 => self.resume_refused(slot),
+            88..91 => self.resume_rejected(slot),
             91..94 => self.close_session(slot),
             94..96 => self.send_malformed(slot),
             96..98 => self.authenticate_again(slot),
@@ -178,7 +178,7 @@ impl ScriptGenerator {
         }
     }
 
-    fn resume_refused(&mut self, slot: usize) {
+    fn resume_rejected(&mut self, slot: usize) {
         let Some(session) = self.open_sessions[slot] else {
             return;
         };

@@ -20,7 +20,7 @@ use super::{
 /// Appends steps that may reach `goal`.
 pub fn add_steps(generator: &mut ScriptGenerator, goal: &CoverageGoal) {
     match goal {
-        CoverageGoal::Answer(op, code) => match op.strip_prefix("multi:") {
+        CoverageGoal::Reply(op, code) => match op.strip_prefix("multi:") {
             Some(op) => add_multi(generator, op, code),
             None => add_request(generator, op, code),
         },
@@ -133,13 +133,13 @@ fn add_multi(generator: &mut ScriptGenerator, op: &str, code: &str) {
     let Some(goal) = multi_op(generator, slot, op, own) else {
         return;
     };
-    let neighbour = generator.fresh();
+    let neighbor = generator.fresh();
     let mut ops = vec![goal];
     if code == "RUNTIMEINCONSISTENCY" {
         ops.insert(
             0,
             MultiOp::Check(PathAndVersion {
-                path: neighbour,
+                path: neighbor,
                 version: 3,
             }),
         );
@@ -153,7 +153,7 @@ fn add_multi(generator: &mut ScriptGenerator, op: &str, code: &str) {
             if reads {
                 MultiOp::GetData(read)
             } else {
-                MultiOp::Create(persistent_node(neighbour, values::open_acl()))
+                MultiOp::Create(persistent_node(neighbor, values::open_acl()))
             },
         );
     }

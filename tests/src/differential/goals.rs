@@ -84,11 +84,11 @@ const EVENTS: &[(EventKind, &[&str])] = &[
 
 /// All goals.
 pub fn all() -> Vec<CoverageGoal> {
-    let answers = ANSWERS
+    let responses = ANSWERS
         .iter()
-        .flat_map(|(op, codes)| codes.split(' ').map(|code| CoverageGoal::Answer(op, code.to_owned())));
+        .flat_map(|(op, codes)| codes.split(' ').map(|code| CoverageGoal::Reply(op, code.to_owned())));
     let events = EVENTS
         .iter()
         .flat_map(|(kind, sorts)| sorts.iter().map(|sort| CoverageGoal::Event(*kind, sort)));
-    answers.chain(events).collect()
+    responses.chain(events).collect()
 }

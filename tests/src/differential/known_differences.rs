@@ -94,7 +94,7 @@ pub const KNOWN_DIFFERENCES: &[KnownDifference] = &[
         why: "3.8.0 uses one as well, but reports it with the next write",
         diverges: true,
         matches: |original, ours| {
-            let refused = |seen: &Observation| answered(seen, "multi", "MARSHALLINGERROR");
+            let rejected = |seen: &Observation| answered(seen, "multi", "MARSHALLINGERROR");
             let body = |seen: &Observation| {
                 if let Observation::Reply { body, .. } = seen {
                     body.clone()
@@ -102,7 +102,7 @@ pub const KNOWN_DIFFERENCES: &[KnownDifference] = &[
                     String::new()
                 }
             };
-            refused(original) && refused(ours) && body(original) == body(ours) && !body(ours).is_empty()
+            rejected(original) && rejected(ours) && body(original) == body(ours) && !body(ours).is_empty()
         },
     },
     KnownDifference {

@@ -19,7 +19,7 @@ pub enum Observation {
         session: Option<usize>,
     },
     /// The server rejected the session with a reply of zeros.
-    Refused,
+    Rejected,
     /// A reply to a request.
     Reply {
         /// The operation.

@@ -77,11 +77,16 @@ impl ScriptRunner {
         self.root = format!("/e{number:06}");
         ensure!(self.root.len() == ROOT.len(), "episode number {number} is too long");
         let root = self.root.clone();
-        let answer = self.observe(&create(&root, 0))?;
-        ensure!(answer.is_ok(), "{}: cannot create {}: {answer:?}", self.name, self.root);
-        self.newest = answer.header.zxid;
+        let response = self.observe(&create(&root, 0))?;
+        ensure!(
+            response.is_ok(),
+            "{}: cannot create {}: {response:?}",
+            self.name,
+            self.root
+        );
+        self.newest = response.header.zxid;
         self.normalizer = ReplyNormalizer {
-            base: answer.header.zxid,
+            base: response.header.zxid,
             sessions: BTreeMap::new(),
         };
         Ok(())
@@ -95,7 +100,7 @@ impl ScriptRunner {
                 Ok(client) => client
                     .close()
                     .with_context(|| format!("{}: closing a session", self.name))?,
-                Err(RawError::Refused) => {}
+                Err(RawError::Rejected) => {}
                 Err(error) => return Err(error).with_context(|| format!("{}: resuming to close", self.name)),
             }
         }
@@ -175,7 +180,7 @@ impl ScriptRunner {
                     last_zxid: 0,
                 });
             }
-            Err(RawError::Refused) => observations.push(Observation::Refused),
+            Err(RawError::Rejected) => observations.push(Observation::Rejected),
             Err(RawError::Closed) => observations.push(Observation::Closed),
             Err(RawError::Silent(_)) => observations.push(Observation::Silent),
             Err(error) => observations.push(Observation::Broken(error.to_string())),
@@ -199,8 +204,8 @@ impl ScriptRunner {
             if !silent_end && !self.receive_reply(slot, Some(ask), observations) {
                 return Ok(());
             }
-            let refused = |observations: &[Observation]| matches!(observations.last(), Some(Observation::Reply { op: "auth", code, .. }) if code != "OK");
-            if ask.closes_connection() || refused(observations) {
+            let rejected = |observations: &[Observation]| matches!(observations.last(), Some(Observation::Reply { op: "auth", code, .. }) if code != "OK");
+            if ask.closes_connection() || rejected(observations) {
                 while self.receive_reply(slot, None, observations) {}
                 return Ok(());
             }
@@ -221,8 +226,8 @@ impl ScriptRunner {
                 Ok(ReceivedFrame::Event(event)) => {
                     observations.push(seen_event(event.kind, &event.path, &self.root));
                 }
-                Ok(ReceivedFrame::Reply(answer)) => {
-                    let header = (answer.header.xid, answer.header.zxid, answer.header.err);
+                Ok(ReceivedFrame::Reply(response)) => {
+                    let header = (response.header.xid, response.header.zxid, response.header.err);
                     if header.1 > 0 {
                         if header.1 < connection.last_zxid {
                             observations.push(Observation::Broken(format!(
@@ -235,11 +240,11 @@ impl ScriptRunner {
                     }
                     match ask {
                         Some(ask) => {
-                            let body = replaced(&answer.body, &self.root, ROOT);
+                            let body = replaced(&response.body, &self.root, ROOT);
                             observations.push(self.normalizer.answer(ask, header, &body));
                         }
                         None => observations.push(Observation::Broken(format!(
-                            "{answer:?} instead of the end of the connection"
+                            "{response:?} instead of the end of the connection"
                         ))),
                     }
                     return true;
@@ -283,9 +288,9 @@ impl ScriptRunner {
             watch: false,
         });
         loop {
-            let answer = self.observe(&exists)?;
-            self.newest = self.newest.max(answer.header.zxid);
-            if !answer.is_ok() {
+            let response = self.observe(&exists)?;
+            self.newest = self.newest.max(response.header.zxid);
+            if !response.is_ok() {
                 return Ok(());
             }
             if start.elapsed() > WAIT_TIMEOUT {
@@ -339,14 +344,14 @@ impl ScriptRunner {
     }
 
     fn observe(&mut self, request: &ClientRequest<'_>) -> Result<RawReply> {
-        let answer = self.observer.call(request);
-        answer.with_context(|| format!("{}: the observer's {}", self.name, request.op()))
+        let response = self.observer.call(request);
+        response.with_context(|| format!("{}: the observer's {}", self.name, request.op()))
     }
 
     /// The number of nodes. Both servers must have the same.
     pub fn node_count(&mut self) -> Result<i32> {
-        let answer = self.observe(&ClientRequest::GetAllChildrenNumber(Some("/".into())))?;
-        match answer.reply(OpCode::GetAllChildrenNumber)? {
+        let response = self.observe(&ClientRequest::GetAllChildrenNumber(Some("/".into())))?;
+        match response.reply(OpCode::GetAllChildrenNumber)? {
             ServerReply::Number(number) => Ok(number),
             other => anyhow::bail!("{}: {other:?} is not a number", self.name),
         }

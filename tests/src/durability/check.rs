@@ -73,9 +73,13 @@ pub fn read_tree(client: &mut RawClient, root: &str) -> Result<FoundTree> {
 
 fn receive_reply(client: &mut RawClient) -> Result<RawReply> {
     match client.receive(WAIT_TIMEOUT)? {
-        ReceivedFrame::Reply(answer) => {
-            ensure!(answer.is_ok(), "a listed node cannot be read: {}", answer.header.err);
-            Ok(answer)
+        ReceivedFrame::Reply(response) => {
+            ensure!(
+                response.is_ok(),
+                "a listed node cannot be read: {}",
+                response.header.err
+            );
+            Ok(response)
         }
         ReceivedFrame::Event(event) => bail!("unexpected event: {event:?}"),
     }

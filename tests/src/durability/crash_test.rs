@@ -329,15 +329,15 @@ fn wait_for_expiry(worker: &mut SessionWorker, port: u16, served: Instant, tick:
         })?;
     }
     match RawClient::open(port, &ConnectOptions::resume(SHORT_TIMEOUT_MS, worker.key)) {
-        Err(RawError::Refused) => Ok(()),
+        Err(RawError::Rejected) => Ok(()),
         Err(error) => Err(error.into()),
         Ok(_) => Err(anyhow!("an expired session can still be resumed")),
     }
 }
 
 fn create_node(client: &mut RawClient, path: &str) -> Result<()> {
-    let answer = client.call(&requests::create(path, b"", NodeMode::Persistent))?;
-    ensure!(answer.is_ok(), "{path} cannot be created: {}", answer.header.err);
+    let response = client.call(&requests::create(path, b"", NodeMode::Persistent))?;
+    ensure!(response.is_ok(), "{path} cannot be created: {}", response.header.err);
     Ok(())
 }
 

@@ -43,7 +43,7 @@ pub enum OperationOutcome {
     /// The results of the parts of a multi.
     Multi(Vec<OperationOutcome>),
     /// The operation failed.
-    Refused(ErrorCode),
+    Rejected(ErrorCode),
 }
 
 /// The expected state of a directory.
@@ -106,7 +106,7 @@ impl TreeModel {
             TreeOperation::Multi(parts) => self.apply_all(parts, zxid, session),
             operation => self
                 .apply_one(operation, zxid, session)
-                .unwrap_or_else(OperationOutcome::Refused),
+                .unwrap_or_else(OperationOutcome::Rejected),
         }
     }
 
@@ -119,9 +119,9 @@ impl TreeModel {
                 Err(code) => {
                     self.nodes = before;
                     let results = (0..parts.len()).map(|other| match other.cmp(&place) {
-                        std::cmp::Ordering::Less => OperationOutcome::Refused(ErrorCode::Ok),
-                        std::cmp::Ordering::Equal => OperationOutcome::Refused(code),
-                        std::cmp::Ordering::Greater => OperationOutcome::Refused(ErrorCode::RuntimeInconsistency),
+                        std::cmp::Ordering::Less => OperationOutcome::Rejected(ErrorCode::Ok),
+                        std::cmp::Ordering::Equal => OperationOutcome::Rejected(code),
+                        std::cmp::Ordering::Greater => OperationOutcome::Rejected(ErrorCode::RuntimeInconsistency),
                     });
                     return OperationOutcome::Multi(results.collect());
                 }
@@ -260,8 +260,8 @@ mod tests {
         assert_eq!(
             model.apply(&twice, 6, 7),
             OperationOutcome::Multi(vec![
-                OperationOutcome::Refused(ErrorCode::Ok),
-                OperationOutcome::Refused(ErrorCode::NodeExists)
+                OperationOutcome::Rejected(ErrorCode::Ok),
+                OperationOutcome::Rejected(ErrorCode::NodeExists)
             ])
         );
         assert_eq!(model, before);

@@ -26,7 +26,7 @@ const MAX_IN_FLIGHT: usize = 24;
 /// A write waits for a disk that does not work, but not longer than `write-timeout`.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Delay after a rejected write.
-const REFUSAL_DELAY: Duration = Duration::from_millis(5);
+const REJECTION_DELAY: Duration = Duration::from_millis(5);
 /// Above this number of nodes, the worker deletes more than it creates.
 const MAX_NODES: usize = 120;
 
@@ -122,7 +122,7 @@ impl SessionWorker {
                 self.client = Some(client);
                 Ok(true)
             }
-            Err(RawError::Refused) => Ok(false),
+            Err(RawError::Rejected) => Ok(false),
             Err(error) => Err(error).context("the session could not be resumed"),
         }
     }
@@ -152,7 +152,7 @@ impl SessionWorker {
             let enough = if self.is_closing() { 0 } else { MAX_IN_FLIGHT / 2 };
             while self.pending.len() > enough || self.closed {
                 match client.receive(REPLY_TIMEOUT) {
-                    Ok(ReceivedFrame::Reply(answer)) => self.handle_reply(&answer)?,
+                    Ok(ReceivedFrame::Reply(response)) => self.handle_reply(&response)?,
                     Ok(ReceivedFrame::Event(event)) => bail!("unexpected event: {event:?}"),
                     Err(RawError::Closed) => return Ok(()),
                     Err(error) => return Err(error).context("while writing"),
@@ -169,9 +169,9 @@ impl SessionWorker {
                 .is_some_and(|sent| sent.operation == TreeOperation::Close)
     }
 
-    fn handle_reply(&mut self, answer: &RawReply) -> Result<()> {
+    fn handle_reply(&mut self, response: &RawReply) -> Result<()> {
         let sent = self.pending.pop_front().context("a reply without a request")?;
-        let header = answer.header;
+        let header = response.header;
         ensure!(header.xid == sent.xid, "reply {} instead of {}", header.xid, sent.xid);
         ensure!(
             header.zxid >= self.newest,
@@ -182,22 +182,23 @@ impl SessionWorker {
         self.newest = header.zxid;
         // The disk does not work, and the write was not executed.
         if sent.operation.is_write() && header.err == ErrorCode::OperationTimeout.as_i32() {
-            thread::sleep(REFUSAL_DELAY);
+            thread::sleep(REJECTION_DELAY);
             return Ok(());
         }
         if sent.operation.is_write() {
             self.answered.zxids.push(header.zxid);
             self.answered.windows.push((header.zxid, sent.at_ms, now_ms()));
         }
-        self.check_reply(sent.operation, answer)
+        self.check_reply(sent.operation, response)
     }
 
-    fn check_reply(&mut self, operation: TreeOperation, answer: &RawReply) -> Result<()> {
-        let decoded = DecodedAnswer::of(&operation, answer).with_context(|| format!("the reply to {operation:?}"))?;
+    fn check_reply(&mut self, operation: TreeOperation, response: &RawReply) -> Result<()> {
+        let decoded =
+            DecodedResponse::of(&operation, response).with_context(|| format!("the reply to {operation:?}"))?;
         if operation.is_shared() {
-            return self.record_shared_write(operation, answer.header.zxid, decoded);
+            return self.record_shared_write(operation, response.header.zxid, decoded);
         }
-        let expected = self.model.apply(&operation, answer.header.zxid, self.key.id);
+        let expected = self.model.apply(&operation, response.header.zxid, self.key.id);
         ensure!(
             decoded.outcome == expected,
             "{}: the result of {operation:?} is {:?}, expected {expected:?}",
@@ -215,9 +216,9 @@ impl SessionWorker {
         Ok(())
     }
 
-    fn record_shared_write(&mut self, operation: TreeOperation, zxid: i64, decoded: DecodedAnswer) -> Result<()> {
+    fn record_shared_write(&mut self, operation: TreeOperation, zxid: i64, decoded: DecodedResponse) -> Result<()> {
         let code = match &decoded.outcome {
-            OperationOutcome::Refused(code) => *code,
+            OperationOutcome::Rejected(code) => *code,
             _ => ErrorCode::Ok,
         };
         let may_fail = matches!(operation, TreeOperation::Set { .. }) && code == ErrorCode::BadVersion;
@@ -380,33 +381,33 @@ pub fn check_stat(model: &TreeModel, path: &str, decoded: &Stat) -> Result<()> {
 }
 
 /// A reply in terms of the model.
-struct DecodedAnswer {
+struct DecodedResponse {
     outcome: OperationOutcome,
     seen: Option<(String, Stat, Option<Vec<u8>>)>,
 }
 
-impl DecodedAnswer {
-    fn of(operation: &TreeOperation, answer: &RawReply) -> Result<DecodedAnswer> {
-        let plain = |outcome| DecodedAnswer { outcome, seen: None };
-        if !answer.is_ok() {
-            let code = ErrorCode::from_i32(answer.header.err).context("an unknown error code")?;
-            return Ok(plain(OperationOutcome::Refused(code)));
+impl DecodedResponse {
+    fn of(operation: &TreeOperation, response: &RawReply) -> Result<DecodedResponse> {
+        let plain = |outcome| DecodedResponse { outcome, seen: None };
+        if !response.is_ok() {
+            let code = ErrorCode::from_i32(response.header.err).context("an unknown error code")?;
+            return Ok(plain(OperationOutcome::Rejected(code)));
         }
         let path_of = |operation: &TreeOperation| match operation {
             TreeOperation::Set { path, .. } | TreeOperation::Read(path) => path.clone(),
             _ => String::new(),
         };
-        Ok(match answer.reply(operation.request().op())? {
+        Ok(match response.reply(operation.request().op())? {
             ServerReply::Path(path) => plain(OperationOutcome::Created(path.context("no path")?.into_owned())),
-            ServerReply::PathStat(path, stat) => DecodedAnswer {
+            ServerReply::PathStat(path, stat) => DecodedResponse {
                 outcome: OperationOutcome::Created(path.clone().into_owned()),
                 seen: Some((path.into_owned(), stat, None)),
             },
-            ServerReply::Stat(stat) => DecodedAnswer {
+            ServerReply::Stat(stat) => DecodedResponse {
                 outcome: OperationOutcome::Seen(path_of(operation)),
                 seen: Some((path_of(operation), stat, None)),
             },
-            ServerReply::Data(data, stat) => DecodedAnswer {
+            ServerReply::Data(data, stat) => DecodedResponse {
                 outcome: OperationOutcome::Seen(path_of(operation)),
                 seen: Some((path_of(operation), stat, Some(data.unwrap_or_default().to_vec()))),
             },
@@ -441,7 +442,7 @@ fn multi_outcome(part: &TreeOperation, result: &MultiResult<'_>) -> Result<Opera
             OperationOutcome::Done
         }
         (TreeOperation::Set { path, .. }, MultiResult::SetData(_)) => OperationOutcome::Seen(path.clone()),
-        (_, MultiResult::Error(code)) => OperationOutcome::Refused(ErrorCode::from_i32(*code).context("an error")?),
+        (_, MultiResult::Error(code)) => OperationOutcome::Rejected(ErrorCode::from_i32(*code).context("an error")?),
         (part, result) => bail!("the result of {part:?} in a multi is {result:?}"),
     })
 }

@@ -26,24 +26,25 @@ impl RuleTester {
                 calls: 2,
             })
             .collect();
-        let answers = self.with_rule(rule, |tester| tester.call_all(ask.identity, &questions))?;
-        let (first, others) = answers.split_first().context("no consumer was called")?;
-        for (key, answer) in first.iter().enumerate() {
+        let responses = self.with_rule(rule, |tester| tester.call_all(ask.identity, &questions))?;
+        let (first, others) = responses.split_first().context("no consumer was called")?;
+        for (key, response) in first.iter().enumerate() {
             ensure!(
-                answer.reached_providers.len() == 1,
+                response.reached_providers.len() == 1,
                 "key {key} reaches {:?}",
-                answer.reached_providers
+                response.reached_providers
             );
             for other in others.iter().filter_map(|other| other.get(key)) {
                 ensure!(
-                    answer.reached_providers == other.reached_providers,
+                    response.reached_providers == other.reached_providers,
                     "key {key} reaches {:?} for one consumer and {:?} for another",
-                    answer.reached_providers,
+                    response.reached_providers,
                     other.reached_providers
                 );
             }
         }
-        let chosen: std::collections::BTreeSet<_> = first.iter().flat_map(|answer| &answer.reached_providers).collect();
+        let chosen: std::collections::BTreeSet<_> =
+            first.iter().flat_map(|response| &response.reached_providers).collect();
         Ok(chosen.len())
     }
 }

@@ -25,7 +25,7 @@ struct ConsumerFlags {
 
 /// Prints `READY` and runs one call batch for each line of `questions`. `--host` is read before the
 /// runtime starts, by [`host`].
-pub async fn run(arguments: &[String], questions: impl BufRead, mut answers: impl Write) -> Result<()> {
+pub async fn run(arguments: &[String], questions: impl BufRead, mut responses: impl Write) -> Result<()> {
     let flags = ConsumerFlags::read(arguments)?;
     let application = Application::new(&flags.application).registry(&flags.registry)?;
     let mut refer = application
@@ -41,12 +41,12 @@ pub async fn run(arguments: &[String], questions: impl BufRead, mut answers: imp
         refer = refer.parameter(key, value);
     }
     let client = refer.await?;
-    writeln!(answers, "READY")?;
+    writeln!(responses, "READY")?;
     for line in questions.lines() {
         let question: CallBatch = serde_json::from_str(&line?)?;
-        let answer = answer(&client, &question).await?;
-        writeln!(answers, "ANSWER {}", serde_json::to_string(&answer)?)?;
-        answers.flush()?;
+        let response = answer(&client, &question).await?;
+        writeln!(responses, "ANSWER {}", serde_json::to_string(&response)?)?;
+        responses.flush()?;
     }
     drop(client);
     application.close().await;
@@ -64,7 +64,7 @@ pub fn host(arguments: &[String]) -> Option<&str> {
 }
 
 async fn answer(client: &OrderServiceClient, question: &CallBatch) -> Result<CallBatchResult> {
-    let mut answer = CallBatchResult {
+    let mut response = CallBatchResult {
         id: question.id,
         ..CallBatchResult::default()
     };
@@ -76,15 +76,15 @@ async fn answer(client: &OrderServiceClient, question: &CallBatch) -> Result<Cal
     let client = OrderServiceClient::over(asking);
     for _ in 0..question.calls {
         match call(&client, question).await? {
-            Ok(Some(address)) => drop(answer.reached_providers.insert(address)),
-            Ok(None) => answer.nulls += 1,
+            Ok(Some(address)) => drop(response.reached_providers.insert(address)),
+            Ok(None) => response.nulls += 1,
             Err(error) => {
-                *answer.errors.entry(i32::from(error.code().number())).or_default() += 1;
-                answer.failure.get_or_insert_with(|| error.to_string());
+                *response.errors.entry(i32::from(error.code().number())).or_default() += 1;
+                response.failure.get_or_insert_with(|| error.to_string());
             }
         }
     }
-    Ok(answer)
+    Ok(response)
 }
 
 /// The outer error is an invalid batch, the inner one a failed call.

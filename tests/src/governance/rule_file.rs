@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_file_without_documents_or_expectations_is_refused() {
+    fn a_rule_file_without_documents_or_expectations_is_rejected() {
         let whole = "# x\nask shop list() -> all\n--- a.tag-router\nforce: true\n";
         assert!(parse(whole).is_ok());
         for without in ["# x\n", "ask shop list() -> all\n", "--- a.tag-router\nforce: true\n"] {

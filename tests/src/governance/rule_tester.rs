@@ -122,19 +122,19 @@ impl RunningConsumer {
         for question in questions {
             self.peer.send_line(&serde_json::to_string(question)?)?;
         }
-        let answers = questions.iter().map(|question| {
+        let responses = questions.iter().map(|question| {
             let line = self.peer.wait_for("ANSWER", CALLS_TIMEOUT)?;
-            let answer: CallBatchResult =
+            let response: CallBatchResult =
                 serde_json::from_str(&line).with_context(|| format!("`{line}` is not a result"))?;
             ensure!(
-                answer.id == question.id,
+                response.id == question.id,
                 "the result of batch {} instead of {}",
-                answer.id,
+                response.id,
                 question.id
             );
-            Ok(answer)
+            Ok(response)
         });
-        answers.collect()
+        responses.collect()
     }
 }
 
@@ -240,15 +240,15 @@ impl RuleTester {
                 calls: 48,
             };
             eventually(Duration::from_secs(60), || {
-                let answers = consumer.call(std::slice::from_ref(&question))?;
-                let answer = answers.first().context("no response")?;
-                let reached = answer.reached_providers(providers::provider_number);
+                let responses = consumer.call(std::slice::from_ref(&question))?;
+                let response = responses.first().context("no response")?;
+                let reached = response.reached_providers(providers::provider_number);
                 ensure!(
                     expected.matches(&reached),
                     "{} ({}) reaches {reached} and not {expected}{}",
                     consumer.identity.name,
                     consumer.language,
-                    failure_text(answer)
+                    failure_text(response)
                 );
                 Ok(())
             })?;
@@ -264,22 +264,22 @@ impl RuleTester {
         thread::sleep(STABLE_PERIOD);
         let mut differences = Vec::new();
         for ask in &step.checks {
-            let mut answers = Vec::new();
+            let mut responses = Vec::new();
             for consumer in self
                 .consumers
                 .iter_mut()
                 .filter(|consumer| consumer.identity == ask.identity)
             {
-                let answer = consumer
+                let response = consumer
                     .call(&[call_batch(ask)])?
                     .into_iter()
                     .next()
                     .context("no response")?;
-                let reached = answer.reached_providers(providers::provider_number);
-                answers.push((consumer.language, reached, failure_text(&answer)));
+                let reached = response.reached_providers(providers::provider_number);
+                responses.push((consumer.language, reached, failure_text(&response)));
             }
             let context = format!("{context}: {}", ask.text);
-            differences.extend(compare(ask, &answers).into_iter().map(|what| RuleDifference {
+            differences.extend(compare(ask, &responses).into_iter().map(|what| RuleDifference {
                 context: context.clone(),
                 what,
             }));
@@ -295,8 +295,8 @@ impl RuleTester {
                 .iter_mut()
                 .filter(|consumer| consumer.identity == ask.identity)
             {
-                let answers = consumer.call(&[call_batch(ask)])?;
-                let reached = answers
+                let responses = consumer.call(&[call_batch(ask)])?;
+                let reached = responses
                     .first()
                     .context("no response")?
                     .reached_providers(providers::provider_number);
@@ -319,12 +319,12 @@ fn expected(ask: &RuleCheck, language: ConsumerLanguage) -> &ExpectedOutcome {
 
 /// Compares the results of a check: Java with the rule file, and Rust with Java, or with the rule file
 /// where Rust differs on purpose.
-fn compare(ask: &RuleCheck, answers: &[(ConsumerLanguage, ReachedProviders, String)]) -> Vec<String> {
-    let java = answers
+fn compare(ask: &RuleCheck, responses: &[(ConsumerLanguage, ReachedProviders, String)]) -> Vec<String> {
+    let java = responses
         .iter()
         .find(|(language, ..)| *language != ConsumerLanguage::Rust);
     let mut wrong = Vec::new();
-    for (language, reached, output) in answers {
+    for (language, reached, output) in responses {
         let wanted = expected(ask, *language);
         let same = match (language, java) {
             (ConsumerLanguage::Rust, Some((_, java, _))) if ask.ours.is_none() => reached == java,
@@ -354,8 +354,8 @@ fn call_batch(ask: &RuleCheck) -> CallBatch {
 }
 
 /// The message of the first failure, shortened.
-fn failure_text(answer: &CallBatchResult) -> String {
-    let failure = answer
+fn failure_text(response: &CallBatchResult) -> String {
+    let failure = response
         .failure
         .as_deref()
         .map(|failure| failure.chars().take(200).collect::<String>());

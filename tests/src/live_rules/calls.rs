@@ -21,7 +21,7 @@ pub struct CallRecord {
     /// Whether the call had the tag `gray`.
     pub gray: bool,
     /// The port of the provider, `None` if a rule forbids the call, or another error.
-    pub answer: Result<Option<u16>, String>,
+    pub response: Result<Option<u16>, String>,
 }
 
 /// Running calls. Dropping this value stops them.
@@ -48,11 +48,11 @@ impl CallStream {
                 };
                 tokio::spawn(async move {
                     let started = Instant::now();
-                    let answer = greeter.greet("again".to_owned(), 0).await;
+                    let response = greeter.greet("again".to_owned(), 0).await;
                     slot.send(CallRecord {
                         started,
                         gray: tagged,
-                        answer: answering_port(answer),
+                        response: answering_port(response),
                     });
                 });
             }
@@ -80,8 +80,8 @@ impl Drop for CallStream {
     }
 }
 
-fn answering_port(answer: orana::Result<String>) -> Result<Option<u16>, String> {
-    match answer {
+fn answering_port(response: orana::Result<String>) -> Result<Option<u16>, String> {
+    match response {
         Ok(text) => {
             let port = text.split(' ').next().and_then(|port| port.parse().ok());
             port.map(Some)

@@ -45,7 +45,7 @@ impl RuleOperator {
                     let made = CreateMode::Persistent.with_acls(Acls::anyone_all());
                     self.0.create(&path, content, &made).await?;
                 }
-                answer => drop(answer?),
+                response => drop(response?),
             },
         }
         Ok(())

@@ -70,8 +70,8 @@ impl PropagationCheck {
     /// # Errors
     /// If the call failed, or if no rule of its time allows its provider.
     pub fn record_call(&mut self, call: &CallRecord) -> Result<()> {
-        let answer = match &call.answer {
-            Ok(answer) => *answer,
+        let response = match &call.response {
+            Ok(response) => *response,
             Err(error) => bail!("a call failed: {error}"),
         };
         if call.started < self.floor {
@@ -82,11 +82,11 @@ impl PropagationCheck {
             false => expected.plain.clone(),
         };
         let (before, now) = (of(&self.before), of(&self.now));
-        let (was, is) = (allows(&before, answer), allows(&now, answer));
+        let (was, is) = (allows(&before, response), allows(&now, response));
         let late = self.shown.is_some_and(|shown| call.started >= shown);
         if !is && (!was || late) {
             bail!(
-                "a call (gray: {}) reached {answer:?}, {:?} after a change from {before:?} to {now:?}, visible after {:?}",
+                "a call (gray: {}) reached {response:?}, {:?} after a change from {before:?} to {now:?}, visible after {:?}",
                 call.gray,
                 call.started.saturating_duration_since(self.since),
                 self.shown_after()
@@ -119,8 +119,8 @@ impl PropagationCheck {
     }
 }
 
-fn allows(members: &ProviderPorts, answer: Option<u16>) -> bool {
-    match answer {
+fn allows(members: &ProviderPorts, response: Option<u16>) -> bool {
+    match response {
         Some(port) => members.contains(&port),
         None => members.is_empty(),
     }
@@ -138,11 +138,11 @@ mod tests {
         }
     }
 
-    fn at(start: Instant, millis: u64, answer: Option<u16>) -> CallRecord {
+    fn at(start: Instant, millis: u64, response: Option<u16>) -> CallRecord {
         CallRecord {
             started: start + Duration::from_millis(millis),
             gray: false,
-            answer: Ok(answer),
+            response: Ok(response),
         }
     }
 
@@ -185,7 +185,7 @@ mod tests {
         verdict.record_call(&at(start, 1, None)).unwrap();
         assert!(verdict.shown_after().is_some());
         let mut call = at(start, 2, None);
-        call.answer = Err("lost".into());
+        call.response = Err("lost".into());
         assert!(verdict.record_call(&call).is_err());
     }
 }

@@ -89,7 +89,7 @@ impl ProtocolFault {
             std::io::copy(&mut Read::by_ref(&mut stream).take(length.into()), &mut std::io::sink())?;
             let event = header[2] & EVENT != 0;
             calls.fetch_add(usize::from(!event), Ordering::Relaxed);
-            let answer = |id: u8, length: u32, body: &[u8]| {
+            let response = |id: u8, length: u32, body: &[u8]| {
                 // Magic, Hessian response with status 20, request id, length.
                 let mut frame = vec![0xda, 0xbb, 0x02, 20];
                 frame.extend_from_slice(&header[4..11]);
@@ -100,13 +100,13 @@ impl ProtocolFault {
             };
             match self {
                 ProtocolFault::Garbage => stream.write_all(&b"HTTP/1.1 400 Bad Request\r\n".repeat(2000))?,
-                ProtocolFault::WrongId => stream.write_all(&answer(100, 3, b"\x91\x01x"))?,
-                ProtocolFault::HalfAFrame => stream.write_all(&answer(0, 100, b"\x91\x05Hel"))?,
-                ProtocolFault::Huge => stream.write_all(&answer(0, i32::MAX.cast_unsigned(), &[b'x'; 4096]))?,
+                ProtocolFault::WrongId => stream.write_all(&response(100, 3, b"\x91\x01x"))?,
+                ProtocolFault::HalfAFrame => stream.write_all(&response(0, 100, b"\x91\x05Hel"))?,
+                ProtocolFault::Huge => stream.write_all(&response(0, i32::MAX.cast_unsigned(), &[b'x'; 4096]))?,
                 ProtocolFault::Silence => {}
                 ProtocolFault::HangingUp => return Ok(()),
                 ProtocolFault::Mute if event => {
-                    let mut frame = answer(0, 1, b"N");
+                    let mut frame = response(0, 1, b"N");
                     frame[2] |= EVENT;
                     stream.write_all(&frame)?;
                 }

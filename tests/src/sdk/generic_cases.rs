@@ -134,7 +134,7 @@ async fn failures(corpus: &Reference, cases: &mut CaseChecker) {
     ] {
         let call = async {
             match corpus.call_generic(method, Some(&types), &arguments).await {
-                Ok(answer) => Ok(canonical::text_of(&answer)),
+                Ok(response) => Ok(canonical::text_of(&response)),
                 Err(error) => match error.exception() {
                     Some(thrown) => Ok(format!("{}: {:?}", thrown.class, thrown.message)),
                     None => Err(error),
@@ -145,7 +145,7 @@ async fn failures(corpus: &Reference, cases: &mut CaseChecker) {
     }
     let call = async {
         match corpus.call_generic("noSuchMethod", Some(&[TEXT]), &["a".into()]).await {
-            Ok(answer) => Ok(canonical::text_of(&answer)),
+            Ok(response) => Ok(canonical::text_of(&response)),
             Err(error) if error.code() == orana::ErrorCode::Timeout => Err(error),
             Err(_) => Ok("refused".into()),
         }
@@ -171,19 +171,19 @@ async fn json(corpus: &Reference, cases: &mut CaseChecker) {
     };
     let call = async {
         // A JSON string, or the plain text.
-        let answer = with_json(corpus, "describeItem", ITEM, json).await?;
-        let answer = answer.replace("\\\"", "\"").replace("\\u003d", "=");
-        let right = answer.contains(&canonical::text_of(&item));
-        Ok(if right { "as sent".into() } else { answer })
+        let response = with_json(corpus, "describeItem", ITEM, json).await?;
+        let response = response.replace("\\\"", "\"").replace("\\u003d", "=");
+        let right = response.contains(&canonical::text_of(&item));
+        Ok(if right { "as sent".into() } else { response })
     };
     cases.check_text("json-arrived.item", "as sent", call).await;
     let call = async {
-        let answer = with_json(corpus, "echoItem", ITEM, json).await?.replace(' ', "");
+        let response = with_json(corpus, "echoItem", ITEM, json).await?.replace(' ', "");
         let parts = ["\"name\":\"outer\"", "\"id\":7", "[1,2]", "\"GREEN\""];
-        Ok(if parts.iter().all(|part| answer.contains(part)) {
+        Ok(if parts.iter().all(|part| response.contains(part)) {
             "has all".into()
         } else {
-            answer
+            response
         })
     };
     cases.check_text("json.item", "has all", call).await;
@@ -196,14 +196,14 @@ async fn with_json(corpus: &Reference, method: &str, kind: &str, json: &str) -> 
         Value::typed_list("[object", [json.into()]),
     ];
     let types = [TEXT, "java.lang.String[]", "java.lang.Object[]"];
-    let answer = corpus
+    let response = corpus
         .clone()
         .attachment("generic", "gson")
         .call("$invoke", &types, &arguments)
         .await?;
-    Ok(answer
+    Ok(response
         .as_text()
-        .map_or_else(|| canonical::text_of(&answer), str::to_owned))
+        .map_or_else(|| canonical::text_of(&response), str::to_owned))
 }
 
 async fn canonical_text(call: impl Future<Output = orana::Result<Value>>) -> orana::Result<String> {

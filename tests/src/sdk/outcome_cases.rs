@@ -61,9 +61,9 @@ async fn exceptions(corpus: &CorpusClient, cases: &mut CaseChecker) {
         .await;
     let call = async {
         match corpus.declared("no".into(), 7).await {
-            Ok(answer) => Ok(answer),
+            Ok(response) => Ok(response),
             Err(error) => match orana::exception::caught::<Refused>(&error) {
-                Some(refused) => Ok(format!("{:?} {}", refused.exception.message, refused.code)),
+                Some(rejected) => Ok(format!("{:?} {}", rejected.exception.message, rejected.code)),
                 None => Err(error),
             },
         }
@@ -90,7 +90,7 @@ async fn exceptions(corpus: &CorpusClient, cases: &mut CaseChecker) {
 
 async fn futures(corpus: &CorpusClient, cases: &mut CaseChecker) {
     cases.check_text("future", "x", corpus.later("x".into(), 50)).await;
-    let call = thrown(corpus.later_refused("late".into(), 1));
+    let call = thrown(corpus.later_rejected("late".into(), 1));
     cases
         .check_text("future.refused", "org.example.peer.Refused: late", call)
         .await;
@@ -102,10 +102,10 @@ async fn futures(corpus: &CorpusClient, cases: &mut CaseChecker) {
         });
         let mut wrong = 0;
         for (number, call) in calls.collect::<Vec<_>>().into_iter().enumerate() {
-            let answer = call
+            let response = call
                 .await
                 .map_err(|error| Error::new(ErrorCode::Unknown, error.to_string()))??;
-            wrong += i32::from(answer != format!("call {number}"));
+            wrong += i32::from(response != format!("call {number}"));
         }
         Ok(wrong)
     };
@@ -178,7 +178,7 @@ async fn timeout(corpus: &CorpusClient, cases: &mut CaseChecker) {
         let outcome = impatient.slow(5_000).await;
         let took = start.elapsed();
         let error = match outcome {
-            Ok(answer) => return Ok(format!("the result {answer}")),
+            Ok(response) => return Ok(format!("the result {response}")),
             Err(error) if error.code() == ErrorCode::Timeout => error,
             Err(error) => return Err(error),
         };
@@ -204,7 +204,7 @@ async fn wrong_version(flags: &ProgramFlags, cases: &mut CaseChecker) -> Result<
     let missing = refer.await?;
     let call = async {
         match missing.echo_string(Some("x".into())).await {
-            Ok(answer) => Ok(format!("the result {answer:?}")),
+            Ok(response) => Ok(format!("the result {response:?}")),
             Err(error) if error.code() == ErrorCode::Timeout => Err(error),
             Err(_) => Ok("refused".into()),
         }
@@ -224,11 +224,11 @@ async fn echo_service(corpus: &CorpusClient, cases: &mut CaseChecker) {
         let expected = canonical::text_of(&value);
         let arguments = [value];
         let call = async {
-            let answer = corpus
+            let response = corpus
                 .reference()
                 .call("$echo", &["java.lang.Object"], &arguments)
                 .await?;
-            Ok(canonical::text_of(&answer))
+            Ok(canonical::text_of(&response))
         };
         cases.check_text(&format!("$echo.{name}"), &expected, call).await;
     }
@@ -237,7 +237,7 @@ async fn echo_service(corpus: &CorpusClient, cases: &mut CaseChecker) {
 /// The class and message of the exception that a call throws.
 async fn thrown<T: std::fmt::Debug>(call: impl Future<Output = orana::Result<T>>) -> orana::Result<String> {
     match call.await {
-        Ok(answer) => Ok(format!("the result {answer:?}")),
+        Ok(response) => Ok(format!("the result {response:?}")),
         Err(error) => match error.exception() {
             Some(exception) => Ok(format!(
                 "{}: {}",

@@ -37,7 +37,7 @@ pub enum ProgramKind {
 
 /// A program of this workspace that has already been built.
 #[derive(Debug, Clone)]
-pub struct BuiltProgram(pub PathBuf);
+pub struct BuiltBinary(pub PathBuf);
 
 /// One cell of the matrix.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub struct MatrixCell<'a> {
     /// `dubbo` or `tri`.
     pub protocol: &'a str,
     /// The Rust peer.
-    pub rust: &'a BuiltProgram,
+    pub rust: &'a BuiltBinary,
     /// The implementation of the provider.
     pub provider: ProgramKind,
     /// The implementation of the consumer.
@@ -54,9 +54,9 @@ pub struct MatrixCell<'a> {
     pub except: &'a [&'a str],
 }
 
-impl BuiltProgram {
+impl BuiltBinary {
     /// A cargo example of the crate `orana` or of this crate. It is built if necessary.
-    pub fn example(name: &str) -> Result<BuiltProgram> {
+    pub fn example(name: &str) -> Result<BuiltBinary> {
         let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo
             .args(["build", "-q", "--workspace", "--example", name])
@@ -70,11 +70,11 @@ impl BuiltProgram {
             }
         }
         ensure!(cargo.status()?.success(), "example `{name}` does not build");
-        Ok(BuiltProgram(paths::target().join("debug/examples").join(name)))
+        Ok(BuiltBinary(paths::target().join("debug/examples").join(name)))
     }
 }
 
-impl InteropProgram for BuiltProgram {
+impl InteropProgram for BuiltBinary {
     fn command(&self, home: &Path) -> Result<Command> {
         ensure!(self.0.exists(), "no program at {}", self.0.display());
         let mut command = Command::new(&self.0);
@@ -108,7 +108,7 @@ impl ProgramKind {
     pub fn start(
         self,
         scenario: &TestScenario,
-        rust: &BuiltProgram,
+        rust: &BuiltBinary,
         role: &str,
         flags: &[String],
     ) -> Result<InteropProcess> {

@@ -31,7 +31,7 @@ impl ToCanonical for SortedSlice<'_> {
     }
 }
 
-fn refused(message: String, code: i32) -> Error {
+fn rejected(message: String, code: i32) -> Error {
     orana::exception::throw(&Refused {
         exception: Exception::new(message),
         code,
@@ -180,7 +180,7 @@ impl Corpus for CorpusProvider {
     }
 
     async fn declared(&self, message: String, code: i32) -> Result<String> {
-        Err(refused(message, code))
+        Err(rejected(message, code))
     }
 
     async fn undeclared(&self, kind: String, message: String) -> Result<String> {
@@ -198,9 +198,9 @@ impl Corpus for CorpusProvider {
         Ok(x)
     }
 
-    async fn later_refused(&self, message: String, code: i32) -> Result<String> {
+    async fn later_rejected(&self, message: String, code: i32) -> Result<String> {
         pause(10).await;
-        Err(refused(message, code))
+        Err(rejected(message, code))
     }
 
     async fn slow(&self, millis: i32) -> Result<i32> {

@@ -49,7 +49,7 @@ impl SteadyCaller {
     }
 
     /// Calls until the first call succeeds.
-    pub async fn first_answer(&self) {
+    pub async fn first_response(&self) {
         while let Err(error) = self.0.greeter.greet("first".to_owned(), 0).await {
             eprintln!("not yet: {error}");
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -70,8 +70,8 @@ impl SteadyCaller {
             let shared = Arc::clone(&self.0);
             tokio::spawn(async move {
                 let delay = shared.set_delay.load(Ordering::Relaxed);
-                let answer = shared.greeter.greet("again".to_owned(), delay).await;
-                shared.record(answer);
+                let response = shared.greeter.greet("again".to_owned(), delay).await;
+                shared.record(response);
                 drop(permit);
             });
         }
@@ -91,11 +91,11 @@ impl SteadyCaller {
 }
 
 impl CallerState {
-    fn record(&self, answer: orana::Result<String>) {
+    fn record(&self, response: orana::Result<String>) {
         let mut tally = self.tally.lock().unwrap_or_else(PoisonError::into_inner);
-        match answer {
-            Ok(answer) => {
-                let port = answer.split(' ').next().unwrap_or_default();
+        match response {
+            Ok(response) => {
+                let port = response.split(' ').next().unwrap_or_default();
                 tally.ok += 1;
                 *tally.by.entry(port.to_owned()).or_default() += 1;
             }

@@ -56,7 +56,7 @@ pub fn applications_at<'a>(
     registry: &str,
 ) -> DubboApplication<'a> {
     DubboApplication::from_program(scenario, program, registry)
-        .without_centres(SESSION_TIMEOUT)
+        .without_centers(SESSION_TIMEOUT)
         .argument(format!("rate={CALLS_PER_SECOND}"))
 }
 
@@ -95,7 +95,7 @@ impl<'a> OutageDrill<'a> {
             consumer,
             started: Instant::now(),
         };
-        fleet.wait_all_answer()?;
+        fleet.wait_all_respond()?;
         fleet.reset_calls()?;
         Ok(fleet)
     }
@@ -109,11 +109,11 @@ impl<'a> OutageDrill<'a> {
     pub fn add_provider(&mut self) -> Result<()> {
         let late = self.application.start_provider("late")?.ready()?;
         self.providers.push(late);
-        self.wait_all_answer()
+        self.wait_all_respond()
     }
 
     /// Waits until exactly the providers reply and no call fails.
-    pub fn wait_all_answer(&mut self) -> Result<()> {
+    pub fn wait_all_respond(&mut self) -> Result<()> {
         let ports = self.ports();
         self.consumer.wait_answered_by(&ports).map(drop)
     }

@@ -9,8 +9,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
+use super::binary::BuiltBinary;
 use super::package_root::packaging_file;
-use super::program::BuiltProgram;
 use super::{files, licenses};
 use crate::cargo_command::{self, output};
 use crate::paths;
@@ -26,14 +26,14 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ];
 
 /// Fills the directory `contents`.
-pub(super) fn collect(program: &BuiltProgram, contents: &Path) -> Result<()> {
-    files::copy(&program.path, &contents.join("bin/orana"))?;
+pub(super) fn collect(binary: &BuiltBinary, contents: &Path) -> Result<()> {
+    files::copy(&binary.path, &contents.join("bin/orana"))?;
     for (shell, path) in COMPLETIONS {
-        let script = output(program.command().args(["shell", "completion", shell]))?;
+        let script = output(binary.command().args(["shell", "completion", shell]))?;
         files::write(&contents.join(path), script)?;
     }
     let pages = files::empty_directory(contents.join("share/man/man1"))?;
-    output(program.command().args(["shell", "man"]).arg(pages))?;
+    output(binary.command().args(["shell", "man"]).arg(pages))?;
 
     // Only what Git knows: somebody who has tried `deploy/` may have left keys there.
     let tracked = output(
@@ -45,7 +45,7 @@ pub(super) fn collect(program: &BuiltProgram, contents: &Path) -> Result<()> {
         files::copy(&paths::repository().join(path), &contents.join(path))?;
     }
     replace_build_stage(&contents.join("deploy/Containerfile"))?;
-    files::write(&contents.join(licenses::FILE_NAME), licenses::text(program.platform)?)
+    files::write(&contents.join(licenses::FILE_NAME), licenses::text(binary.platform)?)
 }
 
 /// An archive has no source, so its image takes the program of the archive.

@@ -21,20 +21,20 @@ const LIBRARIES: [&str; 7] = [
     "libutil.so.",
 ];
 
-/// Fails if `program` needs another library than glibc, or a newer version than [`OLDEST`].
-pub(super) fn check(program: &Path) -> Result<()> {
+/// Fails if `binary` needs another library than glibc, or a newer version than [`OLDEST`].
+pub(super) fn check(binary: &Path) -> Result<()> {
     let mut readelf = Command::new("readelf");
-    readelf.args(["--wide", "--dynamic", "--version-info"]).arg(program);
+    readelf.args(["--wide", "--dynamic", "--version-info"]).arg(binary);
     let sections = output(readelf.env("LC_ALL", "C"))?;
-    let program = program.display();
+    let binary = binary.display();
     ensure!(
         sections.contains("Name: GLIBC_"),
-        "`readelf` names no version of glibc for {program}"
+        "`readelf` names no version of glibc for {binary}"
     );
     let missing = unmet_needs(&sections).join(", ");
     ensure!(
         missing.is_empty(),
-        "{program} needs {missing}, which a machine with only glibc {OLDEST} lacks"
+        "{binary} needs {missing}, which a machine with only glibc {OLDEST} lacks"
     );
     Ok(())
 }

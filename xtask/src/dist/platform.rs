@@ -40,7 +40,7 @@ impl Platform {
     }
 
     /// The processor as Rust, qemu and rpm call it.
-    pub(super) fn processor(self) -> &'static str {
+    pub(super) fn architecture(self) -> &'static str {
         match self {
             Platform::LinuxX86 | Platform::MacosX86 => "x86_64",
             Platform::LinuxArm64 | Platform::MacosArm64 => "aarch64",
@@ -62,6 +62,6 @@ impl Platform {
         } else {
             "apple-darwin"
         };
-        format!("{}-{system}", self.processor())
+        format!("{}-{system}", self.architecture())
     }
 }

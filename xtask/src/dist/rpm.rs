@@ -14,7 +14,12 @@ pub(super) fn build(platform: Platform, contents: &Path, work: &Path, release: &
     let root = work.join("rpm");
     package_root::fill(contents, &root)?;
     let mut rpmbuild = Command::new("rpmbuild");
-    rpmbuild.args(["-bb", "--quiet", "--target", &format!("{}-linux", platform.processor())]);
+    rpmbuild.args([
+        "-bb",
+        "--quiet",
+        "--target",
+        &format!("{}-linux", platform.architecture()),
+    ]);
     for definition in [
         format!("orana_version {}", package_version()),
         format!("orana_root {}", root.display()),

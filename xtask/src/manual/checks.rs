@@ -26,15 +26,15 @@ impl Manual {
     pub(super) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         for (path, page) in &self.pages {
-            let mut faults: Vec<String> = Vec::new();
-            faults.extend(page.links.iter().filter_map(|link| self.check_link(path, link)));
-            faults.extend(self.check_summary(path));
-            faults.extend(self.check_translation(path, page));
-            faults.extend(self.check_test_names(path, page));
+            let mut errors: Vec<String> = Vec::new();
+            errors.extend(page.links.iter().filter_map(|link| self.check_link(path, link)));
+            errors.extend(self.check_summary(path));
+            errors.extend(self.check_translation(path, page));
+            errors.extend(self.check_test_names(path, page));
             if path == Path::new("README.md") {
-                faults.extend(self.check_readme(page));
+                errors.extend(self.check_readme(page));
             }
-            problems.extend(faults.iter().map(|fault| format!("{}: {fault}", path.display())));
+            problems.extend(errors.iter().map(|error| format!("{}: {error}", path.display())));
         }
         problems
     }

@@ -51,13 +51,13 @@ impl RequestArgs {
         let target = format!("/{}", self.path.trim_start_matches('/'));
         let api = self.client.api()?;
         let exchange = async { Ok(api.exchange(self.method, &target, body.into()).await?) };
-        let answer = self.client.wait(exchange)?.into_body();
+        let response = self.client.wait(exchange)?.into_body();
         // A list in JSON lines is one valid document if it has one row.
         let is_export = target.contains("format=jsonl") || target.contains("format=csv");
-        let document: &[u8] = if answer.is_empty() { b"null" } else { &answer };
+        let document: &[u8] = if response.is_empty() { b"null" } else { &response };
         match serde_json::from_slice::<serde_json::Value>(document) {
             Ok(document) if !is_export => self.client.print(&document),
-            _ => print::bytes(&answer),
+            _ => print::bytes(&response),
         }
     }
 }

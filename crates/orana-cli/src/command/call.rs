@@ -19,7 +19,7 @@ use crate::failure::{CommandError, FailureKind};
 use crate::grammar::parse_call_timeout;
 use crate::output_args::OutputArgs;
 use crate::print;
-use crate::registry::{block_on, failure_kind, refused_by_provider};
+use crate::registry::{block_on, failure_kind, rejected_by_provider};
 use crate::source_args::SourceArgs;
 
 /// Maximum size of a printed result. A small value can expand to a huge document, because it can refer to
@@ -299,13 +299,13 @@ impl CallCommand {
 /// Converts the error of a call. If the provider rejected the method, its registration tells which methods
 /// exist.
 fn explain_failure(error: orana::Error, reference: &Reference, method: &str) -> CallFailure {
-    let refused = refused_by_provider(&error) || error.exception().is_some();
+    let rejected = rejected_by_provider(&error) || error.exception().is_some();
     let unknown = reference
         .explain(method, &[])
         .ok()
         .and_then(|about| about.unknown_method);
     let mut failure = CallFailure::of(error);
-    if let Some(unknown) = unknown.filter(|_| refused) {
+    if let Some(unknown) = unknown.filter(|_| rejected) {
         failure.message = unknown;
         failure.failure = FailureKind::NotFound;
     }
@@ -314,9 +314,9 @@ fn explain_failure(error: orana::Error, reference: &Reference, method: &str) -> 
 
 /// Parses the arguments: a JSON array, or a single value.
 pub(super) fn parse_arguments(text: &str) -> Result<Vec<Value>, CommandError> {
-    let refuse = |error: String| CommandError::new(FailureKind::Usage, format_args!("invalid arguments: {error}"));
+    let reject = |error: String| CommandError::new(FailureKind::Usage, format_args!("invalid arguments: {error}"));
     let document = json::to_value(text, "java.lang.Object").map_err(|error| {
-        refuse(format!(
+        reject(format!(
             "{error}; a string needs JSON quotes: '\"{}\"'",
             text.trim_matches('\'')
         ))

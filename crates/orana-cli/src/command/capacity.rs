@@ -82,18 +82,18 @@ impl CapacityCommand {
             ("restart_seconds", "CPU time for that restart, s", restart),
             // Writes during a snapshot can copy the state.
             (
-                "machine_memory_gb",
+                "host_memory_gb",
                 "each host: memory, GB",
                 ((resident + state + RESERVE_BYTES) / 1e9).ceil(),
             ),
             (
-                "machine_cores",
+                "host_cores",
                 "each host: cores",
                 2.0 + (heartbeats + restart / 10.0).round(),
             ),
             // Two snapshots are kept while a third is written.
             (
-                "machine_disk_gb",
+                "host_disk_gb",
                 "each host: disk, GB",
                 (5.0 + 4.0 * snapshot / 1e9).ceil(),
             ),

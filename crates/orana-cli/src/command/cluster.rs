@@ -213,7 +213,7 @@ fn describe_disk(disk: &MemberDisk) -> Option<String> {
         return Some("failed, read-only".to_owned());
     }
     let free = disk.free.map(|free| format!("{} free", format_size(free)));
-    if disk.writes_refused {
+    if disk.writes_rejected {
         return Some(format!("full, {}", free.as_deref().unwrap_or("writes are rejected")));
     }
     free

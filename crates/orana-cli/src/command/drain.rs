@@ -213,7 +213,7 @@ impl DrainCommand {
                 {
                     std::thread::sleep(RETRY_DELAY);
                 }
-                answer => status = answer?,
+                response => status = response?,
             }
         }
         Ok(status)

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn properties_of_the_configuration_centre_apply_and_no_consumer_is_registered() {
+    async fn properties_of_the_config_center_apply_and_no_consumer_is_registered() {
         let config_center = MemoryConfigCenter::named("explained-properties");
         let common = "dubbo.consumer.timeout=4321\ndubbo.consumer.retries=1\ndubbo.registry.register=true\n";
         config_center.put("dubbo", "dubbo.properties", common).unwrap();

@@ -59,8 +59,8 @@ impl InitCommand {
             tls_logins: self.tls_logins,
         };
         let plan = asked.complete(earlier.as_ref()).map_err(usage)?;
-        let new = missing_machines(out, &plan)?;
-        write_machines(out, &plan, &new)?;
+        let new = missing_hosts(out, &plan)?;
+        write_hosts(out, &plan, &new)?;
 
         let row = |name: &String| {
             let state = if new.contains(name) { "written" } else { "unchanged" };
@@ -104,7 +104,7 @@ fn read_plan(out: &Path) -> Result<Option<ClusterPlan>, CommandError> {
 }
 
 /// The members without a directory. Fails if there is nothing to do.
-fn missing_machines(out: &Path, plan: &ClusterPlan) -> Result<Vec<String>, CommandError> {
+fn missing_hosts(out: &Path, plan: &ClusterPlan) -> Result<Vec<String>, CommandError> {
     let mut missing = Vec::new();
     for name in &plan.members {
         let directory = out.join(name);
@@ -127,7 +127,7 @@ fn missing_machines(out: &Path, plan: &ClusterPlan) -> Result<Vec<String>, Comma
     Ok(missing)
 }
 
-fn write_machines(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), CommandError> {
+fn write_hosts(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), CommandError> {
     let request = CertificateRequest {
         members: new.to_vec(),
         aliases: plan.also.clone(),
@@ -139,7 +139,7 @@ fn write_machines(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), 
     })?;
     for (name, directory) in new.iter().zip(&created.members) {
         let text = settings::render(plan, name);
-        arrange_machine(directory, &text).map_err(|error| cannot("write to", directory, error))?;
+        arrange_host(directory, &text).map_err(|error| cannot("write to", directory, error))?;
     }
     let ca = out.join(CA_FILE);
     if !ca.exists() {
@@ -153,7 +153,7 @@ fn write_machines(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), 
 
 /// Gives a directory with new certificates the layout of `/etc/orana`. The settings come last, so that they mark a
 /// complete directory.
-fn arrange_machine(directory: &Path, settings: &str) -> io::Result<()> {
+fn arrange_host(directory: &Path, settings: &str) -> io::Result<()> {
     let certificates = directory.join("certificates");
     DirBuilder::new().mode(0o700).create(&certificates)?;
     for name in ["ca.pem", "certificate.pem", "key.pem"] {

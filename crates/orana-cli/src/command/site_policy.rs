@@ -141,7 +141,7 @@ fn remote_state(remote: &RemoteInstances) -> String {
         _ if remote.is_excluded => return "not copied by the link".to_owned(),
         LinkState::Following if remote.instances == 0 => return "has none".to_owned(),
         LinkState::Following => return copies,
-        LinkState::NoAnswer => "is not responding".to_owned(),
+        LinkState::NoResponse => "is not responding".to_owned(),
         other => format!("link {other}"),
     };
     match remote.age_ms {

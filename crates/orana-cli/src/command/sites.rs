@@ -230,7 +230,11 @@ fn print_followers(followers: &[SiteFollower]) -> Result<(), CommandError> {
         return Ok(());
     }
     let to_row = |follower: &SiteFollower| {
-        let state = if follower.answers { "following" } else { "no_answer" };
+        let state = if follower.responsive {
+            "following"
+        } else {
+            "no_response"
+        };
         row([
             &follower.name,
             &state.to_owned(),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::failure::CommandError;
 use crate::output_args::OutputArgs;
 use crate::print;
-use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
+use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 
 /// The arguments of `orana status`.
 #[derive(Args)]
@@ -58,7 +58,7 @@ impl StatusCommand {
             };
             return self.server.download(path, |_| Ok(()));
         }
-        let api = self.server.api(ANSWER_TIMEOUT)?;
+        let api = self.server.api(RESPONSE_TIMEOUT)?;
         let status: StatusPart = self.server.wait(async { Ok(api.get(&GetStatus {}.path()).await?) })?;
         if self.output.is_structured() {
             return self.output.print(&status);
@@ -167,7 +167,7 @@ mod tests {
             "role": "leader",
             "uptime_ms": 3_900_000,
             "none": null,
-            "disk": {"free": 1_572_864, "writes_refused": false},
+            "disk": {"free": 1_572_864, "writes_rejected": false},
             "members": [{"id": 1}],
             "index": {"log": 2_000_000},
         });
@@ -184,7 +184,7 @@ mod tests {
                 "=",
                 "disk=",
                 "  free=1.5 MiB",
-                "  writes_refused=no",
+                "  writes_rejected=no",
                 "=",
                 "index=",
                 "  log=2000000",

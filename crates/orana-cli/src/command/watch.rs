@@ -187,7 +187,7 @@ impl WatchCommand {
                     }
                     let event = match (&*status.borrow_and_update(), connected) {
                         (ConnectionStatus::Connected { .. }, false) => ListingEvent::Connected,
-                        (ConnectionStatus::Disconnected { reason } | ConnectionStatus::Refused { reason }, true) => {
+                        (ConnectionStatus::Disconnected { reason } | ConnectionStatus::Rejected { reason }, true) => {
                             ListingEvent::Lost { reason: reason.to_string() }
                         }
                         _ => continue,

@@ -7,7 +7,7 @@ use http::Method;
 use orana_core::percent;
 use orana_wire::nacos::Instance;
 
-use super::answers::ConfigurationDetails;
+use super::responses::ConfigurationDetails;
 use super::{ApiVersion, Fields, NAMESPACES_V1, NacosApi, decode, fields};
 use crate::failure::CommandError;
 use crate::namespace_args::PUBLIC;

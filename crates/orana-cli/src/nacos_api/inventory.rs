@@ -2,11 +2,11 @@
 
 use orana_wire::nacos::{Instance, content_md5};
 
-use super::answers::{
+use super::document::{CONFIGS_V1, CONFIGS_V3, DocumentId, NacosDocument, namespace_parameter};
+use super::responses::{
     ConfigurationDetails, ConfigurationPage, ConfigurationRow, Envelope, InstanceRow, InstanceRows, NamespaceList,
     NamespaceRow, ServedConfiguration, ServiceDetailPage, ServiceDetails, ServicePage, ServiceRow,
 };
-use super::document::{CONFIGS_V1, CONFIGS_V3, DocumentId, NacosDocument, namespace_parameter};
 use super::{ApiVersion, NAMESPACE_LIST_V3, NAMESPACES_V1, NacosApi, decode, fields, unexpected};
 use crate::failure::{CommandError, FailureKind};
 

@@ -41,12 +41,12 @@ fn a_backup_becomes_a_data_directory() {
         .expect("the binary runs");
     assert!(streamed.status.success() && streamed.stdout.starts_with(b"Orana backup\n"));
     let full = fs::File::options().write(true).open("/dev/full").expect("a device");
-    let refused = Command::new(env!("CARGO_BIN_EXE_orana"))
+    let rejected = Command::new(env!("CARGO_BIN_EXE_orana"))
         .args(["backup", "create", "-", "--server", address])
         .stdout(Stdio::from(full))
         .output()
         .expect("the binary runs");
-    assert_eq!(refused.status.code(), Some(1));
+    assert_eq!(rejected.status.code(), Some(1));
 
     let (code, out, error) = orana(&["backup", "restore", text(&file), "--data", text(&data)]);
     assert_eq!(code, 0, "{error}");
@@ -98,7 +98,7 @@ fn an_encrypted_backup_needs_one_of_its_keys() {
 }
 
 #[test]
-fn damaged_and_foreign_files_are_refused_and_leave_no_data() {
+fn corrupt_and_foreign_files_are_rejected_and_leave_no_data() {
     let directory = directory("backup-damaged");
     let (file, data) = (directory.join("backup"), directory.join("data"));
     let server = Server::start("backup-damaged-source", &["--http", "127.0.0.1:0"]);

@@ -102,7 +102,7 @@ fn a_server_with_data_of_its_own_does_not_serve_beside_another_cluster() {
 }
 
 #[test]
-fn the_peer_port_refuses_connections_until_the_state_is_loaded() {
+fn the_peer_port_rejects_connections_until_the_state_is_loaded() {
     let previous = Server::start("late-port", &["--http", "off"]);
     let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("late-port");
     let (peer, http) = (free_address(), free_address());
@@ -255,7 +255,7 @@ fn a_lost_member_is_replaced_in_one_step() {
 }
 
 #[test]
-fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
+fn a_server_alone_lists_itself_and_rejects_pages_of_other_sites() {
     let server = Server::start("cluster-alone", &["--http", "127.0.0.1:0"]);
     let document = document(&server);
     assert_eq!((members(&document).len(), &document["cluster"]), (1, &Value::Null));
@@ -273,9 +273,9 @@ fn a_server_alone_lists_itself_and_refuses_pages_of_other_sites() {
             body.len()
         );
         stream.write_all(request.as_bytes()).expect("the server reads");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("a response");
-        answer.split(' ').nth(1).expect("a status").to_owned()
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("a response");
+        response.split(' ').nth(1).expect("a status").to_owned()
     };
     let (body, json) = (r#"{"member":"9"}"#, "Content-Type: application/json\r\n");
     assert_eq!(post(body, json), "409");

@@ -137,14 +137,14 @@ fn all_commands_give_up_on_a_silent_server_after_the_same_time() {
 }
 
 #[test]
-fn only_terminals_get_colours() {
+fn only_terminals_get_colors() {
     let server = Server::start("colours", &["--http", "127.0.0.1:0"]);
     let arguments = ["cluster", "--server", server.address("http")];
     let plain = orana(&arguments).1;
-    let coloured = orana_with(&[("CLICOLOR_FORCE", "1")], &arguments).1;
+    let colored = orana_with(&[("CLICOLOR_FORCE", "1")], &arguments).1;
     assert!(
-        !plain.contains('\u{1b}') && coloured.contains("\u{1b}[32myes"),
-        "{coloured}"
+        !plain.contains('\u{1b}') && colored.contains("\u{1b}[32myes"),
+        "{colored}"
     );
     let heading = |table: &str| {
         table
@@ -152,7 +152,7 @@ fn only_terminals_get_colours() {
             .next()
             .map(|line| console::strip_ansi_codes(line).into_owned())
     };
-    assert_eq!(heading(&coloured), heading(&plain));
+    assert_eq!(heading(&colored), heading(&plain));
 }
 
 #[test]

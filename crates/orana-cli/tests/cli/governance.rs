@@ -312,7 +312,7 @@ fn static_entries_beside_a_live_provider_have_one_row_with_their_age() {
 }
 
 #[test]
-fn the_command_line_is_stronger_than_properties_of_the_configuration_centre() {
+fn the_command_line_is_stronger_than_properties_of_the_config_center() {
     let mut registrations = Registrations::start("governance-properties");
     registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
     let properties = "dubbo.registry.address=zookeeper://127.0.0.1:1\n\
@@ -358,7 +358,7 @@ fn an_unknown_method_is_an_error_with_the_known_methods() {
 }
 
 #[test]
-fn an_unreachable_configuration_centre_is_an_error_that_names_it() {
+fn an_unreachable_config_center_is_an_error_that_names_it() {
     let mut registrations = Registrations::start("governance-centre");
     registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
     for command in [

@@ -27,7 +27,7 @@ fn with_body(body: &str) -> String {
 }
 
 #[test]
-fn wrong_requests_are_refused_with_the_name_of_the_field() {
+fn wrong_requests_are_rejected_with_the_name_of_the_field() {
     let server = Server::start("http_errors", &["--http", "127.0.0.1:0"]);
     for (request, status, field) in [
         (with_body("{}"), 422, "service"),

@@ -56,7 +56,7 @@ fn a_second_run_adds_a_member_and_changes_nothing_else() {
 }
 
 #[test]
-fn only_the_machine_of_the_member_can_create_the_administrator_and_needs_no_option() {
+fn only_the_host_of_the_member_can_create_the_administrator_and_needs_no_option() {
     let root = directory();
     assert_eq!(orana(&["init", "--members", "a", "--out", text(root.path())]).0, 0);
     let certificates = root.path().join("a/certificates");
@@ -74,10 +74,10 @@ fn only_the_machine_of_the_member_can_create_the_administrator_and_needs_no_opti
     };
 
     for guess in ["", "guessed"] {
-        let refused = set_up(&["--secret", guess]);
+        let rejected = set_up(&["--secret", guess]);
         assert!(
-            String::from_utf8_lossy(&refused.stderr).contains("setup secret is wrong"),
-            "{refused:?}"
+            String::from_utf8_lossy(&rejected.stderr).contains("setup secret is wrong"),
+            "{rejected:?}"
         );
     }
     let created = set_up(&[]);

@@ -15,18 +15,18 @@ fn exchange(address: &str, text: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("the server listens");
     stream.set_read_timeout(Some(WAIT_LIMIT)).expect("a timeout");
     stream.write_all(text.as_bytes()).expect("the server reads");
-    let mut answer = String::new();
+    let mut response = String::new();
     stream
-        .read_to_string(&mut answer)
+        .read_to_string(&mut response)
         .expect("a response until the end of the connection");
-    answer
+    response
 }
 
 /// Returns the status code and the body.
 fn get(server: &Server, path: &str) -> (String, String) {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    let answer = exchange(server.address("http"), &request);
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
+    let response = exchange(server.address("http"), &request);
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
     let status = head.split(' ').nth(1).expect("a status");
     (status.to_owned(), body.to_owned())
 }
@@ -79,8 +79,8 @@ fn session(server: &Server) -> (TcpStream, String) {
     for (xid, request) in (1..).zip(&requests) {
         let mut out = BytesMut::new();
         request.encode(xid, &mut out);
-        let answer = exchange_frame(&mut stream, &out);
-        assert_eq!(answer.get(12..16), Some(&[0; 4][..]), "{request:?} was rejected");
+        let response = exchange_frame(&mut stream, &out);
+        assert_eq!(response.get(12..16), Some(&[0; 4][..]), "{request:?} was rejected");
     }
     (stream, format!("0x{id:x}"))
 }
@@ -311,7 +311,7 @@ fn the_sizes_of_replies_are_reported() {
 }
 
 #[test]
-fn an_answer_is_complete_although_the_end_of_the_line_arrives_late() {
+fn a_response_is_complete_although_the_end_of_the_line_arrives_late() {
     let server = Server::start("monitors-late", &["--http", "off", "--four-letter-words", "*"]);
     let ask = |word: &str| {
         let mut stream = TcpStream::connect(server.address("zookeeper")).expect("the server listens");
@@ -319,9 +319,9 @@ fn an_answer_is_complete_although_the_end_of_the_line_arrives_late() {
         std::thread::sleep(Duration::from_millis(2));
         stream.write_all(b"\n").expect("the connection is open");
         std::thread::sleep(Duration::from_millis(2));
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("an orderly end");
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("an orderly end");
+        response
     };
     for _ in 0..50 {
         assert_eq!(ask("ruok"), "imok");
@@ -341,9 +341,9 @@ fn an_answer_is_complete_although_the_end_of_the_line_arrives_late() {
     // Each reply is an error without a body.
     let mut replies = vec![0; WATCHES * 20];
     connection.read_exact(&mut replies).expect("all replies");
-    let answer = ask("wchp");
-    assert_eq!(answer.lines().filter(|line| line.starts_with("/0")).count(), WATCHES);
-    assert!(answer.ends_with("\n\n"), "the last line is missing");
+    let response = ask("wchp");
+    assert_eq!(response.lines().filter(|line| line.starts_with("/0")).count(), WATCHES);
+    assert!(response.ends_with("\n\n"), "the last line is missing");
 }
 
 /// The keys that monitoring tools read from a standalone ZooKeeper server.
@@ -376,13 +376,13 @@ const MONITORED: &[&str] = &[
 
 #[test]
 fn a_disabled_word_is_rejected_with_the_text_of_zookeeper() {
-    let refused = |word: &str| format!("{word} is not executed because it is not in the whitelist.\n");
+    let rejected = |word: &str| format!("{word} is not executed because it is not in the whitelist.\n");
     // By default, words that change something are disabled.
     let server = Server::start("monitors-default", &["--http", "off"]);
     let word = |word: &str| exchange(server.address("zookeeper"), word);
-    assert_eq!((word("srst"), word("crst")), (refused("srst"), refused("crst")));
+    assert_eq!((word("srst"), word("crst")), (rejected("srst"), rejected("crst")));
     assert!(word("mntr").starts_with("zk_version\t"));
     let server = Server::start("monitors-some", &["--http", "off", "--four-letter-words", "ruok"]);
     let word = |word: &str| exchange(server.address("zookeeper"), word);
-    assert_eq!((word("ruok"), word("mntr")), ("imok".into(), refused("mntr")));
+    assert_eq!((word("ruok"), word("mntr")), ("imok".into(), rejected("mntr")));
 }

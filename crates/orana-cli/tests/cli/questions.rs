@@ -95,8 +95,8 @@ fn stat_prints_times_as_dates_and_ids_in_hexadecimal() {
 
 #[test]
 fn each_kind_of_error_has_its_exit_code() {
-    let code = |answer| {
-        let (code, out, error) = orana(&["znode", "get", "/x", "--registry", &zookeeper(answer)]);
+    let code = |response| {
+        let (code, out, error) = orana(&["znode", "get", "/x", "--registry", &zookeeper(response)]);
         assert!(out.is_empty() && error.starts_with("error: "), "{out}{error}");
         code
     };
@@ -106,7 +106,7 @@ fn each_kind_of_error_has_its_exit_code() {
     assert_eq!(code(ScriptedReply::Error(-999)), 1);
     assert_eq!(code(ScriptedReply::Close), 4);
     assert_eq!(code(ScriptedReply::Bytes(b"HTTP/1.1 400 Bad Request\r\n")), 1);
-    assert_eq!(code(ScriptedReply::Refuse), 4);
+    assert_eq!(code(ScriptedReply::Reject), 4);
     assert_eq!(orana(&["znode", "get", "/x", "--registry", "127.0.0.1:1"]).0, 4);
     assert_eq!(orana(&["znode", "get", "x"]).0, 2);
     assert_eq!(orana(&["znode", "get"]).0, 2);
@@ -230,8 +230,8 @@ fn status_shows_unknown_fields_as_well() {
 
 #[test]
 fn an_unavailable_or_invalid_admin_api_is_reported() {
-    let refused = http(vec![(503, "still loading\n".into())]).0;
-    let (code, _, error) = orana(&["status", "--server", &refused]);
+    let rejected = http(vec![(503, "still loading\n".into())]).0;
+    let (code, _, error) = orana(&["status", "--server", &rejected]);
     assert!(
         code == 1 && error.contains("503") && error.contains("still loading"),
         "{error}"

@@ -58,9 +58,9 @@ fn text(path: &Path) -> &str {
 fn get(server: &Server, path: &str) -> String {
     let mut stream = TcpStream::connect(server.address("http")).expect("the server listens");
     write!(stream, "GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("the server reads");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("a response");
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    response
 }
 
 fn stop(mut server: Server) {

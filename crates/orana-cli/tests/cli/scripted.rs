@@ -17,7 +17,7 @@ pub(crate) enum ScriptedReply {
     /// Send these bytes instead of a connect response.
     Bytes(&'static [u8]),
     /// Reject the session.
-    Refuse,
+    Reject,
     /// Close the connection.
     Close,
 }
@@ -44,7 +44,7 @@ pub(crate) fn orana_with(variables: &[(&str, &str)], arguments: &[&str]) -> (i32
 }
 
 /// Starts a ZooKeeper server for one client and returns its address.
-pub(crate) fn zookeeper(answer: ScriptedReply) -> String {
+pub(crate) fn zookeeper(response: ScriptedReply) -> String {
     let (listener, address) = listener();
     thread::spawn(move || {
         let (mut stream, _) = listener.accept().expect("a client");
@@ -57,16 +57,16 @@ pub(crate) fn zookeeper(answer: ScriptedReply) -> String {
             password: [1; 16],
             read_only: hello.read_only,
         };
-        match answer {
+        match response {
             ScriptedReply::Bytes(bytes) => out.extend_from_slice(bytes),
-            ScriptedReply::Refuse => ConnectResponse::refused(hello.read_only).encode(&mut out),
+            ScriptedReply::Reject => ConnectResponse::rejected(hello.read_only).encode(&mut out),
             _ => granted.encode(&mut out),
         }
         stream.write_all(&out).expect("the client reads");
         while let Some(request) = frame(&mut stream) {
             let header: RequestHeader = RecordReader::new(&request).read().expect("a header");
             let mut out = BytesMut::new();
-            match &answer {
+            match &response {
                 ScriptedReply::Reply(reply) if header.op > 0 => reply.encode(header.xid, 9, &mut out),
                 ScriptedReply::Error(err) => {
                     let mut header_bytes = BytesMut::new();
@@ -92,11 +92,11 @@ pub(crate) fn zookeeper(answer: ScriptedReply) -> String {
 
 /// Starts an HTTP server that sends these responses, one per connection. Returns its address and the
 /// received request lines.
-pub(crate) fn http(answers: Vec<(u16, String)>) -> (String, Receiver<String>) {
+pub(crate) fn http(responses: Vec<(u16, String)>) -> (String, Receiver<String>) {
     let (listener, address) = listener();
     let (sender, request_lines) = channel();
     thread::spawn(move || {
-        for (status, body) in answers {
+        for (status, body) in responses {
             let (stream, _) = listener.accept().expect("a client");
             let mut reader = BufReader::new(stream);
             let mut line = String::new();

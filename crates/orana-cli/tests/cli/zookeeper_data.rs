@@ -47,7 +47,7 @@ fn a_data_directory_is_imported_once_and_exported_from_the_running_server() {
 }
 
 #[test]
-fn options_that_do_not_fit_the_address_are_refused() {
+fn options_that_do_not_fit_the_address_are_rejected() {
     let cases: [(&[&str], &str); 8] = [
         (&["import", "--from", SOURCE], "`--data`"),
         (&["import", "--from", "zookeeper-data:"], "`dataDir`"),

@@ -37,8 +37,8 @@ impl<P: ProductPolicy> PolicyState<P> {
                 }
             }
             match &*status.borrow_and_update() {
-                ConnectionStatus::Refused { reason } => {
-                    return Err(self.error(RegistryErrorKind::Refused, reason.clone()));
+                ConnectionStatus::Rejected { reason } => {
+                    return Err(self.error(RegistryErrorKind::Rejected, reason.clone()));
                 }
                 ConnectionStatus::Disconnected { reason } if !patient => {
                     return Err(self.error(RegistryErrorKind::Unreachable, reason.clone()));
@@ -99,8 +99,8 @@ impl<P: ProductPolicy> PolicyState<P> {
     fn unavailable_error(&self) -> RegistryError {
         let product = P::PRODUCT;
         let (kind, message) = match &*self.connection_status.borrow() {
-            ConnectionStatus::Refused { reason } => (
-                RegistryErrorKind::Refused,
+            ConnectionStatus::Rejected { reason } => (
+                RegistryErrorKind::Rejected,
                 format!("the {product} refuses the connection: {reason}"),
             ),
             status => {

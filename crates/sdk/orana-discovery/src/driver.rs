@@ -155,14 +155,14 @@ fn connection_changed<P: ProductPolicy>(
     match status {
         ConnectionStatus::Connected { epoch } => tracing::info!(address, epoch, "{product} connected"),
         ConnectionStatus::Connecting => tracing::debug!(address, "connecting to the {product}"),
-        ConnectionStatus::Disconnected { .. } | ConnectionStatus::Refused { .. } if should_log => {
+        ConnectionStatus::Disconnected { .. } | ConnectionStatus::Rejected { .. } if should_log => {
             tracing::warn!(
                 address,
                 ?status,
                 "{product} unavailable, reconnecting; the last known state stays in effect"
             );
         }
-        ConnectionStatus::Disconnected { .. } | ConnectionStatus::Refused { .. } => {
+        ConnectionStatus::Disconnected { .. } | ConnectionStatus::Rejected { .. } => {
             tracing::debug!(address, ?status, "{product} still unavailable");
         }
     }
@@ -247,7 +247,7 @@ pub(crate) fn step_finished<P: ProductPolicy>(
 ) {
     let step_outcome = match &outcome {
         Ok(()) => StepOutcome::Succeeded,
-        Err(error) if error.retryable() || error.kind() == RegistryErrorKind::Refused => StepOutcome::Failed,
+        Err(error) if error.retryable() || error.kind() == RegistryErrorKind::Rejected => StepOutcome::Failed,
         Err(_) => StepOutcome::Impossible,
     };
     let (decision, item, error, repeated) = {

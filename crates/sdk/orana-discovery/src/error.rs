@@ -21,7 +21,7 @@ pub enum RegistryErrorKind {
     /// The connection could not be made or was lost.
     Unreachable,
     /// The registry rejects the client: wrong credentials or no permission.
-    Refused,
+    Rejected,
     /// The request is invalid: for example a URL without an interface, or an unknown registry scheme.
     Invalid,
     /// No response in time. The request may or may not have been executed.
@@ -120,6 +120,6 @@ mod tests {
         );
         assert_eq!(error.source().unwrap().to_string(), "reset");
         assert!(error.retryable());
-        assert!(!RegistryError::new(RegistryErrorKind::Refused, "a", "b").retryable());
+        assert!(!RegistryError::new(RegistryErrorKind::Rejected, "a", "b").retryable());
     }
 }

@@ -129,11 +129,11 @@ mod tests {
                 will_retry: again,
             }
         };
-        use RegistryErrorKind::{Refused, TimedOut};
-        let before = failed(Refused, "no permission", true);
-        assert_eq!(before, failed(Refused, "no permission", true));
-        assert_ne!(before, failed(Refused, "no permission", false));
-        assert_ne!(before, failed(Refused, "not authenticated", true));
+        use RegistryErrorKind::{Rejected, TimedOut};
+        let before = failed(Rejected, "no permission", true);
+        assert_eq!(before, failed(Rejected, "no permission", true));
+        assert_ne!(before, failed(Rejected, "no permission", false));
+        assert_ne!(before, failed(Rejected, "not authenticated", true));
         assert_ne!(before, failed(TimedOut, "no permission", true));
     }
 }

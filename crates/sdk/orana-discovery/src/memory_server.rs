@@ -57,7 +57,7 @@ pub struct MemoryState<D: MemoryContent> {
     sessions: HashMap<u64, MemorySession<D::Watch>>,
     next_session: u64,
     disconnected: bool,
-    refusal: Option<Arc<str>>,
+    rejection: Option<Arc<str>>,
     /// The number of requests that will still fail.
     failures_left: usize,
     requests: usize,
@@ -87,7 +87,7 @@ impl<D: MemoryContent> MemoryServer<D> {
                 sessions: HashMap::new(),
                 next_session: 0,
                 disconnected: false,
-                refusal: None,
+                rejection: None,
                 failures_left: 0,
                 requests: 0,
             }),
@@ -142,9 +142,9 @@ impl<D: MemoryContent> MemoryServer<D> {
     }
 
     /// Rejects all clients with this reason, until called with `None`.
-    pub fn refuse(&self, reason: Option<&str>) {
+    pub fn reject(&self, reason: Option<&str>) {
         let mut state = self.0.state.lock();
-        state.refusal = reason.map(Arc::from);
+        state.rejection = reason.map(Arc::from);
         state.accept_sessions();
     }
 
@@ -211,8 +211,8 @@ impl<D: MemoryContent> MemoryClient<D> {
         if !state.sessions.contains_key(&self.session) {
             return error(RegistryErrorKind::Closed, "the session is closed");
         }
-        if let Some(reason) = state.refusal.clone() {
-            return error(RegistryErrorKind::Refused, &reason);
+        if let Some(reason) = state.rejection.clone() {
+            return error(RegistryErrorKind::Rejected, &reason);
         }
         if state.disconnected {
             return error(RegistryErrorKind::Unreachable, "the connection is lost");
@@ -270,7 +270,7 @@ impl<D: MemoryContent> MemoryState<D> {
     /// Calls `send` with each watch if clients are connected. Removes the watches for which it returns
     /// `false`.
     pub(crate) fn notify_watches(&mut self, mut send: impl FnMut(&D, &D::Watch) -> bool) {
-        if self.disconnected || self.refusal.is_some() {
+        if self.disconnected || self.rejection.is_some() {
             return;
         }
         for session in self.sessions.values_mut() {
@@ -294,8 +294,8 @@ impl<D: MemoryContent> MemoryState<D> {
 
     /// The connection status of a session with this epoch.
     fn connection_status(&self, epoch: u64) -> ConnectionStatus {
-        match (&self.refusal, self.disconnected) {
-            (Some(reason), _) => ConnectionStatus::Refused {
+        match (&self.rejection, self.disconnected) {
+            (Some(reason), _) => ConnectionStatus::Rejected {
                 reason: Arc::clone(reason),
             },
             (None, true) => ConnectionStatus::Disconnected {
@@ -316,7 +316,7 @@ impl<D: MemoryContent> MemoryState<D> {
 
     /// Reconnects the sessions: lost ones get a new epoch, the others receive the complete content again.
     fn accept_sessions(&mut self) {
-        if !self.disconnected && self.refusal.is_none() {
+        if !self.disconnected && self.rejection.is_none() {
             for session in self.sessions.values_mut() {
                 if std::mem::take(&mut session.lost) {
                     session.epoch += 1;

@@ -169,17 +169,17 @@ mod tests {
 
     #[test]
     fn an_address_without_a_registry_is_an_error() {
-        let refused = |text: &str| expanded(text).unwrap_err();
-        assert_eq!(refused("multiple://h").kind(), RegistryErrorKind::Invalid);
+        let rejected = |text: &str| expanded(text).unwrap_err();
+        assert_eq!(rejected("multiple://h").kind(), RegistryErrorKind::Invalid);
         for text in [
             "multiple://h?service-registry=N/A",
             "multiple://h?service-registry=a:1",
             "multiple://h?service-registry=multiple://a",
             "multiple://h?service-registry=%zz",
         ] {
-            assert_eq!(refused(text).kind(), RegistryErrorKind::Invalid, "{text}");
+            assert_eq!(rejected(text).kind(), RegistryErrorKind::Invalid, "{text}");
         }
-        let error = refused("multiple://h?service-registry=nacos://a:1?attachments=k=v");
+        let error = rejected("multiple://h?service-registry=nacos://a:1?attachments=k=v");
         assert_eq!(error.kind(), RegistryErrorKind::Unsupported);
         assert!(error.to_string().contains("attachments"), "{error}");
     }

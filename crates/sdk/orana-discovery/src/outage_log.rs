@@ -13,7 +13,7 @@ use crate::backend::ConnectionStatus;
 #[derive(Debug, Default)]
 pub(crate) struct OutageLog {
     down: bool,
-    refused: Option<Arc<str>>,
+    rejected: Option<Arc<str>>,
 }
 
 /// Limits the log lines about failed requests: an unavailable registry fails a thousand services at once.
@@ -31,7 +31,7 @@ impl OutageLog {
             }
             ConnectionStatus::Connecting => false,
             ConnectionStatus::Disconnected { .. } => !std::mem::replace(&mut self.down, true),
-            ConnectionStatus::Refused { reason } => self.refused.replace(Arc::clone(reason)).as_ref() != Some(reason),
+            ConnectionStatus::Rejected { reason } => self.rejected.replace(Arc::clone(reason)).as_ref() != Some(reason),
         }
     }
 }
@@ -44,8 +44,8 @@ mod tests {
         ConnectionStatus::Disconnected { reason: reason.into() }
     }
 
-    fn refused(reason: &str) -> ConnectionStatus {
-        ConnectionStatus::Refused { reason: reason.into() }
+    fn rejected(reason: &str) -> ConnectionStatus {
+        ConnectionStatus::Rejected { reason: reason.into() }
     }
 
     #[test]
@@ -62,12 +62,12 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_is_logged_again_only_for_another_reason() {
+    fn a_rejection_is_logged_again_only_for_another_reason() {
         let mut log = OutageLog::default();
-        assert!(log.should_log(&refused("no such user")));
+        assert!(log.should_log(&rejected("no such user")));
         assert!(log.should_log(&down("closed")));
-        assert!(!log.should_log(&refused("no such user")));
+        assert!(!log.should_log(&rejected("no such user")));
         assert!(!log.should_log(&down("closed")));
-        assert!(log.should_log(&refused("wrong password")));
+        assert!(log.should_log(&rejected("wrong password")));
     }
 }

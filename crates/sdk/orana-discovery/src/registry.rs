@@ -246,12 +246,12 @@ impl Registry {
             grace: std::time::Duration::ZERO,
         };
         let mut cache = ProviderCache::new(query.clone(), policy);
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for mut snapshot in snapshots {
-            refused.extend(snapshot.refused.take());
+            rejected.extend(snapshot.rejected.take());
             cache.apply(snapshot, Some(0), Instant::now());
         }
-        Ok((cache.notification().urls().cloned().collect(), refused))
+        Ok((cache.notification().urls().cloned().collect(), rejected))
     }
 
     /// Registers a consumer in the background, so that other programs see it.

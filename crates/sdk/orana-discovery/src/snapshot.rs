@@ -23,7 +23,7 @@ pub struct ServiceSnapshot {
     /// Why the client may not read the service. The snapshot has no lists then. Only a lookup of `*` sets
     /// this, every other request fails.
     #[doc(hidden)]
-    pub refused: Option<RegistryError>,
+    pub rejected: Option<RegistryError>,
     /// The source of the lists.
     #[doc(hidden)]
     pub origin: SnapshotOrigin,
@@ -58,7 +58,7 @@ impl ServiceSnapshot {
             interface: interface.into(),
             categories: Vec::new(),
             skipped: SkippedEntries::default(),
-            refused: None,
+            rejected: None,
             origin: SnapshotOrigin::Registry,
             data_lost: false,
         }
@@ -91,7 +91,7 @@ impl ServiceSnapshot {
             self.set(category, urls);
         }
         self.skipped = later.skipped;
-        self.refused = later.refused;
+        self.rejected = later.rejected;
         self.origin = later.origin;
         self.data_lost |= later.data_lost;
     }

@@ -91,6 +91,6 @@ pub fn hessian_of_orana(input: TokenStream) -> TokenStream {
 }
 
 /// A compile error that marks the tokens `at`.
-fn refuse<T>(at: impl ToTokens, reason: &str) -> syn::Result<T> {
+fn reject<T>(at: impl ToTokens, reason: &str) -> syn::Result<T> {
     Err(syn::Error::new_spanned(at, reason))
 }

@@ -1,5 +1,5 @@
 //! Decides for an entry of the registry's list whether a consumer can call it, and with which URL
-//! (`DefaultProviderURLMergeProcessor`, `RegistryDirectory.mergeUrl`).
+//! (`DefaultProviderUrlmergeCpu`, `RegistryDirectory.mergeUrl`).
 
 use orana_core::{Connector, ServiceUrl};
 

@@ -26,7 +26,7 @@ use crate::client::Client;
 use crate::config::{CodeSettings, Settings};
 use crate::explain::OfflineConnector;
 use crate::extension::{Filter, custom_filter};
-use crate::governance::ProgramRules;
+use crate::governance::CodeRules;
 use crate::merger::ValueMergers;
 use crate::mock::ValueMocks;
 use crate::provider_url::{self, RELEASE, method_names};
@@ -76,7 +76,7 @@ pub struct ReferenceBuilder<C> {
     protocol: Option<Protocol>,
     parameters: Vec<(String, String)>,
     filters: Vec<CustomFilter>,
-    program_rules: ProgramRules,
+    code_rules: CodeRules,
     load_balancers: Vec<(String, Arc<dyn LoadBalance>)>,
     mergers: ValueMergers,
     mocks: ValueMocks,
@@ -199,7 +199,7 @@ impl Consumer {
             protocol: None,
             parameters: Vec::new(),
             filters: Vec::new(),
-            program_rules: ProgramRules::default(),
+            code_rules: CodeRules::default(),
             load_balancers: Vec::new(),
             mergers: ValueMergers::default(),
             mocks: ValueMocks::default(),

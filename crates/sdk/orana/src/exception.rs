@@ -30,7 +30,7 @@ use orana_wire::hessian::{FromHessian, ToHessian, from_bytes, to_bytes};
 /// assert_eq!(orana::exception::caught::<SoldOut>(&error).unwrap().left, 2);
 /// ```
 pub fn throw<E: ToHessian + JavaType>(exception: &E) -> RpcError {
-    let refuse = |why: String| {
+    let reject = |why: String| {
         RpcError::new(
             RpcErrorCode::Serialization,
             format!("cannot throw exception `{}`: {why}", E::java_type()),
@@ -38,7 +38,7 @@ pub fn throw<E: ToHessian + JavaType>(exception: &E) -> RpcError {
     };
     let object: Bytes = match to_bytes(exception) {
         Ok(object) => object.freeze(),
-        Err(error) => return refuse(error.to_string()),
+        Err(error) => return reject(error.to_string()),
     };
     match from_bytes::<Throwable>(&object) {
         Ok(throwable) => RpcError::from_exception(Exception {
@@ -46,7 +46,7 @@ pub fn throw<E: ToHessian + JavaType>(exception: &E) -> RpcError {
             message: throwable.message.map(Into::into),
             object: Some(object),
         }),
-        Err(error) => refuse(error.to_string()),
+        Err(error) => reject(error.to_string()),
     }
 }
 

@@ -85,7 +85,7 @@ mod governance;
 pub mod grpc;
 pub mod hessian;
 pub mod instance;
-mod java_refusal;
+mod java_rejection;
 #[doc(hidden)]
 pub mod macros;
 mod merger;

@@ -81,7 +81,7 @@ fn is_list(declared: &str) -> bool {
 }
 
 impl MockAnswers for ValueMocks {
-    fn answer<'a>(
+    fn respond<'a>(
         &'a self,
         invocation: &'a Invocation,
         action: &'a MockAction,

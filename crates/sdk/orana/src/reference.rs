@@ -17,7 +17,7 @@ use crate::Result;
 use crate::config::Settings;
 use crate::context_propagation::{ForwardedAttachments, check_deadline, propagate_context};
 use crate::exception::unwrap_generic;
-use crate::java_refusal::explain_undecoded;
+use crate::java_rejection::explain_undecoded;
 use crate::registry_invoker::RegistryInvoker;
 use crate::registry_mode::RegistryMode;
 use crate::response_context;

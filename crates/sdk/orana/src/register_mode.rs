@@ -166,10 +166,10 @@ mod tests {
             let addresses = provider(&format!("redis://h:1?register-mode={mode}"));
             assert_eq!(addresses.unwrap(), [("redis".to_owned(), true)]);
         }
-        let refused = provider("redis://h:1?register-mode=instance").unwrap_err();
+        let rejected = provider("redis://h:1?register-mode=instance").unwrap_err();
         assert!(
-            refused.contains("`redis` has no application-level registration"),
-            "{refused}"
+            rejected.contains("`redis` has no application-level registration"),
+            "{rejected}"
         );
         let invalid = provider("zookeeper://h:1?register-mode=both").unwrap_err();
         assert!(invalid.contains("register-mode=both"), "{invalid}");

@@ -218,7 +218,7 @@ impl Caller {
                 role.name()
             )),
         };
-        Err(self.refuse(action, subject, denial))
+        Err(self.reject(action, subject, denial))
     }
 
     /// Whether the client may read at this place, if its role allows that.
@@ -261,7 +261,7 @@ impl Caller {
         if self.may_write(namespace, path) {
             Ok(())
         } else {
-            Err(self.refuse_resource(namespace, path))
+            Err(self.reject_resource(namespace, path))
         }
     }
 
@@ -273,7 +273,7 @@ impl Caller {
         if self.sees(namespace, path) {
             Ok(())
         } else {
-            Err(self.refuse_resource(namespace, path))
+            Err(self.reject_resource(namespace, path))
         }
     }
 
@@ -289,11 +289,11 @@ impl Caller {
         if self.may_write(namespace, directory) || (self.sees(namespace, directory) && entry.is_of_consumer()) {
             Ok(())
         } else {
-            Err(self.refuse_resource(namespace, directory))
+            Err(self.reject_resource(namespace, directory))
         }
     }
 
-    fn refuse_resource(&self, namespace: &str, path: &str) -> AccessDenied {
+    fn reject_resource(&self, namespace: &str, path: &str) -> AccessDenied {
         // A path can have a megabyte.
         let (shown, _) = path.split_at(path.floor_char_boundary(resources::MAX_DIRECTORY_BYTES));
         let resource = format!("`{shown}` in the namespace `{namespace}`");
@@ -304,20 +304,20 @@ impl Caller {
         } else {
             format!("{resource} is outside the scopes of `{}`", self.name())
         };
-        self.refuse("access", path, AccessDenied::Forbidden(reason))
+        self.reject("access", path, AccessDenied::Forbidden(reason))
     }
 
     /// Refuses to change something that the client may only read. `subject` is what the request has named.
-    pub fn refuse_change(&self, subject: &str) -> AccessDenied {
+    pub fn reject_change(&self, subject: &str) -> AccessDenied {
         let reason = format!("`{}` may only read `{subject}`", self.name());
-        self.refuse("access", subject, AccessDenied::Forbidden(reason))
+        self.reject("access", subject, AccessDenied::Forbidden(reason))
     }
 
     /// Rejects a request that leads to a place outside the patterns, without naming that place. `subject` is what
     /// the request has named.
-    pub fn refuse_foreign(&self, subject: &str) -> AccessDenied {
+    pub fn reject_foreign(&self, subject: &str) -> AccessDenied {
         let reason = format!("`{subject}` is outside the scopes of `{}`", self.name());
-        self.refuse("access", subject, AccessDenied::Forbidden(reason))
+        self.reject("access", subject, AccessDenied::Forbidden(reason))
     }
 
     /// Whether the patterns allow any place in a namespace.
@@ -326,8 +326,8 @@ impl Caller {
     }
 
     /// Writes a rejection to the audit log, and returns it.
-    pub fn refuse(&self, action: &str, subject: &str, denial: AccessDenied) -> AccessDenied {
-        self.0.control.audit_refusal(self, action, subject, &denial);
+    pub fn reject(&self, action: &str, subject: &str, denial: AccessDenied) -> AccessDenied {
+        self.0.control.audit_rejection(self, action, subject, &denial);
         denial
     }
 

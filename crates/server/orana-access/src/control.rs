@@ -35,7 +35,7 @@ pub struct AccessControl {
     pub(crate) hashes: HashQueue,
     pub(crate) limiter: Mutex<LoginLimiter>,
     pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
-    refusals: Mutex<LogThrottle<IpAddr>>,
+    rejections: Mutex<LogThrottle<IpAddr>>,
     logins: Mutex<LogThrottle<IpAddr>>,
     /// Never cleared, because the last administrator cannot be removed.
     has_seen_administrator: AtomicBool,
@@ -53,7 +53,7 @@ impl AccessControl {
             hashes: HashQueue::new(),
             limiter: Mutex::default(),
             failed_logins: Mutex::default(),
-            refusals: throttle(),
+            rejections: throttle(),
             logins: throttle(),
             has_seen_administrator: AtomicBool::new(false),
         })
@@ -141,9 +141,9 @@ impl AccessControl {
         caller
     }
 
-    pub(crate) fn audit_refusal(&self, caller: &Caller, action: &str, subject: &str, denial: &AccessDenied) {
+    pub(crate) fn audit_rejection(&self, caller: &Caller, action: &str, subject: &str, denial: &AccessDenied) {
         let client = caller.origin().address;
-        let Some(withheld) = self.refusals.lock().admit(client, Instant::now()) else {
+        let Some(withheld) = self.rejections.lock().admit(client, Instant::now()) else {
             return;
         };
         let reason = match withheld {
@@ -166,12 +166,12 @@ fn shorten(text: &str) -> &str {
 }
 
 /// A command that writes nothing but an entry of the audit log.
-pub(crate) fn audit_command(caller: &Caller, action: &str, subject: &str, reason: &str, is_refusal: bool) -> Command {
+pub(crate) fn audit_command(caller: &Caller, action: &str, subject: &str, reason: &str, is_rejection: bool) -> Command {
     let note = AuditNote {
         action: shorten(action).to_owned(),
         subject: shorten(subject).to_owned(),
         reason: shorten(reason).to_owned(),
-        is_refusal,
+        is_rejection,
     };
     caller.command(CommandAction::Audited(Box::new(AuditedChange {
         note,

@@ -21,7 +21,7 @@ pub(crate) enum HashLane {
 }
 
 pub(crate) struct HashQueue {
-    processor: Arc<Semaphore>,
+    cpu: Arc<Semaphore>,
     lanes: Mutex<HashMap<HashLane, Weak<Semaphore>>>,
 }
 
@@ -33,16 +33,16 @@ pub(crate) struct HashTurn {
 impl HashQueue {
     pub(crate) fn new() -> HashQueue {
         HashQueue {
-            processor: Arc::new(Semaphore::new(1)),
+            cpu: Arc::new(Semaphore::new(1)),
             lanes: Mutex::default(),
         }
     }
 
     pub(crate) async fn wait(&self, lane: HashLane) -> io::Result<HashTurn> {
         let in_lane = self.gate(lane).acquire_owned().await.map_err(io::Error::other)?;
-        let processor = self.processor.clone().acquire_owned().await.map_err(io::Error::other)?;
+        let cpu = self.cpu.clone().acquire_owned().await.map_err(io::Error::other)?;
         Ok(HashTurn {
-            _permits: [processor, in_lane],
+            _permits: [cpu, in_lane],
         })
     }
 

@@ -121,7 +121,7 @@ impl AccessControl {
             });
             proved.ok_or_else(|| self.record_failure(origin.address, name))
         });
-        let (user, proof) = checked.map_err(|denial| self.refuse_login(origin, name, denial))?;
+        let (user, proof) = checked.map_err(|denial| self.reject_login(origin, name, denial))?;
         Ok((self.accept(origin, user, "DIGEST-MD5", false), proof))
     }
 
@@ -174,9 +174,9 @@ impl AccessControl {
             Credentials::Password(name, password) => (Some(&**name), password),
             Credentials::Bearer(text) => (None, text),
         };
-        let refuse = |denial| self.refuse_login(origin, name.unwrap_or_default(), denial);
+        let reject = |denial| self.reject_login(origin, name.unwrap_or_default(), denial);
         if !self.policy.accepts_secrets(origin) {
-            return Err(refuse(AccessDenied::PlainText(origin.protocol)));
+            return Err(reject(AccessDenied::PlainText(origin.protocol)));
         }
         let is_private = origin.is_encrypted || self.policy.is_local(origin);
         let transport = if is_private { "" } else { WITHOUT_TLS };
@@ -186,21 +186,21 @@ impl AccessControl {
         let Some(name) = name else {
             // The login was audited when it got this session token.
             let session = self.verify_session_token(secret);
-            let (_, account) = session.ok_or_else(|| refuse(AccessDenied::WrongCredentials))?;
+            let (_, account) = session.ok_or_else(|| reject(AccessDenied::WrongCredentials))?;
             return Ok(Caller::new(self.clone(), origin, Some(account.role), Some(account)));
         };
         let started = tokio::time::Instant::now();
         match self.check_password(origin.address, name, secret).await {
             Ok(user) => Ok(self.accept(origin, user, &format!("password{transport}"), is_person)),
             Err(denial) => {
-                let denial = refuse(denial);
+                let denial = reject(denial);
                 tokio::time::sleep_until(started + FAILURE_DELAY).await;
                 Err(denial)
             }
         }
     }
 
-    pub(crate) fn refuse_login(
+    pub(crate) fn reject_login(
         self: &Arc<Self>,
         origin: ClientOrigin,
         name: &str,
@@ -209,7 +209,7 @@ impl AccessControl {
         *self.failed_logins.lock().entry(origin.protocol).or_default() += 1;
         // An unknown name may be a password in the wrong field.
         let subject = if self.user(name).is_some() { name } else { "" };
-        self.anonymous(origin).refuse(LOG_IN, subject, denial)
+        self.anonymous(origin).reject(LOG_IN, subject, denial)
     }
 
     fn admit(&self, address: IpAddr, name: &str) -> Result<(), AccessDenied> {

@@ -70,7 +70,7 @@ fn subject_of_service(name: &str) -> &str {
     }
 }
 
-fn normalise(text: &str) -> Result<String, String> {
+fn normalize(text: &str) -> Result<String, String> {
     let (prefix, pattern) = match text.strip_prefix(READ_PREFIX) {
         Some(pattern) => (READ_PREFIX, pattern),
         None => ("", text.strip_prefix("write:").unwrap_or(text)),
@@ -99,7 +99,7 @@ impl AccessScopes {
         }
         texts
             .iter()
-            .map(|text| normalise(text))
+            .map(|text| normalize(text))
             .collect::<Result<_, _>>()
             .map(AccessScopes)
     }

@@ -42,10 +42,10 @@ impl AccessControl {
     /// If the key belongs to no valid token, or has come without TLS.
     pub fn authenticate_site(self: &Arc<Self>, origin: ClientOrigin, key: &str) -> Result<Caller, AccessDenied> {
         if !self.policy.accepts_secrets(origin) {
-            return Err(self.refuse_login(origin, "", AccessDenied::PlainText(origin.protocol)));
+            return Err(self.reject_login(origin, "", AccessDenied::PlainText(origin.protocol)));
         }
         let token = self.token_of_site_key(key);
-        let token = token.ok_or_else(|| self.refuse_login(origin, "", AccessDenied::WrongCredentials))?;
+        let token = token.ok_or_else(|| self.reject_login(origin, "", AccessDenied::WrongCredentials))?;
         let role = token.role.min(Role::Viewer);
         Ok(Caller::new(self.clone(), origin, Some(role), Some(token)))
     }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::{MemberHandle, MemberQueryHandler};
-use orana_state::{Command, CommandAction, CommandEffect, RefusalReason, Zxid};
+use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, Zxid};
 use tokio::sync::watch;
 
 use crate::feed::ChangeFeed;
@@ -189,8 +189,8 @@ impl Catalog {
                 zxid: outcome.zxid,
                 effect,
             }),
-            Err(RefusalReason::NoAuth) => Err(CatalogError::Protected(subject.to_owned())),
-            Err(refusal) => Err(CatalogError::Refused(refusal)),
+            Err(RejectionReason::NoAuth) => Err(CatalogError::Protected(subject.to_owned())),
+            Err(rejection) => Err(CatalogError::Rejected(rejection)),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use orana_access::AccessDenied;
 use orana_member::{MemberError, ShareExceeded};
-use orana_state::RefusalReason;
+use orana_state::RejectionReason;
 
 /// A rejection or a failure.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -33,10 +33,10 @@ pub enum CatalogError {
     Contested(String),
     /// A stored record cannot be read.
     #[error(transparent)]
-    Damaged(#[from] DamagedRecord),
+    Corrupt(#[from] CorruptRecord),
     /// The state has rejected the command for another reason.
     #[error("the registry rejected the write: {0}")]
-    Refused(RefusalReason),
+    Rejected(RejectionReason),
     /// This member cannot write now.
     #[error(transparent)]
     Unavailable(MemberError),
@@ -61,7 +61,7 @@ impl From<MemberError> for CatalogError {
 /// A record of the state that cannot be decoded. It is never taken as empty, because a write would replace it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the record `{name}` cannot be read: {reason}; a newer version may have written it, so upgrade this member")]
-pub struct DamagedRecord {
+pub struct CorruptRecord {
     /// Area and names of the record, with slashes.
     pub name: String,
     /// The error of the decoder.

@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use ahash::RandomState;
 use orana_state::setting::{CheckMethod, CheckOutcome, HealthCheck, InstanceKey, SettingWrite};
-use orana_state::{ClientProtocol, RefusalReason, ServiceDirectory};
+use orana_state::{ClientProtocol, RejectionReason, ServiceDirectory};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::probe::CheckResult;
-use self::reach::CheckReach;
+use self::reach::AllowedTargets;
 use crate::{Author, Catalog, CatalogError, DEFAULT_CLUSTER, EntryRole, Instance, Listing, ServiceId};
 
 /// Time between two looks at the instances that are due.
@@ -49,7 +49,7 @@ struct CheckTarget {
 /// An instance that this member checks.
 struct CheckedInstance {
     check: HealthCheck,
-    reach: CheckReach,
+    reach: AllowedTargets,
     /// Has a share of the running checks: a remote client, or else the service.
     client: Arc<str>,
     is_healthy: bool,
@@ -184,9 +184,9 @@ impl Catalog {
         let (client, reach) = match author {
             Some(client) => (
                 client.into(),
-                CheckReach::Networks(self.config.health_check_networks.clone()),
+                AllowedTargets::Networks(self.config.health_check_networks.clone()),
             ),
-            None => (listing.directory.path.clone(), CheckReach::Everywhere),
+            None => (listing.directory.path.clone(), AllowedTargets::Everywhere),
         };
         for group in listing.groups.iter().filter(|group| group.role == EntryRole::Provider) {
             let service = ServiceId::of_directory(&listing.directory, group.key.as_ref());
@@ -259,7 +259,7 @@ impl Catalog {
                 true
             }
             // An operator has just changed the setting.
-            Err(CatalogError::Refused(RefusalReason::BadVersion)) => false,
+            Err(CatalogError::Refused(RejectionReason::BadVersion)) => false,
             Err(error) => {
                 tracing::warn!(%error, %address, "cannot write the result of a health check; trying again");
                 false
@@ -327,7 +327,7 @@ mod tests {
                     method: CheckMethod::Tcp,
                     port: None,
                 },
-                reach: CheckReach::Everywhere,
+                reach: AllowedTargets::Everywhere,
                 client: client.into(),
                 is_healthy: true,
                 schedule: CheckSchedule {

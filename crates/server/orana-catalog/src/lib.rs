@@ -36,7 +36,7 @@ pub use config::{
     GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan,
     StoredVersion, Version, check_permissions, has_document, history, latest_change, offered_document, recorded_writes,
 };
-pub use error::{CatalogError, DamagedRecord};
+pub use error::{CatalogError, CorruptRecord};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
     DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT,

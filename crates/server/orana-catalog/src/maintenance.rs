@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use orana_member::unix_ms;
 use orana_state::setting::{InstanceSetting, SettingWrite};
-use orana_state::{RefusalReason, State};
+use orana_state::{RejectionReason, State};
 
 use crate::service::EmptyServices;
 use crate::{Author, Catalog, CatalogError};
@@ -36,7 +36,7 @@ impl Catalog {
         for removal in self.member.read(|state| expired_settings(state, unix_ms())) {
             match self.write_setting(Author::Server, removal).await {
                 // The instance has returned.
-                Ok(_) | Err(CatalogError::Refused(RefusalReason::BadVersion)) => {}
+                Ok(_) | Err(CatalogError::Rejected(RejectionReason::BadVersion)) => {}
                 Err(error) => return Err(error),
             }
         }

@@ -6,10 +6,10 @@ use orana_access::{Caller, ProtocolKind, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::history::CONFIG_AREA;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{CommandAction, RecordWrite, RefusalReason, State, Zxid};
+use orana_state::{CommandAction, RecordWrite, RejectionReason, State, Zxid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Author, Catalog, CatalogError, ConfigId, DamagedRecord, Snapshot, record};
+use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, Snapshot, record};
 
 const AREA: &str = "namespaces";
 
@@ -54,7 +54,7 @@ impl Namespace {
     ///
     /// # Errors
     /// If a record cannot be read.
-    pub fn created(state: &State) -> Result<Vec<Namespace>, DamagedRecord> {
+    pub fn created(state: &State) -> Result<Vec<Namespace>, CorruptRecord> {
         let read = |stored: orana_state::system::RecordRef<'_>| {
             Ok(Namespace {
                 id: stored.name.to_owned(),
@@ -68,7 +68,7 @@ impl Namespace {
     ///
     /// # Errors
     /// If a record cannot be read.
-    pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, DamagedRecord> {
+    pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, CorruptRecord> {
         let state = &snapshot.state;
         let released = ConfigId::with_gray_release(state, None);
         let has_configs = |namespace: &&str| {
@@ -113,7 +113,7 @@ impl Catalog {
         let role = if is_on_open_port { Role::Client } else { Role::Operator };
         let write = label.to_creation(id);
         match self.write_namespace(caller, role, "create namespace", id, write).await {
-            Err(CatalogError::Refused(RefusalReason::BadVersion)) => Err(exists()),
+            Err(CatalogError::Rejected(RejectionReason::BadVersion)) => Err(exists()),
             written => written,
         }
     }
@@ -138,7 +138,7 @@ impl Catalog {
             .write_namespace(caller, Role::Operator, "delete namespace", id, write)
             .await
         {
-            Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(()),
+            Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(()),
             written => written,
         }
     }

@@ -4,7 +4,7 @@ use orana_state::{State, Zxid};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::DamagedRecord;
+use crate::CorruptRecord;
 
 /// A decoded record.
 pub(crate) struct JsonRecord<T> {
@@ -17,7 +17,7 @@ pub(crate) struct JsonRecord<T> {
     pub(crate) changed_at: i64,
 }
 
-pub(crate) fn read<T: DeserializeOwned>(state: &State, names: &[&str]) -> Result<Option<JsonRecord<T>>, DamagedRecord> {
+pub(crate) fn read<T: DeserializeOwned>(state: &State, names: &[&str]) -> Result<Option<JsonRecord<T>>, CorruptRecord> {
     let Some(record) = state.record(names) else {
         return Ok(None);
     };
@@ -30,8 +30,8 @@ pub(crate) fn read<T: DeserializeOwned>(state: &State, names: &[&str]) -> Result
     }))
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(names: &[&str], data: &[u8]) -> Result<T, DamagedRecord> {
-    serde_json::from_slice(data).map_err(|error| DamagedRecord {
+pub(crate) fn decode<T: DeserializeOwned>(names: &[&str], data: &[u8]) -> Result<T, CorruptRecord> {
+    serde_json::from_slice(data).map_err(|error| CorruptRecord {
         name: names.join("/"),
         reason: error.to_string(),
     })

@@ -11,7 +11,7 @@ use std::time::Duration;
 use orana_state::{LeaseId, RecordWrite, State, Zxid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Catalog, DamagedRecord, record};
+use crate::{Catalog, CorruptRecord, record};
 
 const LINK_AREA: &str = "site-links";
 const LEASE_AREA: &str = "site-leases";
@@ -58,7 +58,7 @@ impl LinkRecord {
     ///
     /// # Errors
     /// If its record is corrupted.
-    pub fn read(state: &State, name: &str) -> Result<Option<LinkRecord>, DamagedRecord> {
+    pub fn read(state: &State, name: &str) -> Result<Option<LinkRecord>, CorruptRecord> {
         let stored = record::read::<LinkRecord>(state, &[LINK_AREA, name])?;
         Ok(stored.map(|stored| LinkRecord {
             changed: stored.changed,

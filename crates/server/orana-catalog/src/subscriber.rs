@@ -106,7 +106,7 @@ pub trait SubscriberSource: Send + Sync {
 
 /// A question to each member.
 #[derive(Serialize, Deserialize)]
-enum Question {
+enum Query {
     Subscribers {
         directories: Vec<ServiceDirectory>,
         /// A member that has not applied this revision does not answer.
@@ -359,13 +359,13 @@ impl Catalog {
     /// The clients of all members that follow these directories. A member that has not applied `revision` counts
     /// as silent.
     pub async fn subscribers(&self, directories: &[ServiceDirectory], revision: i64) -> SubscriberReport {
-        let question = Question::Subscribers {
+        let query = Query::Subscribers {
             directories: directories.to_vec(),
             revision,
         };
-        let (answers, unresponsive_members) = self.ask_members::<ClientSubscriptions>(&question).await;
+        let (responses, unresponsive_members) = self.ask_members::<ClientSubscriptions>(&query).await;
         SubscriberReport {
-            by_directory: by_directory(answers, directories.len()),
+            by_directory: by_directory(responses, directories.len()),
             unresponsive_members,
         }
     }
@@ -379,26 +379,26 @@ impl Catalog {
     /// [`Catalog::config_listeners`], and the addresses of the members that did not answer.
     pub async fn ask_for_listeners(&self, config: &ConfigId) -> (Vec<ConfigListener>, Vec<String>) {
         let (mut listeners, silent) = self
-            .ask_members::<ConfigListener>(&Question::Listeners(config.clone()))
+            .ask_members::<ConfigListener>(&Query::Listeners(config.clone()))
             .await;
         listeners.sort_by_key(|listener| (listener.protocol, listener.address));
         (listeners, silent)
     }
 
     /// The rows of all members, and the addresses of the members that did not answer.
-    async fn ask_members<T: DeserializeOwned>(&self, question: &Question) -> (Vec<T>, Vec<String>) {
+    async fn ask_members<T: DeserializeOwned>(&self, query: &Query) -> (Vec<T>, Vec<String>) {
         // Writing to memory cannot fail.
-        let question = postcard::to_allocvec(question).unwrap_or_default();
+        let query = postcard::to_allocvec(query).unwrap_or_default();
         let mut rows = Vec::new();
         let mut silent = Vec::new();
-        for answer in self.member.query_members(TOPIC, &question).await {
-            match answer
+        for response in self.member.query_members(TOPIC, &query).await {
+            match response
                 .result
                 .ok()
                 .and_then(|bytes| postcard::from_bytes::<Vec<T>>(&bytes).ok())
             {
                 Some(more) => rows.extend(more),
-                None => silent.push(answer.address),
+                None => silent.push(response.address),
             }
         }
         (rows, silent)
@@ -430,9 +430,9 @@ impl Catalog {
 }
 
 /// A client that polls may have asked several members. Its newest list counts.
-fn by_directory(answers: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
+fn by_directory(responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
     let mut lists: Vec<Vec<Arc<Subscriber>>> = vec![Vec::new(); directories];
-    for following in answers {
+    for following in responses {
         let subscriber = Arc::new(following.subscriber);
         for position in following.directories {
             if let Some(list) = lists.get_mut(position) {
@@ -448,21 +448,21 @@ fn by_directory(answers: Vec<ClientSubscriptions>, directories: usize) -> Vec<Ve
 }
 
 impl MemberQueryHandler for Catalog {
-    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
-        let answer = match postcard::from_bytes(question).map_err(|error| error.to_string())? {
-            Question::Clients(scope) => postcard::to_allocvec(&self.own_clients(&scope)),
-            Question::Subscribers { revision, .. } if self.revision() < revision => {
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String> {
+        let response = match postcard::from_bytes(query).map_err(|error| error.to_string())? {
+            Query::Clients(scope) => postcard::to_allocvec(&self.own_clients(&scope)),
+            Query::Subscribers { revision, .. } if self.revision() < revision => {
                 return Err("the member is behind".to_owned());
             }
-            Question::Subscribers { directories, .. } => postcard::to_allocvec(&self.own_subscribers(&directories)),
-            Question::Listeners(config) => {
+            Query::Subscribers { directories, .. } => postcard::to_allocvec(&self.own_subscribers(&directories)),
+            Query::Listeners(config) => {
                 let sources = self.sources();
                 let listeners = sources.iter().flat_map(|source| source.listeners(&config));
                 let listeners: Vec<_> = listeners.chain(self.feed.configs.listeners(&config)).collect();
                 postcard::to_allocvec(&listeners)
             }
         };
-        answer.map_err(|error| error.to_string())
+        response.map_err(|error| error.to_string())
     }
 }
 

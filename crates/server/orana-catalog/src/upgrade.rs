@@ -18,7 +18,7 @@ use orana_state::{ClientProtocol, CommandAction, InstanceAddress, RecordWrite, S
 use serde::{Deserialize, Serialize};
 
 use crate::config::VersionRecord;
-use crate::{Author, Catalog, CatalogError, ConfigId, DamagedRecord, NACOS_WEIGHT_UNIT, ServiceSettings, record};
+use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, NACOS_WEIGHT_UNIT, ServiceSettings, record};
 
 const EUREKA_STATUSES: [&str; 2] = ["eureka", "overrides"];
 const NACOS_HISTORY: &str = "nacos-config-history";
@@ -29,7 +29,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// What an operator has changed through Nacos, by `IP:PORT:CLUSTER`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(crate) struct FormerInstanceSetting {
+pub(crate) struct LegacyInstanceSetting {
     weight: Option<f64>,
     enabled: Option<bool>,
     metadata: BTreeMap<String, String>,
@@ -38,7 +38,7 @@ pub(crate) struct FormerInstanceSetting {
 
 /// An entry of the former history. Its attributes are those that the change has published.
 #[derive(Deserialize)]
-struct FormerHistoryEntry {
+struct LegacyHistoryEntry {
     #[serde(default)]
     user: String,
     #[serde(flatten)]
@@ -73,7 +73,7 @@ impl Catalog {
             }
             match self.upgrade().await {
                 Ok(()) => break,
-                Err(error @ CatalogError::Damaged(_)) => {
+                Err(error @ CatalogError::Corrupt(_)) => {
                     tracing::error!(%error, "the records of an earlier version stay where they are");
                     break;
                 }
@@ -85,7 +85,7 @@ impl Catalog {
 }
 
 /// The commands in their order: a former record goes after its content has arrived.
-fn plan(state: &State) -> Result<Vec<CommandAction>, DamagedRecord> {
+fn plan(state: &State) -> Result<Vec<CommandAction>, CorruptRecord> {
     let mut settings = BTreeMap::new();
     let mut writes = Vec::new();
     move_nacos_settings(state, &mut settings, &mut writes)?;
@@ -122,13 +122,13 @@ fn move_nacos_settings(
     state: &State,
     moved: &mut MovedSettings,
     writes: &mut Vec<RecordWrite>,
-) -> Result<(), DamagedRecord> {
+) -> Result<(), CorruptRecord> {
     for service in ServiceSettings::services(state) {
         let (mut settings, changed) = ServiceSettings::read(state, &service)?;
         if settings.instances.is_empty() {
             continue;
         }
-        for (name, former) in std::mem::take(&mut settings.instances) {
+        for (name, previous) in std::mem::take(&mut settings.instances) {
             let mut parts = name.rsplitn(3, ':').skip(1);
             let (Some(Ok(port)), Some(host)) = (parts.next().map(str::parse), parts.next()) else {
                 continue;
@@ -145,11 +145,11 @@ fn move_nacos_settings(
                 }
             };
             let setting = InstanceSetting {
-                status_override: former
+                status_override: previous
                     .enabled
-                    .map(|enabled| status_override(status(enabled), former.changed_at, BTreeSet::new())),
-                weight: former.weight.map(|weight| weight * NACOS_WEIGHT_UNIT),
-                metadata: former.metadata,
+                    .map(|enabled| status_override(status(enabled), previous.changed_at, BTreeSet::new())),
+                weight: previous.weight.map(|weight| weight * NACOS_WEIGHT_UNIT),
+                metadata: previous.metadata,
                 ..InstanceSetting::default()
             };
             moved.insert((service.directory().clone(), instance), setting);
@@ -161,17 +161,17 @@ fn move_nacos_settings(
 
 fn move_eureka_statuses(state: &State, moved: &mut MovedSettings, writes: &mut Vec<RecordWrite>) {
     let [area, kind] = EUREKA_STATUSES;
-    let former: BTreeMap<_, _> = state
+    let previous: BTreeMap<_, _> = state
         .records(&EUREKA_STATUSES)
         .map(|record| (record.name, record))
         .collect();
-    if former.is_empty() {
+    if previous.is_empty() {
         return;
     }
     for path in state.registration_directories(PUBLIC_NAMESPACE) {
         let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, &path);
         for entry in state.instances(&directory) {
-            let record = former
+            let record = previous
                 .get(&*entry.name)
                 .filter(|_| entry.protocol == Some(ClientProtocol::Eureka));
             let (Some(record), Some(address)) = (record, entry.address(&path)) else {
@@ -194,23 +194,23 @@ fn move_eureka_statuses(state: &State, moved: &mut MovedSettings, writes: &mut V
             ));
         }
     }
-    writes.extend(former.keys().map(|id| RecordWrite::new(&[area, kind, id], None)));
+    writes.extend(previous.keys().map(|id| RecordWrite::new(&[area, kind, id], None)));
 }
 
 /// The one history has each text of the former one, but not its attributes.
-fn move_history(state: &State, writes: &mut Vec<RecordWrite>) -> Result<(), DamagedRecord> {
+fn move_history(state: &State, writes: &mut Vec<RecordWrite>) -> Result<(), CorruptRecord> {
     for namespace in state.record_names(&[NACOS_HISTORY]) {
         for group in state.record_names(&[NACOS_HISTORY, namespace]) {
             for key in state.record_names(&[NACOS_HISTORY, namespace, group]) {
                 let path = ConfigId::of_names(namespace, group, key).node_path(state);
                 for stored in state.records(&[NACOS_HISTORY, namespace, group, key]) {
                     let names = [NACOS_HISTORY, namespace, group, key, stored.name];
-                    let former: FormerHistoryEntry = record::decode(&names, stored.data)?;
+                    let previous: LegacyHistoryEntry = record::decode(&names, stored.data)?;
                     let mut versions = state.versions(&path).filter(|_| namespace == PUBLIC_NAMESPACE);
                     let version = versions.find(|version| stored.name.parse() == Ok(version.zxid.0));
                     if let Some(version) = version.filter(|version| !version.data.is_empty()) {
-                        let mut attributes = former.version.attributes;
-                        attributes.claimed_user = former.user;
+                        let mut attributes = previous.version.attributes;
+                        attributes.claimed_user = previous.user;
                         writes.push(attribute_write(&path, version.number, record::encode(&attributes)));
                     }
                     writes.push(RecordWrite::new(&names, None));
@@ -221,13 +221,13 @@ fn move_history(state: &State, writes: &mut Vec<RecordWrite>) -> Result<(), Dama
     Ok(())
 }
 
-fn move_attributes(state: &State, writes: &mut Vec<RecordWrite>) -> Result<(), DamagedRecord> {
+fn move_attributes(state: &State, writes: &mut Vec<RecordWrite>) -> Result<(), CorruptRecord> {
     for group in state.record_names(&[CONFIG_AREA, PUBLIC_NAMESPACE]) {
         for stored in state.records(&[CONFIG_AREA, PUBLIC_NAMESPACE, group]) {
             let names = [CONFIG_AREA, PUBLIC_NAMESPACE, group, stored.name];
-            let former: VersionRecord = record::decode(&names, stored.data)?;
+            let previous: VersionRecord = record::decode(&names, stored.data)?;
             // A configuration whose name no node can have.
-            if !former.content.is_empty() {
+            if !previous.content.is_empty() {
                 continue;
             }
             let path = ConfigId::of_names(PUBLIC_NAMESPACE, group, stored.name).node_path(state);
@@ -236,7 +236,7 @@ fn move_attributes(state: &State, writes: &mut Vec<RecordWrite>) -> Result<(), D
                 .and_then(|node| node.data())
                 .is_some_and(|data| !data.is_empty());
             if has_text && path.starts_with("/dubbo/config/") && state.record(&[ATTRIBUTE_AREA, &path]).is_none() {
-                let attributes = record::encode(&former.attributes);
+                let attributes = record::encode(&previous.attributes);
                 // First to the newest version, so that the move makes no further one.
                 let newest = state.versions(&path).next();
                 writes.extend(newest.map(|newest| attribute_write(&path, newest.number, attributes.clone())));

@@ -2,12 +2,12 @@
 // keeps the draft.
 
 import { parse, requestOf } from './load.js';
-import { colour } from './syntax.js';
+import { color } from './syntax.js';
 
 const CHECK_DELAY = 600;
 const INDENT = '  ';
-/** Above this number of characters, colours would slow down typing. */
-const MAX_COLOURED = 256 * 1024;
+/** Above this number of characters, colors would slow down typing. */
+const MAX_COLORED = 256 * 1024;
 
 const sheet = document.querySelector('.sheet');
 const lines = sheet?.querySelector('pre');
@@ -19,7 +19,7 @@ let shown = [], timer, latest = 0, isSaved = true, leavesWithTab = false;
 function lineOf(text) {
   const line = document.createElement('span');
   line.className = !area || firstLines.has(text) ? 'line' : 'line changed';
-  line.append(...colour(text, sheet.dataset.syntax));
+  line.append(...color(text, sheet.dataset.syntax));
   return line;
 }
 
@@ -39,11 +39,11 @@ function draw(texts) {
 
 function drawArea() {
   if (!sheet) return;
-  const isColoured = area.value.length <= MAX_COLOURED;
-  sheet.classList.toggle('coloured', isColoured);
-  draw(isColoured ? area.value.split('\n') : []);
+  const isColored = area.value.length <= MAX_COLORED;
+  sheet.classList.toggle('colored', isColored);
+  draw(isColored ? area.value.split('\n') : []);
   // The browser has scrolled the area to the caret before the lines have made room for it.
-  if (isColoured) area.scrollTo(0, 0);
+  if (isColored) area.scrollTo(0, 0);
 }
 
 function markError() {

@@ -18,7 +18,7 @@ const PATTERNS = new Map(Object.entries({
 }).map(([syntax, pattern]) => [syntax, new RegExp(pattern, 'g')]));
 
 /** Returns texts and elements. */
-export function colour(line, syntax) {
+export function color(line, syntax) {
   const pattern = PATTERNS.get(syntax);
   if (!pattern || line.length > MAX_LINE_LENGTH) return [line];
   const parts = [];

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_form_is_refused_rather_than_read_in_part() {
+    fn a_form_is_rejected_rather_than_read_in_part() {
         assert_eq!(FormValues::parse("q=%9d%b").unwrap_err().status, 400);
         assert_eq!(
             FormValues::parse(&"a=1&".repeat(MAX_FIELDS + 1)).unwrap_err().status,

@@ -13,9 +13,9 @@ use crate::link::Link;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
-pub(crate) type PageResult = ApiResult<PageAnswer>;
+pub(crate) type PageResult = ApiResult<PageResponse>;
 
-pub(crate) enum PageAnswer {
+pub(crate) enum PageResponse {
     Page(Page),
     /// To a path of this server.
     Redirect(String),
@@ -82,9 +82,9 @@ struct ReviewTemplate<'a> {
     review: &'a Review,
 }
 
-impl PageAnswer {
+impl PageResponse {
     pub(crate) fn redirect(target: impl Display) -> PageResult {
-        Ok(PageAnswer::Redirect(target.to_string()))
+        Ok(PageResponse::Redirect(target.to_string()))
     }
 
     pub(crate) fn not_found() -> PageResult {
@@ -123,7 +123,7 @@ impl Page {
     }
 
     pub(crate) fn show(self) -> PageResult {
-        Ok(PageAnswer::Page(self))
+        Ok(PageResponse::Page(self))
     }
 }
 

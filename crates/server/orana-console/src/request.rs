@@ -200,10 +200,10 @@ impl PageRequest {
 }
 
 pub(crate) fn to_problem(error: ClientError) -> Problem {
-    match error.refusal() {
-        Some(refusal) => match &refusal.problem {
+    match error.rejection() {
+        Some(rejection) => match &rejection.problem {
             Some(problem) => problem.clone(),
-            None => Problem::of_status(refusal.status, refusal.detail().to_string()),
+            None => Problem::of_status(rejection.status, rejection.detail().to_string()),
         },
         None if error.is_invalid() => Problem::new(ProblemCode::BadRequest, error.to_string()),
         None => Problem::new(ProblemCode::Internal, error.to_string()),

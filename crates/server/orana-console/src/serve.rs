@@ -12,7 +12,7 @@ use orana_api::services::{DEFAULT_NAMESPACE, ListNamespaces};
 use crate::form::FormValues;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, status_of};
+use crate::page::{PageResponse, status_of};
 use crate::request::{ApiResult, PageRequest};
 use crate::words::Language;
 use crate::{assets, frame, pages};
@@ -150,23 +150,23 @@ async fn respond(context: ConsoleContext, head: &Parts, body: &[u8]) -> ApiResul
         let cookie = format!("orana-{}; Path=/; Max-Age=31536000; SameSite=Lax", request.action());
         return Ok(([(header::SET_COOKIE, cookie)], redirect(request.value("next"))).into_response());
     }
-    let answer = match pages::open(&request).await {
-        Ok(answer) => answer,
+    let reply = match pages::open(&request).await {
+        Ok(reply) => reply,
         Err(problem) if problem.status == StatusCode::UNAUTHORIZED => return Ok(ask_for_login(&head.uri)),
-        Err(problem) => PageAnswer::Page(frame::error_page(&request, &problem)),
+        Err(problem) => PageResponse::Page(frame::error_page(&request, &problem)),
     };
     let send = |html: Html| {
         let html = move_links(html.to_string(), &request.context.prefix);
         assets::compressed(&head.headers, "text/html; charset=utf-8", html)
     };
-    let mut response = match answer {
-        PageAnswer::Page(page) => {
+    let mut response = match reply {
+        PageResponse::Page(page) => {
             let theme = preference(head, &request.query, "theme").unwrap_or_default();
             (page.status, send(frame::surround(&request, &page, &theme).await)).into_response()
         }
-        PageAnswer::Redirect(target) => redirect(&target),
-        PageAnswer::Fragment(html) => send(html),
-        PageAnswer::Raw(response) => response,
+        PageResponse::Redirect(target) => redirect(&target),
+        PageResponse::Fragment(html) => send(html),
+        PageResponse::Raw(response) => response,
     };
     // A live update is no activity of the user, so it does not extend the session.
     let is_live_update = header_text(head, header::HeaderName::from_static("sec-fetch-dest")) == "empty";

@@ -85,7 +85,7 @@ pub enum BackupError {
     },
     /// The file is not complete, or was changed.
     #[error("the backup is corrupted: {0}; use another one")]
-    Damaged(String),
+    Corrupt(String),
     /// The data directory contains files.
     #[error("the data directory `{}` is not empty; choose another one, or move its content away", .0.display())]
     NotEmpty(PathBuf),
@@ -165,7 +165,7 @@ impl FromStr for BackupHeader {
         match number(find("format"), "format")? {
             1..=FORMAT => {}
             found if found > FORMAT => return Err(BackupError::TooNew { found }),
-            found => return Err(BackupError::Damaged(format!("it has the unknown format {found}"))),
+            found => return Err(BackupError::Corrupt(format!("it has the unknown format {found}"))),
         }
         let cluster = find("cluster").map(|id| u64::from_str_radix(id, 16));
         let cluster = cluster.transpose();
@@ -189,7 +189,7 @@ fn number<T: FromStr>(value: Option<&str>, key: &str) -> Result<T, BackupError> 
 }
 
 fn invalid(key: &str) -> BackupError {
-    BackupError::Damaged(format!("`{key}` in its first lines is missing or invalid"))
+    BackupError::Corrupt(format!("`{key}` in its first lines is missing or invalid"))
 }
 
 /// A random id for a member or a cluster.
@@ -232,10 +232,10 @@ mod tests {
         assert_eq!(header.to_string(), format!("{text}\n\n"));
 
         let later = text.replace("format = 1", "format = 2");
-        let refused = later.parse::<BackupHeader>().expect_err("a newer format").to_string();
+        let rejected = later.parse::<BackupHeader>().expect_err("a newer format").to_string();
         assert!(
-            refused.contains("format 2") && refused.ends_with("use a newer version"),
-            "{refused}"
+            rejected.contains("format 2") && rejected.ends_with("use a newer version"),
+            "{rejected}"
         );
         assert!(matches!(
             "PK\u{3}\u{4}".parse::<BackupHeader>(),
@@ -244,7 +244,7 @@ mod tests {
         for key in ["format", "created", "index", "zxid", "nodes", "leases", "current"] {
             let missing = text.replace(&format!("\n{key} = "), "\nother = ");
             assert!(
-                matches!(missing.parse::<BackupHeader>(), Err(BackupError::Damaged(_))),
+                matches!(missing.parse::<BackupHeader>(), Err(BackupError::Corrupt(_))),
                 "{key}"
             );
         }

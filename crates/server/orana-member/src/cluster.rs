@@ -21,13 +21,13 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::contact::{QuorumContact, RenewalAnswer};
+use self::contact::{QuorumContact, RenewalResponse};
 use self::formation::FormationStatus;
 use crate::error::StartError;
 use crate::membership::MemberRole;
 use crate::panic_policy::Mutex;
 use crate::peer::{
-    CallResult, ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
+    CallResult, ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
     PeerService, PeerTransport,
 };
 use crate::proposer::{ForwardRequest, Proposer};
@@ -37,12 +37,12 @@ use crate::restore::StartProgress;
 use crate::shedding::ConnectionTracker;
 
 pub(crate) use report::ConnectionCounter;
-pub use report::{ClusterReport, MemberAnswer, MemberLoad, MemberQueryHandler, MemberSummary};
+pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
 
 /// Maximum time for a short call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which a member counts as frozen. Its successor must be asked soon.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum time for a member to report its load. The list of the members must not wait for a frozen one.
 const LOAD_TIMEOUT: Duration = Duration::from_millis(500);
 /// Delay before a starting member asks for the leader again.
@@ -93,14 +93,14 @@ pub(crate) struct ClusterMember {
     /// this member.
     is_leader_isolated: AtomicBool,
     /// Set while the majority has been missing for longer than an election takes.
-    refuses_writes: AtomicBool,
+    rejects_writes: AtomicBool,
     /// The last time at which that was so, or the start.
     outage_at: Mutex<Instant>,
     pub(crate) connections: Arc<ConnectionTracker>,
     /// `None` if the last report has found no quorum.
     quorum_contact: Mutex<Option<QuorumContact>>,
     /// Set once this member was removed.
-    removal: OnceLock<HandshakeRefusal>,
+    removal: OnceLock<HandshakeRejection>,
     /// Set once the protocol adapters exist.
     pub(crate) connection_counter: OnceLock<ConnectionCounter>,
     /// By their topics.
@@ -112,7 +112,7 @@ impl PeerService for ClusterMember {
         self.links.hello()
     }
 
-    fn admit(&self, other: &PeerHello) -> Result<(), HandshakeRefusal> {
+    fn admit(&self, other: &PeerHello) -> Result<(), HandshakeRejection> {
         let own = self.hello();
         own.check(other)?;
         // The leader may have joined after the last list of members in this log. Only its entries can say so.
@@ -124,7 +124,7 @@ impl PeerService for ClusterMember {
             // the latest members, and one of them may lead.
             (Some(cluster), Some(_)) if self.has_quorum() && self.has_joined() => {
                 match self.raft.find_in_members(other.member) {
-                    Some((since, false)) => Err(HandshakeRefusal::Removed {
+                    Some((since, false)) => Err(HandshakeRejection::Removed {
                         cluster,
                         member: other.member,
                         since,
@@ -165,7 +165,7 @@ impl PeerService for ClusterMember {
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
                 method::HAS_QUORUM => encode(&self.has_quorum()),
-                method::QUERY => self.answer_query(body).await,
+                method::QUERY => self.handle_query(body).await,
                 _ => Err(format!("unknown method {method}")),
             }
         })
@@ -191,7 +191,7 @@ impl ClusterMember {
             links,
             formation: Mutex::default(),
             is_leader_isolated: AtomicBool::new(false),
-            refuses_writes: AtomicBool::new(false),
+            rejects_writes: AtomicBool::new(false),
             outage_at: Mutex::new(Instant::now()),
             connections: Arc::default(),
             quorum_contact: Mutex::default(),
@@ -209,7 +209,7 @@ impl ClusterMember {
     }
 
     /// Renews leases at the leader.
-    fn renew(&self, reporter: MemberId, leases: &[LeaseId]) -> RenewalAnswer {
+    fn renew(&self, reporter: MemberId, leases: &[LeaseId]) -> RenewalResponse {
         let now = Instant::now();
         let mut ended = Vec::new();
         for lease in leases {
@@ -222,7 +222,7 @@ impl ClusterMember {
             }
         }
         let members = self.raft.members();
-        RenewalAnswer {
+        RenewalResponse {
             quorum_age: self.raft.quorum_age(),
             ended,
             permit: Some(self.proposer.permit_issuer.issue(now)),
@@ -243,8 +243,8 @@ impl ClusterMember {
         request: &impl Serialize,
     ) -> Result<A, String> {
         let (purpose, body) = (ConnectionPurpose::Control, encode(request)?);
-        let answer = self.links.call(member, purpose, method, body, timeout_of(method)).await;
-        decode(&answer.map_err(|error| match error {
+        let response = self.links.call(member, purpose, method, body, timeout_of(method)).await;
+        decode(&response.map_err(|error| match error {
             PeerError::Failed(reason) => reason,
             error => error.to_string(),
         })?)
@@ -259,7 +259,7 @@ impl ClusterMember {
             let index = self.read_index().await?;
             self.raft.wait_for_applied(index).await
         };
-        let synchronized = tokio::time::timeout(ANSWER_TIMEOUT, synchronizing).await;
+        let synchronized = tokio::time::timeout(RESPONSE_TIMEOUT, synchronizing).await;
         synchronized.unwrap_or_else(|_| Err("the leader is not responding".to_owned()))
     }
 
@@ -297,7 +297,7 @@ impl ClusterMember {
     ) -> Result<(), StartError> {
         let asking = async {
             loop {
-                if let Ok(Ok(index)) = tokio::time::timeout(ANSWER_TIMEOUT, self.read_index()).await {
+                if let Ok(Ok(index)) = tokio::time::timeout(RESPONSE_TIMEOUT, self.read_index()).await {
                     return Some(index);
                 }
                 let is_isolated = started.elapsed() > MAX_LEADER_WAIT && !self.has_quorum() && self.is_voter();
@@ -352,7 +352,7 @@ impl ClusterMember {
 fn timeout_of(method: u8) -> Duration {
     match method {
         method::LOAD => LOAD_TIMEOUT,
-        method::RENEW | method::STATUS => ANSWER_TIMEOUT,
+        method::RENEW | method::STATUS => RESPONSE_TIMEOUT,
         method::CHANGE => change::CHANGE_TIMEOUT + CALL_TIMEOUT,
         method::JOIN => CALL_TIMEOUT * 2,
         _ => CALL_TIMEOUT,

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distant_repetitions_are_stored_once_and_a_false_size_is_refused() {
+    fn distant_repetitions_are_stored_once_and_a_false_size_is_rejected() {
         let hashes = (0..25_000u64).map(|number| xxhash_rust::xxh3::xxh3_64(&number.to_le_bytes()));
         let bytes = hashes.flat_map(u64::to_le_bytes).collect::<Vec<_>>().repeat(5);
         let mut packed = compress(&bytes).expect("fewer bytes");

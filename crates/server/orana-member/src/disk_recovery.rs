@@ -180,8 +180,8 @@ mod tests {
                 tokio::spawn(async move { create(&member, &path).await })
             };
             wait_for_disk(&member, false).await;
-            let refused = create(&member, "/refused").await;
-            assert!(matches!(refused, Err(MemberError::DiskFailure(_))), "{refused:?}");
+            let rejected = create(&member, "/refused").await;
+            assert!(matches!(rejected, Err(MemberError::DiskFailure(_))), "{rejected:?}");
             assert!(member.check_writable().is_err() && !member.has_quorum());
             assert!(member.read(|state| state.node(&format!("/before-{round}")).is_some()));
 

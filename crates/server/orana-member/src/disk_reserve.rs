@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn writes_are_refused_below_the_reserve_and_accepted_above_it() {
+    fn writes_are_rejected_below_the_reserve_and_accepted_above_it() {
         let disk = DiskReserve::new("d".into(), 1000);
         assert!(disk.admit(false, 0).is_ok());
         disk.update(999, 0);

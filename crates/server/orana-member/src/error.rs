@@ -1,9 +1,9 @@
 //! Infrastructure errors of a member. Commands that the state machine rejects are not errors; see
-//! [`orana_state::RefusalReason`].
+//! [`orana_state::RejectionReason`].
 
 use std::path::PathBuf;
 
-use crate::peer::HandshakeRefusal;
+use crate::peer::HandshakeRejection;
 
 /// The command could not be processed by this member.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -71,7 +71,7 @@ pub enum MemberError {
     NoQuorum,
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
-    Removed(HandshakeRefusal),
+    Removed(HandshakeRejection),
     /// The command was submitted, but the result was lost. It takes effect only if it is in a log already.
     #[error("outcome unknown: {0}")]
     OutcomeUnknown(String),
@@ -110,10 +110,10 @@ pub enum StartError {
     },
     /// A newer version has written the log.
     #[error(transparent)]
-    LogFormat(HandshakeRefusal),
+    LogFormat(HandshakeRejection),
     /// The data directory is a cluster of one, but the configured members belong to another cluster.
     #[error(transparent)]
-    OtherCluster(HandshakeRefusal),
+    OtherCluster(HandshakeRejection),
     /// The Raft engine did not start.
     #[error("raft: {0}")]
     Raft(String),

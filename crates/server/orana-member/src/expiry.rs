@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State, SuspicionCause};
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RejectionReason, State, SuspicionCause};
 
 use crate::blocking::block_in_place;
 use crate::clock::unix_ms;
@@ -159,7 +159,7 @@ impl RevocationRetry {
 
 impl Completion for RevocationRetry {
     fn applied(&self, tag: u64, _state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups) {
-        if outcome.result == Err(RefusalReason::LeaseRenewed) {
+        if outcome.result == Err(RejectionReason::LeaseRenewed) {
             self.failed(tag, &MemberError::Stopping, wakeups);
         }
     }

@@ -32,10 +32,10 @@ impl FanOutPool {
     /// # Errors
     /// The error of the operating system if a thread cannot be started.
     pub(crate) fn start() -> std::io::Result<FanOutPool> {
-        let processors = thread::available_parallelism().map_or(1, usize::from);
+        let cpus = thread::available_parallelism().map_or(1, usize::from);
         let (to_threads, batches) = sync_channel(MAX_QUEUED_BATCHES);
         let batches = Arc::new(Mutex::new(batches));
-        for _ in 0..(processors / 2).clamp(processors.min(MIN_THREADS), MAX_THREADS) {
+        for _ in 0..(cpus / 2).clamp(cpus.min(MIN_THREADS), MAX_THREADS) {
             let batches = batches.clone();
             thread::Builder::new()
                 .name("orana-fan-out".to_owned())

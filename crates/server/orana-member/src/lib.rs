@@ -50,7 +50,7 @@ pub use backup::{
     Backup, BackupChecker, BackupError, BackupHeader, create_data_directory, read_backup, restore_backup,
 };
 pub use clock::unix_ms;
-pub use cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberLoad, MemberQueryHandler, MemberSummary};
+pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
 pub use error::{MemberError, StartError};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use local_member::{MemberConfig, MemberStatus};
@@ -60,7 +60,7 @@ pub use provisional::ProvisionalStatus;
 pub use replica::Completion;
 pub use restore::StartProgress;
 pub use shedding::TrackedConnection;
-pub use skipped_commands::{CommandPosition, FaultyCommand, LogExamination, SkipError, StoppedMember};
+pub use skipped_commands::{CommandPosition, FailingCommand, LogExamination, SkipError, StoppedMember};
 pub use state_limit::{StateLimits, StateUsage};
 pub use store::{DiskUsage, StoreError};
 pub use subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget};

@@ -29,7 +29,7 @@ use crate::mass_expiry::MassExpiryConfig;
 use crate::member_handle::MemberHandle;
 use crate::membership::MemberAddresses;
 use crate::peer::{
-    self, ClusterId, HandshakeRefusal, MemberId, PROTOCOL_VERSION, PeerHello, PeerLinks, PeerTransport, TcpTransport,
+    self, ClusterId, HandshakeRejection, MemberId, PROTOCOL_VERSION, PeerHello, PeerLinks, PeerTransport, TcpTransport,
 };
 use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use};
 use crate::provisional::{self, ProvisionalRegistry};
@@ -135,7 +135,7 @@ pub struct MemberStatus {
     /// Disk usage.
     pub disk: DiskUsage,
     /// True while writes are rejected because free disk space is below the reserve.
-    pub writes_refused: bool,
+    pub writes_rejected: bool,
     /// Why the disk does not work. The member only answers reads then, and tries again by itself.
     pub disk_failure: Option<String>,
     /// Time since the start.
@@ -200,11 +200,11 @@ impl LocalMember {
             cluster: identity.cluster.filter(|_| has_log).map(ClusterId),
             member,
             incarnation: replica.incarnation(),
-            program_version: env!("CARGO_PKG_VERSION").to_owned(),
+            binary_version: env!("CARGO_PKG_VERSION").to_owned(),
             purpose: None,
         };
         if hello.log_format < hello.used_log_format {
-            return Err(StartError::LogFormat(HandshakeRefusal::LogFormat {
+            return Err(StartError::LogFormat(HandshakeRejection::LogFormat {
                 used: hello.used_log_format,
                 readable: hello.log_format,
             }));
@@ -330,7 +330,7 @@ impl LocalMember {
                 .raft
                 .store()
                 .map_or_else(|_| DiskUsage::default(), |store| store.disk_usage()),
-            writes_refused: self.disk.is_low(),
+            writes_rejected: self.disk.is_low(),
             disk_failure: self.disk.failure(),
             uptime: self.started.elapsed(),
         }

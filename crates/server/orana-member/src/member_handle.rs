@@ -8,7 +8,7 @@ use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, Sta
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::backup::Backup;
-use crate::cluster::{ClusterConfig, ClusterReport, MemberAnswer, MemberQueryHandler};
+use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler, MemberResponse};
 use crate::error::{MemberError, StartError};
 use crate::lease_claim;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -330,8 +330,8 @@ impl MemberHandle {
     }
 
     /// Sends a question to all members, this one first. Returns the answer or the failure of each.
-    pub async fn query_members(&self, topic: &str, question: &[u8]) -> Vec<MemberAnswer> {
-        let message = [topic.as_bytes(), b" ", question].concat();
+    pub async fn query_members(&self, topic: &str, query: &[u8]) -> Vec<MemberResponse> {
+        let message = [topic.as_bytes(), b" ", query].concat();
         self.local.cluster.query_members(&message).await
     }
 

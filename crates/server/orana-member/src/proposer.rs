@@ -285,13 +285,13 @@ impl Proposer {
                 Ok(()) = applied.changed() => {}
                 Ok(()) = durable_batch.changed(), if !is_written => {}
                 Ok(()) = leadership.changed() => {}
-                Some((refused, outcome)) = outcomes.next(), if !outcomes.is_empty() => {
+                Some((rejected, outcome)) = outcomes.next(), if !outcomes.is_empty() => {
                     let Err(reason) = outcome else { continue };
                     // If this was the last entry, it never becomes durable.
                     proposed = None;
-                    if unapplied.iter().any(|batch| batch.batch.origin.number == refused) {
-                        tracing::debug!(batch = refused, reason, "a batch of commands was rejected and is sent again");
-                        let later = unapplied.iter_mut().filter(|batch| batch.batch.origin.number >= refused);
+                    if unapplied.iter().any(|batch| batch.batch.origin.number == rejected) {
+                        tracing::debug!(batch = rejected, reason, "a batch of commands was rejected and is sent again");
+                        let later = unapplied.iter_mut().filter(|batch| batch.batch.origin.number >= rejected);
                         later.for_each(|batch| batch.is_sent = false);
                         retry_at = Some(Instant::now() + RETRY_DELAY);
                     }

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use orana_state::{
     Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
-    RefusalReason, Registration, RegistrationOwner, State, drain,
+    Registration, RegistrationOwner, RejectionReason, State, drain,
 };
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
@@ -313,8 +313,8 @@ impl Replica {
 
     /// A skipped command still takes its zxid.
     fn unless_skipped<'c>(&self, position: CommandPosition, command: &'c Command) -> &'c Command {
-        static REFUSAL: LazyLock<Command> =
-            LazyLock::new(|| Command::of_server(CommandAction::Refuse(RefusalReason::BadArguments)));
+        static REJECTION: LazyLock<Command> =
+            LazyLock::new(|| Command::of_server(CommandAction::Reject(RejectionReason::BadArguments)));
         if let Some(applying) = &self.applying {
             *applying.lock() = Some(position);
         }
@@ -322,7 +322,7 @@ impl Replica {
             return command;
         }
         tracing::warn!(%position, "a command of the log is skipped, as `orana cluster skip` has ordered");
-        &REFUSAL
+        &REJECTION
     }
 
     /// Creates the deadline of a new lease before its id is returned to a client, and follows its changes.

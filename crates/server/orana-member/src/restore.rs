@@ -58,7 +58,7 @@ impl fmt::Display for StartProgress {
 /// start.
 pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartProgress>) -> Result<State, StoreError> {
     // Corrupted snapshots, all newer than the next candidate.
-    let mut damage: Vec<StoreError> = Vec::new();
+    let mut corruption: Vec<StoreError> = Vec::new();
     // End of the log entries that the corrupted snapshots contain.
     let mut end = 0;
     for candidate in store.snapshots().into_iter().map(Some).chain([None]) {
@@ -68,7 +68,7 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
             .and_then(|meta| meta.last_log_id)
             .map_or(0, |id| id.index + 1);
         let present = store.indexes();
-        if let Some(first) = damage.first_mut()
+        if let Some(first) = corruption.first_mut()
             && (present.start > next || present.end < end)
         {
             let missing = if present.start > next {
@@ -86,7 +86,7 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
                 missing.start,
                 missing.end - 1
             ));
-            return Err(damage.swap_remove(0));
+            return Err(corruption.swap_remove(0));
         }
         let restored = match candidate {
             Some(snapshot) => read_snapshot(snapshot, progress),
@@ -94,8 +94,8 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
         };
         match restored {
             Ok(state) => {
-                for error in &damage {
-                    if let StoreError::Damaged { path, expected, found } = error {
+                for error in &corruption {
+                    if let StoreError::Corrupt { path, expected, found } = error {
                         let path = path.display();
                         tracing::warn!(
                             %path, expected, found,
@@ -104,14 +104,14 @@ pub(crate) fn restore_state(store: &MemberStore, progress: &watch::Sender<StartP
                         );
                     }
                 }
-                if !damage.is_empty() {
-                    store.remove_newest_snapshots(damage.len())?;
+                if !corruption.is_empty() {
+                    store.remove_newest_snapshots(corruption.len())?;
                 }
                 return Ok(state);
             }
-            Err(error @ StoreError::Damaged { .. }) => {
+            Err(error @ StoreError::Corrupt { .. }) => {
                 end = end.max(next);
-                damage.push(error);
+                corruption.push(error);
             }
             Err(error) => return Err(error),
         }
@@ -155,7 +155,7 @@ pub(crate) fn read_snapshot(
     if let Some(error) = failed {
         return Err(error);
     }
-    let state = state.map_err(|error| snapshot.damaged(error))?;
+    let state = state.map_err(|error| snapshot.corrupt(error))?;
     tracing::info!(
         index = state.index(),
         nodes = state.stats().nodes,

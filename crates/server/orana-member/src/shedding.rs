@@ -51,7 +51,7 @@ struct TrackedTable {
     expected: HashMap<u64, ExpectedClients>,
     /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
     shed_at: Option<Instant>,
-    has_refused_writes: bool,
+    has_rejected_writes: bool,
 }
 
 struct TrackedEntry {
@@ -59,7 +59,7 @@ struct TrackedEntry {
     arrived: Instant,
     grace_period: Duration,
     has_returned: bool,
-    has_refused_write: bool,
+    has_rejected_write: bool,
     close: CloseFunction,
 }
 
@@ -95,7 +95,7 @@ impl ConnectionTracker {
             arrived: now,
             grace_period: grace_period(lease_period),
             has_returned: table.take_expected(client),
-            has_refused_write: false,
+            has_rejected_write: false,
             close,
         };
         let number = table.next_number;
@@ -136,18 +136,18 @@ impl ConnectionTracker {
     /// This member has quorum. Closes the connections with a rejected write, and returns their number.
     pub(crate) fn end_shedding(&self) -> usize {
         let mut table = self.table.lock();
-        if table.shed_at.is_none() && !table.has_refused_writes {
+        if table.shed_at.is_none() && !table.has_rejected_writes {
             return 0;
         }
         table.shed_at = None;
-        table.has_refused_writes = false;
+        table.has_rejected_writes = false;
         table.expected = HashMap::new();
         for tracked in table.connections.values_mut() {
             tracked.has_returned = false;
         }
-        let refused = table.take_connections(|tracked| tracked.has_refused_write);
+        let rejected = table.take_connections(|tracked| tracked.has_rejected_write);
         drop(table);
-        close_all(&refused)
+        close_all(&rejected)
     }
 }
 
@@ -190,11 +190,11 @@ impl TrackedTable {
 
 impl TrackedConnection {
     /// A write of the client was rejected for lack of a quorum.
-    pub fn note_refused_write(&self) {
+    pub fn note_rejected_write(&self) {
         let mut table = self.connections.table.lock();
         if let Some(tracked) = table.connections.get_mut(&self.number) {
-            tracked.has_refused_write = true;
-            table.has_refused_writes = true;
+            tracked.has_rejected_write = true;
+            table.has_rejected_writes = true;
         }
     }
 }
@@ -252,17 +252,17 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_with_a_refused_write_is_closed_once_when_the_quorum_returns() {
+    fn a_connection_with_a_rejected_write_is_closed_once_when_the_quorum_returns() {
         let connections = Arc::<ConnectionTracker>::default();
         let _reader = begin(&connections, "reader", Instant::now());
         let writer = begin(&connections, "writer", Instant::now());
-        writer.note_refused_write();
+        writer.note_rejected_write();
         assert_eq!(connections.end_shedding(), 1);
         assert_eq!(connections.end_shedding(), 0);
     }
 
     #[test]
-    fn every_second_poll_is_refused() {
+    fn every_second_poll_is_rejected() {
         let now = Instant::now();
         let connections = ConnectionTracker::default();
         assert!(!connections.sheds_poll("a", now));

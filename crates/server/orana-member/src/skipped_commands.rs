@@ -38,7 +38,7 @@ pub struct CommandPosition {
 
 /// A command that a member cannot apply.
 #[derive(Clone, Debug)]
-pub struct FaultyCommand {
+pub struct FailingCommand {
     /// Its place in the log.
     pub position: CommandPosition,
     /// Whether it has caused a panic. Otherwise it did not end in time.
@@ -51,7 +51,7 @@ pub struct FaultyCommand {
 #[derive(Clone, Debug)]
 pub struct LogExamination {
     /// The first command that stops the member and is not skipped yet.
-    pub faulty: Option<FaultyCommand>,
+    pub faulty: Option<FailingCommand>,
     /// The snapshot contains the entries up to this one.
     snapshot_end: u64,
     /// The index after the last entry.
@@ -74,7 +74,7 @@ pub enum SkipError {
     InSnapshot(CommandPosition),
     /// The member has no reason to skip the command.
     #[error("the command {0} does not stop this member; add `--force` if the other members skip it")]
-    NotFaulty(CommandPosition),
+    NotFailing(CommandPosition),
     /// The file with the positions cannot be used.
     #[error("cannot use `{path}`: {1}", path = .0.display())]
     File(PathBuf, io::Error),
@@ -211,13 +211,13 @@ impl StoppedMember {
         Ok(examination)
     }
 
-    fn describe(&self, position: CommandPosition, has_panicked: bool) -> Result<FaultyCommand, SkipError> {
+    fn describe(&self, position: CommandPosition, has_panicked: bool) -> Result<FailingCommand, SkipError> {
         let entry = read_commands(&self.store, position.entry)?;
         let batches = entry.iter().flat_map(|entry| entry.batches());
         let command = batches
             .flat_map(|batch| batch.commands.iter())
             .nth(position.command - 1);
-        Ok(FaultyCommand {
+        Ok(FailingCommand {
             position,
             has_panicked,
             description: command.map(describe_command).unwrap_or_default(),
@@ -247,7 +247,7 @@ impl StoppedMember {
             .as_ref()
             .is_some_and(|faulty| faulty.position == position);
         if !is_faulty && position.entry < examination.log_end && !force {
-            return Err(SkipError::NotFaulty(position));
+            return Err(SkipError::NotFailing(position));
         }
         let append = || -> io::Result<()> {
             let mut file = fs::OpenOptions::new().create(true).append(true).open(&path)?;
@@ -268,7 +268,7 @@ fn describe_command(command: &Command) -> String {
         | WriteOp::SetData { path, .. }
         | WriteOp::SetAcl { path, .. }
         | WriteOp::Check { path, .. } => path[..path.floor_char_boundary(MAX_SHOWN_PATH_BYTES)].to_owned(),
-        WriteOp::Refuse(_) => String::new(),
+        WriteOp::Reject(_) => String::new(),
     };
     let action = match &command.action {
         CommandAction::Write(write) => format!("a write to `{}`", path_of(write)),
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistyped_position_is_refused() {
+    fn a_mistyped_position_is_rejected() {
         for (text, is_valid) in [
             ("1234.1.7322", true),
             ("1243.1.7322", false),
@@ -361,7 +361,7 @@ mod tests {
         };
         assert!(matches!(
             stopped.skip(healthy, &examination, false),
-            Err(SkipError::NotFaulty(_))
+            Err(SkipError::NotFailing(_))
         ));
         stopped.skip(faulty.position, &examination, false).expect("a file");
         assert!(examine(&stopped).faulty.is_none());

@@ -69,7 +69,7 @@ pub(crate) struct StateGuard {
     namespace_bytes: Mutex<BTreeMap<String, u64>>,
     is_nearly_full: AtomicBool,
     /// Whether a rejection was logged since the last warning ended.
-    has_refused: AtomicBool,
+    has_rejected: AtomicBool,
     next_review: Mutex<Instant>,
 }
 
@@ -93,7 +93,7 @@ impl StateGuard {
             limits,
             namespace_bytes: Mutex::default(),
             is_nearly_full: AtomicBool::new(false),
-            has_refused: AtomicBool::new(false),
+            has_rejected: AtomicBool::new(false),
             next_review: Mutex::new(now),
         }
     }
@@ -112,7 +112,7 @@ impl StateGuard {
         let limit = self.limits.max_bytes;
         if used + bytes > allowed_bytes(limit, growth.kind) {
             let error = MemberError::StateFull { used, limit };
-            if !self.has_refused.swap(true, Ordering::Relaxed) {
+            if !self.has_rejected.swap(true, Ordering::Relaxed) {
                 tracing::error!("{error}");
             }
             return Err(error);
@@ -151,7 +151,7 @@ impl StateGuard {
                     "the state has reached 80 % of `max-state-bytes`; delete data, or raise the setting"
                 );
             } else {
-                self.has_refused.store(false, Ordering::Relaxed);
+                self.has_rejected.store(false, Ordering::Relaxed);
                 tracing::info!(used, limit, "the state is below 80 % of `max-state-bytes` again");
             }
         }

@@ -14,7 +14,7 @@ use orana_api::accounts::{
 use orana_api::message;
 use orana_member::unix_ms;
 use orana_state::audit::{AuditedChange, CHANGE_PASSWORD};
-use orana_state::{Command, CommandAction, RecordWrite, RefusalReason};
+use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
 
 use crate::operations::{audit_note, record_change};
 use crate::search_words::SearchWords;
@@ -231,15 +231,15 @@ impl Operations {
     /// Creates an administrator with the setup secret, and logs in.
     pub async fn set_up(self: &Arc<Self>, caller: &Caller, request: SetUp) -> OperationResult<Login> {
         self.check_accounts_enabled()?;
-        let refuse = |denial| OperationError::from(caller.refuse("set up", "", denial));
+        let reject = |denial| OperationError::from(caller.reject("set up", "", denial));
         let wrong_secret = || {
             let reason = "the setup secret is wrong, used or too old; `orana user reset` on the server host \
                           makes a new one";
-            refuse(AccessDenied::Forbidden(reason.into()))
+            reject(AccessDenied::Forbidden(reason.into()))
         };
         let origin = caller.origin();
         if !self.access.policy().accepts_secrets(origin) {
-            return Err(refuse(AccessDenied::PlainText(origin.protocol)));
+            return Err(reject(AccessDenied::PlainText(origin.protocol)));
         }
         let setup = SetupSecret::of_directory(&self.config.directory);
         if !setup.matches(request.secret.trim(), self.has_administrator()) {
@@ -264,7 +264,7 @@ impl Operations {
     /// Describes the caller, and extends its session.
     pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> OperationResult<Session> {
         let session = self.verify_session_token(caller, request.session_token.as_deref());
-        let refusal = caller.role().and(self.member.check_writable().err());
+        let rejection = caller.role().and(self.member.check_writable().err());
         Ok(Session {
             name: caller.account().map(|account| account.name.clone()),
             role: caller.role().map(describe_role),
@@ -274,7 +274,7 @@ impl Operations {
                 .unwrap_or_default(),
             needs_setup: self.access.needs_setup(),
             development_mode: self.access.is_development(),
-            read_only: refusal.map(|reason| reason.to_string()),
+            read_only: rejection.map(|reason| reason.to_string()),
             session_token: session.map(|(session_token, account)| session_token.extend(&account, unix_ms())),
         })
     }
@@ -319,8 +319,8 @@ impl Operations {
         let command = Command::of_server(CommandAction::Audited(Box::new(change)));
         match self.member.propose(command).await?.result {
             Ok(_) => tracing::info!(administrator = name, "setup is complete. {SETUP_NOTICE}"),
-            Err(RefusalReason::BadVersion) if self.has_administrator() => {}
-            Err(refusal) => return Err(refusal.into()),
+            Err(RejectionReason::BadVersion) if self.has_administrator() => {}
+            Err(rejection) => return Err(rejection.into()),
         }
         // The secret counts no longer, so a file that stays does no harm.
         let _ = std::fs::remove_file(SetupSecret::of_directory(&self.config.directory).path);
@@ -414,12 +414,12 @@ impl Operations {
         let note = audit_note(action, &format!("{name} ({})", account.role.name()), reason.as_deref());
         match self.commit(caller, note, record_change([write])).await? {
             Ok(_) => Ok(()),
-            Err(RefusalReason::BadVersion) => Err(OperationError::conflict(message!(
+            Err(RejectionReason::BadVersion) => Err(OperationError::conflict(message!(
                 "account-exists",
                 "`{name}` already exists, or has just been changed",
                 name = name
             ))),
-            Err(refusal) => Err(refusal.into()),
+            Err(rejection) => Err(rejection.into()),
         }
     }
 

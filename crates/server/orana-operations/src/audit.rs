@@ -82,7 +82,7 @@ fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
 
 fn namespaces_of(entry: &AuditEntry) -> BTreeSet<String> {
     let mut namespaces: BTreeSet<String> = configs_of(entry).map(|id| id.namespace.to_string()).collect();
-    if !entry.note.is_refusal {
+    if !entry.note.is_rejection {
         namespaces.extend(namespace_of_subject(&entry.note.action, &entry.note.subject).map(str::to_owned));
     }
     namespaces
@@ -103,8 +103,8 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         subject: entry.note.subject.clone(),
         namespaces: Vec::from_iter(namespaces_of(entry)),
         reason: unless_empty(&entry.note.reason),
-        result: if entry.note.is_refusal {
-            AuditResult::Refused
+        result: if entry.note.is_rejection {
+            AuditResult::Rejected
         } else {
             AuditResult::Done
         },
@@ -113,7 +113,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         created: lines.as_ref().is_ok_and(|lines| lines.creates),
         change: match lines {
             Ok(lines) => lines.summary(),
-            Err(damaged) => Some(damaged.to_string()),
+            Err(corrupt) => Some(corrupt.to_string()),
         },
     }
 }

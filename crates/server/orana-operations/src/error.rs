@@ -4,9 +4,9 @@ use std::fmt;
 
 use orana_access::AccessDenied;
 use orana_api::{Message, Problem, ProblemCode, message};
-use orana_catalog::{CatalogError, DamagedRecord};
+use orana_catalog::{CatalogError, CorruptRecord};
 use orana_member::MemberError;
-use orana_state::RefusalReason;
+use orana_state::RejectionReason;
 
 /// An operation was rejected, or has failed.
 #[derive(Clone, Debug, PartialEq)]
@@ -103,14 +103,14 @@ impl From<CatalogError> for OperationError {
     fn from(error: CatalogError) -> OperationError {
         let code = match error {
             CatalogError::Denied(denial) => return denial.into(),
-            CatalogError::Refused(reason) => return reason.into(),
+            CatalogError::Rejected(reason) => return reason.into(),
             CatalogError::Protected(_) => ProblemCode::Forbidden,
             CatalogError::Invalid(_) => ProblemCode::InvalidField,
             CatalogError::TooLarge(_) => ProblemCode::PayloadTooLarge,
             CatalogError::NotFound(_) => ProblemCode::NotFound,
             CatalogError::Conflict(_) | CatalogError::Contested(_) => ProblemCode::Conflict,
             CatalogError::Replaced(_) => ProblemCode::PreconditionFailed,
-            CatalogError::Damaged(_) => ProblemCode::Internal,
+            CatalogError::Corrupt(_) => ProblemCode::Internal,
             CatalogError::Unavailable(_) | CatalogError::OverShare(_) | CatalogError::Overloaded(_) => {
                 ProblemCode::Unavailable
             }
@@ -135,9 +135,9 @@ fn translatable(error: &CatalogError) -> Message {
     }
 }
 
-impl From<DamagedRecord> for OperationError {
-    fn from(damaged: DamagedRecord) -> OperationError {
-        OperationError::internal(damaged)
+impl From<CorruptRecord> for OperationError {
+    fn from(corrupt: CorruptRecord) -> OperationError {
+        OperationError::internal(corrupt)
     }
 }
 
@@ -168,11 +168,11 @@ fn cause_of(error: &MemberError) -> Message {
     }
 }
 
-impl From<RefusalReason> for OperationError {
-    fn from(reason: RefusalReason) -> OperationError {
+impl From<RejectionReason> for OperationError {
+    fn from(reason: RejectionReason) -> OperationError {
         let code = match reason {
-            RefusalReason::NoAuth => ProblemCode::Forbidden,
-            RefusalReason::NoNode => ProblemCode::NotFound,
+            RejectionReason::NoAuth => ProblemCode::Forbidden,
+            RejectionReason::NoNode => ProblemCode::NotFound,
             _ => ProblemCode::Conflict,
         };
         OperationError::new(code, reason.to_string())

@@ -141,7 +141,7 @@ impl Operations {
         tracing::warn!(change = id, reason = %error, "a temporary change was not reverted");
         let mut change = record_change([timer.removal]);
         change.note = AuditNote {
-            is_refusal: true,
+            is_rejection: true,
             ..audit_note("revert", &id.to_string(), Some(&error.to_string()))
         };
         self.member

@@ -40,7 +40,7 @@ struct LoadReport {
 }
 
 impl MemberQueryHandler for Operations {
-    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
+    fn respond(&self, question: &[u8]) -> Result<Vec<u8>, String> {
         let rows = match serde_json::from_slice(question).map_err(|error| error.to_string())? {
             MemberQuery::Events(query) => serde_json::to_vec(&self.event_log.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
@@ -68,7 +68,7 @@ pub fn describe_member_role(role: MemberRole) -> api::MemberRole {
 fn state_of(member: &MemberSummary) -> MemberState {
     match member.load {
         None => MemberState::Unreachable,
-        Some(load) if load.refuses_writes || load.has_disk_failed => MemberState::ReadOnly,
+        Some(load) if load.rejects_writes || load.has_disk_failed => MemberState::ReadOnly,
         Some(_) => MemberState::Ok,
     }
 }
@@ -151,9 +151,9 @@ impl Operations {
         // All keys are texts, and writing to memory cannot fail.
         let question = serde_json::to_vec(query).unwrap_or_default();
         let mut rows = Vec::new();
-        let answers = self.member.query_members(TOPIC, &question).await;
-        for answer in answers.into_iter().flat_map(|answer| answer.result) {
-            match serde_json::from_slice::<Vec<T>>(&answer) {
+        let responses = self.member.query_members(TOPIC, &question).await;
+        for response in responses.into_iter().flat_map(|response| response.result) {
+            match serde_json::from_slice::<Vec<T>>(&response) {
                 Ok(more) => rows.extend(more),
                 Err(error) => tracing::debug!(%error, "cannot read the response of a member; its version may differ"),
             }

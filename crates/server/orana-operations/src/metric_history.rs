@@ -105,8 +105,8 @@ impl Operations {
             let cause = message!("unknown-member", "the cluster has no such member");
             return Err(OperationError::not_found(cause));
         }
-        let mut answers = self.ask_members::<MetricHistory>(&MemberQuery::History(member)).await;
-        answers.pop().ok_or_else(|| {
+        let mut responses = self.ask_members::<MetricHistory>(&MemberQuery::History(member)).await;
+        responses.pop().ok_or_else(|| {
             let cause = message!("unresponsive-member", "this member is not responding");
             OperationError::new(ProblemCode::Unavailable, cause)
         })

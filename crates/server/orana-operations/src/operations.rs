@@ -11,7 +11,7 @@ use orana_catalog::Catalog;
 use orana_member::panic_policy::spawn_blocking;
 use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{CommandAction, RecordWrite, RefusalReason, Zxid};
+use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
 use tokio::sync::watch;
 
 use crate::drains::{DrainObservations, FollowerContacts, ShownCopies};
@@ -195,7 +195,7 @@ impl Operations {
         caller: &Caller,
         note: AuditNote,
         change: AuditedChange,
-    ) -> OperationResult<Result<Zxid, RefusalReason>> {
+    ) -> OperationResult<Result<Zxid, RejectionReason>> {
         let action = CommandAction::Audited(Box::new(AuditedChange { note, ..change }));
         self.member.wait_for_capacity().await;
         let outcome = self.member.propose(caller.command(action)).await?;
@@ -208,7 +208,7 @@ pub(crate) fn audit_note(action: &str, subject: &str, reason: Option<&str>) -> A
         action: action.to_owned(),
         subject: shorten(&subject),
         reason: shorten(&reason.unwrap_or_default()),
-        is_refusal: false,
+        is_rejection: false,
     }
 }
 

@@ -130,7 +130,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
         warning(
             subject,
             message!(
-                "check-dubbo-refused",
+                "check-dubbo-rejected",
                 "All clients are rejected, because this protocol has no passwords."
             ),
             message!(
@@ -235,7 +235,7 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
     }
     let recent = state.audit_log().take_while(|entry| entry.at >= now - RECENT_MS);
     let logins = recent.filter(|entry| entry.protocol == subject && entry.note.action == LOG_IN);
-    let plain = logins.filter(|entry| !entry.note.is_refusal && entry.note.reason.ends_with(WITHOUT_TLS));
+    let plain = logins.filter(|entry| !entry.note.is_rejection && entry.note.reason.ends_with(WITHOUT_TLS));
     let accounts: BTreeSet<String> = plain.map(|entry| entry.user).collect();
     if accounts.is_empty() {
         let text = message!(

@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_link_is_only_followed_within_the_directory() {
-        for (link, target, refusal) in [
+        for (link, target, rejection) in [
             ("G/a", "../..data/G/a", None),
             ("H", "..data/G", None),
             ("G/a", "../../outside/a", Some("leads out of")),
@@ -181,19 +181,19 @@ mod tests {
             ("G/a", "../.git/a", Some("hidden directory")),
             ("H", ".git", Some("hidden directory")),
         ] {
-            let machine = tempfile::tempdir().unwrap();
+            let host = tempfile::tempdir().unwrap();
             for directory in ["outside", "root/.git", "root/..2026/G"] {
-                let directory = machine.path().join(directory);
+                let directory = host.path().join(directory);
                 fs::create_dir_all(&directory).unwrap();
                 fs::write(directory.join("a"), "text").unwrap();
             }
-            let root = machine.path().join("root");
+            let root = host.path().join("root");
             fs::create_dir(root.join("G")).unwrap();
             symlink("..2026", root.join("..data")).unwrap();
             symlink(target, root.join(link)).unwrap();
 
             let read = read_config_directory(&root);
-            match refusal {
+            match rejection {
                 Some(reason) => assert!(read.unwrap_err().to_string().contains(reason), "{target}"),
                 None => assert_eq!(read.unwrap()[0].data, b"text", "{target}"),
             }

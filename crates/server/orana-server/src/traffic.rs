@@ -49,11 +49,11 @@ impl HttpTraffic {
 
     pub(crate) fn record(&self, protocol: ProtocolKind, status: StatusCode) {
         // Clients ask for things that do not exist, and write on a condition, in their normal work.
-        let is_answer = matches!(
+        let is_response = matches!(
             status,
             StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED
         );
         let is_failure = status.is_client_error() || status.is_server_error();
-        self.of(protocol).record_request(is_failure && !is_answer);
+        self.of(protocol).record_request(is_failure && !is_response);
     }
 }

@@ -73,7 +73,7 @@ pub enum MigrationError {
     StillRunning(String),
     /// A file is corrupted, or the files do not fit together.
     #[error("cannot use `{}`: {source}; use the data of another member, or check `--data-log-dir`", path.display())]
-    Damaged {
+    Corrupt {
         /// The file or directory.
         path: PathBuf,
         /// The reason.

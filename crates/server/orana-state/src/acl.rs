@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ahash::RandomState;
 use serde::{Deserialize, Serialize};
 
-use crate::outcome::RefusalReason;
+use crate::outcome::RejectionReason;
 use crate::shared_text;
 
 mod decisions;
@@ -122,8 +122,8 @@ fn names(identities: &[ClientIdentity]) -> HashSet<(&str, &str), RandomState> {
 /// result, which [`limits`] bounds before a command is proposed.
 ///
 /// # Errors
-/// [`RefusalReason::InvalidAcl`] if the list is empty, or contains an unknown scheme or an invalid id.
-pub fn normalise(requested: &[AclEntry], identities: &[ClientIdentity]) -> Result<Vec<AclEntry>, RefusalReason> {
+/// [`RejectionReason::InvalidAcl`] if the list is empty, or contains an unknown scheme or an invalid id.
+pub fn normalize(requested: &[AclEntry], identities: &[ClientIdentity]) -> Result<Vec<AclEntry>, RejectionReason> {
     let proved: Vec<_> = identities.iter().filter(|identity| identity.is_proved()).collect();
     let mut list = Vec::with_capacity(requested.len());
     for entry in requested {
@@ -137,11 +137,11 @@ pub fn normalise(requested: &[AclEntry], identities: &[ClientIdentity]) -> Resul
                 scheme: identity.scheme.clone(),
                 id: identity.id.clone(),
             })),
-            _ => return Err(RefusalReason::InvalidAcl),
+            _ => return Err(RejectionReason::InvalidAcl),
         }
     }
     if list.is_empty() {
-        return Err(RefusalReason::InvalidAcl);
+        return Err(RejectionReason::InvalidAcl);
     }
     // The set is never iterated, so its random seed has no effect on the state.
     let mut seen = HashSet::with_capacity_and_hasher(list.len(), RandomState::new());
@@ -228,20 +228,20 @@ mod tests {
     fn auth_is_replaced_by_the_authenticated_identities() {
         let identities = [identity("ip", "127.0.0.1"), identity("digest", "bob:x=")];
         assert_eq!(
-            normalise(&[entry(31, "auth", "ignored")], &identities),
+            normalize(&[entry(31, "auth", "ignored")], &identities),
             Ok(vec![entry(31, "digest", "bob:x=")])
         );
         assert_eq!(
-            normalise(&[entry(31, "auth", "")], &identities[..1]),
-            Err(RefusalReason::InvalidAcl)
+            normalize(&[entry(31, "auth", "")], &identities[..1]),
+            Err(RejectionReason::InvalidAcl)
         );
     }
 
     #[test]
     fn lists_are_deduplicated_and_validated() {
-        assert_eq!(normalise(&[], &[]), Err(RefusalReason::InvalidAcl));
+        assert_eq!(normalize(&[], &[]), Err(RejectionReason::InvalidAcl));
         assert_eq!(
-            normalise(&[AclEntry::open(), AclEntry::open()], &[]),
+            normalize(&[AclEntry::open(), AclEntry::open()], &[]),
             Ok(vec![AclEntry::open()])
         );
         for bad in [
@@ -253,8 +253,8 @@ mod tests {
             ("ip", "1.2.3.4/33"),
         ] {
             assert_eq!(
-                normalise(&[entry(31, bad.0, bad.1)], &[]),
-                Err(RefusalReason::InvalidAcl),
+                normalize(&[entry(31, bad.0, bad.1)], &[]),
+                Err(RejectionReason::InvalidAcl),
                 "{bad:?}"
             );
         }
@@ -271,10 +271,10 @@ mod tests {
 
     /// Logs of earlier versions can contain such a list. With quadratic work, this test takes hours.
     #[test]
-    fn a_huge_list_is_normalised_and_keeps_its_order() {
+    fn a_huge_list_is_normalized_and_keeps_its_order() {
         let identities: Vec<_> = (0..50).map(|user| identity("digest", &format!("u{user}:x"))).collect();
         let requested: Vec<_> = (0..10_000).chain(0..10).map(|bits| entry(bits, "auth", "")).collect();
-        let list = normalise(&requested, &identities).expect("a valid list");
+        let list = normalize(&requested, &identities).expect("a valid list");
         assert_eq!(list.len(), 500_000);
         assert_eq!(list[51], entry(1, "digest", "u1:x"));
     }

@@ -15,7 +15,7 @@ use crate::command::{Command, CommandAction, WriteOp};
 use crate::drain;
 use crate::fork::CLIENT_TIME_SCHEME;
 use crate::id::{LeaseId, Zxid};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 use crate::system::{RecordRef, RecordWrite};
 
@@ -73,7 +73,7 @@ pub struct AuditNote {
     /// The reason that the operator has given, or the reason of the rejection.
     pub reason: String,
     /// Whether the request was rejected.
-    pub is_refusal: bool,
+    pub is_rejection: bool,
 }
 
 /// An entry of the audit log. Stored by position.
@@ -175,14 +175,14 @@ impl State {
         by: &Command,
         change: &AuditedChange,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let changed = |path| self.tree.find(path).map_or(Zxid(0), |slot| self.tree.node(slot).mzxid);
         if change
             .expected
             .iter()
             .any(|(path, expected)| changed(path) != *expected)
         {
-            return Err(RefusalReason::BadVersion);
+            return Err(RejectionReason::BadVersion);
         }
         change
             .records
@@ -192,12 +192,12 @@ impl State {
         if let ([write @ WriteOp::SetAcl { .. }], []) = (&change.writes[..], &change.records[..]) {
             return self.write(by, write, changes);
         }
-        let mut refusals = self
+        let mut rejections = self
             .multi(by, &change.writes, changes)
             .into_iter()
             .filter_map(Result::err);
-        if let Some(refusal) = refusals.find(|refusal| *refusal != RefusalReason::RolledBack) {
-            return Err(refusal);
+        if let Some(rejection) = rejections.find(|rejection| *rejection != RejectionReason::RolledBack) {
+            return Err(rejection);
         }
         for write in &change.records {
             let drained = drain::target(write);

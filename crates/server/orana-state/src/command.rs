@@ -9,7 +9,7 @@ use crate::acl::{AclEntry, ClientIdentities};
 use crate::audit::AuditedChange;
 use crate::drain;
 use crate::id::{LeaseId, Zxid};
-use crate::outcome::RefusalReason;
+use crate::outcome::RejectionReason;
 use crate::registration::{Registration, RegistrationKey};
 use crate::setting::SettingWrite;
 use crate::shared_text;
@@ -107,7 +107,7 @@ pub enum CommandAction {
     /// expired.
     Reap(Arc<str>),
     /// A write that the protocol adapter rejected. It still consumes a zxid and keeps its position in the order.
-    Refuse(RefusalReason),
+    Reject(RejectionReason),
     /// Ends an expired lease, if the leader of this term still leads. A later leader gives every lease its
     /// full period again.
     Expire {
@@ -257,7 +257,7 @@ pub enum WriteOp {
         version: i32,
     },
     /// An operation of a multi that the protocol adapter rejected.
-    Refuse(RefusalReason),
+    Reject(RejectionReason),
     /// Creates a node and the missing directories above it. If the node is rejected, no directory is
     /// created.
     CreateWithParents {

@@ -203,7 +203,7 @@ impl Command {
                 Growth::new(kind_of_node(path, data.as_deref()), public).filter(|_| bytes > replaced)
             }
             WriteOp::SetAcl { .. } => Growth::new(GrowthKind::Data, public),
-            WriteOp::Delete { .. } | WriteOp::Check { .. } | WriteOp::Refuse(_) => None,
+            WriteOp::Delete { .. } | WriteOp::Check { .. } | WriteOp::Reject(_) => None,
         };
         let records = match &self.action {
             CommandAction::Grant { .. } | CommandAction::GrantWithId { .. } => {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::TreeChange;
 use crate::id::LeaseId;
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 use crate::suspect::SuspicionCause;
 
@@ -54,8 +54,8 @@ impl State {
         lease: LeaseId,
         has_missed_heartbeats: bool,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
-        self.lease(lease).ok_or(RefusalReason::LeaseGone)?;
+    ) -> Result<CommandEffect, RejectionReason> {
+        self.lease(lease).ok_or(RejectionReason::LeaseGone)?;
         let is_healed =
             !has_missed_heartbeats && self.end_suspicion(lease, changes) == Some(SuspicionCause::MissedHeartbeats);
         let changed = self

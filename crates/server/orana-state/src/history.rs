@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::change::{ChangeKind, TreeChange};
 use crate::id::Zxid;
 use crate::node::{NodeOwner, NodeSlot};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 use crate::system::RecordWrite;
 
@@ -100,9 +100,9 @@ impl State {
         slots.map(|slot| (self.tree.node(slot).system_name(), slot))
     }
 
-    pub(crate) fn forget_deleted_text(&mut self, path: &str) -> Result<CommandEffect, RefusalReason> {
+    pub(crate) fn forget_deleted_text(&mut self, path: &str) -> Result<CommandEffect, RejectionReason> {
         if !self.stored_text(path).is_empty() {
-            return Err(RefusalReason::NodeExists);
+            return Err(RejectionReason::NodeExists);
         }
         self.forget_versions(path, self.zxid);
         Ok(CommandEffect::Deleted)

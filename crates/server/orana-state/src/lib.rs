@@ -63,7 +63,7 @@ pub use instance_record::{InstanceRecord, kind_of_metadata};
 pub use lease::Lease;
 pub use members::MemberBatch;
 pub use node::NodeOwner;
-pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason};
+pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
 pub use query::{NodeRef, StateStats};
 pub use registration::{
     ClientProtocol, InstanceKind, Registration, RegistrationKey, RegistrationOwner, RegistrationRef,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 
 /// The last applied batch of one member.
@@ -91,13 +91,13 @@ impl State {
         lease: LeaseId,
         count: u32,
         period_ms: u32,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         if !self.leases.contains_key(&lease) {
-            return Err(RefusalReason::LeaseGone);
+            return Err(RejectionReason::LeaseGone);
         }
         let present = self.attachments(lease);
         if present != count && self.has_moved(lease) {
-            return Err(RefusalReason::LeaseMoved);
+            return Err(RejectionReason::LeaseMoved);
         }
         self.set_period(lease, period_ms);
         let attachment = LeaseAttachment {
@@ -125,7 +125,7 @@ mod tests {
         member: u64,
         issuer: Option<LeaseId>,
         action: CommandAction,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let number = state.last_batch(member).map_or(0, |last| last.number + 1);
         assert!(state.start_batch(member, MemberBatch { incarnation: 1, number }));
         let command = Command {
@@ -172,15 +172,24 @@ mod tests {
             period_ms: 2000,
         };
         let write = || CommandAction::Reap("/nothing".into());
-        assert_eq!(perform(&mut state, 1, Some(lease), write()), Err(RefusalReason::NoNode));
-        assert_eq!(perform(&mut state, 2, None, attach(0)), Ok(CommandEffect::Attached));
-        // The first member was slower, or its client is gone.
-        assert_eq!(perform(&mut state, 1, None, attach(0)), Err(RefusalReason::LeaseMoved));
         assert_eq!(
             perform(&mut state, 1, Some(lease), write()),
-            Err(RefusalReason::LeaseMoved)
+            Err(RejectionReason::NoNode)
         );
-        assert_eq!(perform(&mut state, 2, Some(lease), write()), Err(RefusalReason::NoNode));
+        assert_eq!(perform(&mut state, 2, None, attach(0)), Ok(CommandEffect::Attached));
+        // The first member was slower, or its client is gone.
+        assert_eq!(
+            perform(&mut state, 1, None, attach(0)),
+            Err(RejectionReason::LeaseMoved)
+        );
+        assert_eq!(
+            perform(&mut state, 1, Some(lease), write()),
+            Err(RejectionReason::LeaseMoved)
+        );
+        assert_eq!(
+            perform(&mut state, 2, Some(lease), write()),
+            Err(RejectionReason::NoNode)
+        );
         assert_eq!(perform(&mut state, 1, None, attach(1)), Ok(CommandEffect::Attached));
         assert_eq!(state.lease(lease).map(|lease| lease.period_ms), Some(2000));
         let restored = State::decode(state.encode()).expect("a snapshot");

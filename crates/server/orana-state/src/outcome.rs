@@ -23,7 +23,7 @@ pub struct CommandOutcome {
     /// The id of the command. Rejected commands have one, too.
     pub zxid: Zxid,
     /// The effect, or the reason why there was none.
-    pub result: Result<CommandEffect, RefusalReason>,
+    pub result: Result<CommandEffect, RejectionReason>,
 }
 
 /// The effect of a successful command.
@@ -56,7 +56,7 @@ pub enum CommandEffect {
     Checked,
     /// The results of a multi, all with the same zxid. If one operation is rejected, no operation has an
     /// effect and all results are errors.
-    Multi(Vec<Result<CommandEffect, RefusalReason>>),
+    Multi(Vec<Result<CommandEffect, RejectionReason>>),
     /// An instance was registered, or its registration was updated.
     Registered {
         /// The lease that owns the registration; `None` if it is persistent.
@@ -80,13 +80,13 @@ pub enum CommandEffect {
     /// Registrations were taken out of their lists.
     Hidden,
     /// For each node of a [`StatImport`](crate::stat_import::StatImport), whether it has got all its metadata.
-    StatsImported(Vec<Result<(), RefusalReason>>),
+    StatsImported(Vec<Result<(), RejectionReason>>),
 }
 
 /// The reason why a command had no effect. Infrastructure errors are not included, because such commands
 /// never reach the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
-pub enum RefusalReason {
+pub enum RejectionReason {
     /// The node or the parent does not exist.
     #[error("no such node")]
     NoNode,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::change::TreeChange;
 use crate::node::{NodeOwner, TreeNode};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 use crate::tree::PathBuilder;
 
@@ -29,10 +29,10 @@ impl State {
         &mut self,
         path: &Arc<str>,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
-        let slot = self.tree.find(path).ok_or(RefusalReason::NoNode)?;
+    ) -> Result<CommandEffect, RejectionReason> {
+        let slot = self.tree.find(path).ok_or(RejectionReason::NoNode)?;
         if !is_reapable(self.tree.node(slot), self.at) || self.has_registrations(path) {
-            return Err(RefusalReason::NotEmpty);
+            return Err(RejectionReason::NotEmpty);
         }
         self.keep_revision(path, self.tree.node(slot).pzxid);
         self.remove_node(slot, path.clone(), changes);

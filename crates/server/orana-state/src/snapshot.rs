@@ -60,7 +60,7 @@ pub enum SnapshotError {
     Incomplete(String),
     /// The hash does not match.
     #[error("snapshot is corrupted: the hash is {found:016x}, expected {said:016x}")]
-    Damaged {
+    Corrupt {
         /// The hash of the data.
         found: u64,
         /// The hash in the last record.

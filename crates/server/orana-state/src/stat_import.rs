@@ -11,7 +11,7 @@ use crate::change::{ChangeKind, TreeChange};
 use crate::history::CONFIG_AREA_PATH;
 use crate::id::Zxid;
 use crate::node::{NodeOwner, NodeSlot};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::state::{RESERVED, State};
 
@@ -92,20 +92,20 @@ impl State {
         CommandEffect::StatsImported(results.collect())
     }
 
-    fn import_stat(&mut self, stat: &ImportedStat, changes: &mut Vec<TreeChange>) -> Result<(), RefusalReason> {
+    fn import_stat(&mut self, stat: &ImportedStat, changes: &mut Vec<TreeChange>) -> Result<(), RejectionReason> {
         if !stat.is_valid() {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        let slot = self.find_imported(&stat.path).ok_or(RefusalReason::NoNode)?;
+        let slot = self.find_imported(&stat.path).ok_or(RejectionReason::NoNode)?;
         let zxid = self.zxid;
         let node = self.tree.node_mut(slot);
         if matches!(node.owner, NodeOwner::Lease(_)) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
         // The numbers of the other registry are used up, whatever has become of the data.
         node.created = stat.counter.map_or(node.created, |counter| counter.max(node.created));
         if stat.has_versions_or_times() && node.mzxid != stat.expected {
-            return Err(RefusalReason::BadVersion);
+            return Err(RejectionReason::BadVersion);
         }
         if let Some(times) = stat.times {
             node.ctime = times.created_at;

@@ -14,7 +14,7 @@ use crate::lease::Lease;
 use crate::lease_table::LeaseTable;
 use crate::members::Members;
 use crate::node::{NodeOwner, NodeSlot, TreeNode};
-use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RefusalReason};
+use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
 use crate::owner_list::OwnerList;
 use crate::query::{NodeRef, StateStats};
 use crate::suspect::{HiddenEntries, Suspicion};
@@ -154,8 +154,8 @@ impl State {
         let start = changes.len();
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.
-            Some(lease) if !self.leases.contains_key(&lease) => Err(RefusalReason::LeaseGone),
-            Some(lease) if self.has_moved(lease) => Err(RefusalReason::LeaseMoved),
+            Some(lease) if !self.leases.contains_key(&lease) => Err(RejectionReason::LeaseGone),
+            Some(lease) if self.has_moved(lease) => Err(RejectionReason::LeaseMoved),
             _ => self.execute(command, changes),
         };
         if let Ok(effect) = &result {
@@ -186,14 +186,14 @@ impl State {
         }
     }
 
-    fn execute(&mut self, command: &Command, changes: &mut Vec<TreeChange>) -> Result<CommandEffect, RefusalReason> {
+    fn execute(&mut self, command: &Command, changes: &mut Vec<TreeChange>) -> Result<CommandEffect, RejectionReason> {
         match &command.action {
             CommandAction::Grant { period_ms, secret } => Ok(self.grant(LeaseId(self.zxid.0), *period_ms, *secret)),
             // Two members have drawn the same number.
             CommandAction::GrantWithId { lease, .. }
                 if self.leases.contains_key(lease) || lease.0 >= Zxid::ORIGIN.0 =>
             {
-                Err(RefusalReason::BadArguments)
+                Err(RejectionReason::BadArguments)
             }
             CommandAction::GrantWithId {
                 lease,
@@ -204,9 +204,9 @@ impl State {
             CommandAction::Write(write) => self.write(command, write, changes),
             CommandAction::Multi(writes) => Ok(CommandEffect::Multi(self.multi(command, writes, changes))),
             CommandAction::Reap(path) => self.reap(path, changes),
-            CommandAction::Refuse(refusal) => Err(*refusal),
+            CommandAction::Reject(rejection) => Err(*rejection),
             // Another leader has given the lease its full period.
-            CommandAction::Expire { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::Expire { term, .. } if *term != self.term => Err(RejectionReason::LeaseRenewed),
             CommandAction::Expire { lease, .. } => self.revoke(*lease, changes),
             CommandAction::Attach {
                 lease,
@@ -223,13 +223,15 @@ impl State {
             CommandAction::SetInstance(write) => self.set_instance(command, write, changes),
             CommandAction::RemoveDirectory(directory) => self.remove_directory(directory, changes),
             CommandAction::WriteRecord(write) => self.write_record(write, changes),
-            CommandAction::ReportHeartbeatStatus { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::ReportHeartbeatStatus { term, .. } if *term != self.term => {
+                Err(RejectionReason::LeaseRenewed)
+            }
             CommandAction::ReportHeartbeatStatus {
                 lease,
                 has_missed_heartbeats,
                 ..
             } => self.report_heartbeat_status(*lease, *has_missed_heartbeats, changes),
-            CommandAction::Preserve { term, .. } if *term != self.term => Err(RefusalReason::LeaseRenewed),
+            CommandAction::Preserve { term, .. } if *term != self.term => Err(RejectionReason::LeaseRenewed),
             CommandAction::Preserve { lease, .. } => self.preserve(*lease, changes),
             CommandAction::ForgetDeletedText(path) => self.forget_deleted_text(path),
             CommandAction::ImportStats(import) => Ok(self.import_stats(import, changes)),
@@ -265,8 +267,8 @@ impl State {
         &mut self,
         id: LeaseId,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
-        let lease = *self.leases.get(&id).ok_or(RefusalReason::LeaseGone)?;
+    ) -> Result<CommandEffect, RejectionReason> {
+        let lease = *self.leases.get(&id).ok_or(RejectionReason::LeaseGone)?;
         // Ephemeral nodes have no children, so no cached parent path changes.
         let mut paths = PathBuilder::new();
         let mut next = lease.owned_nodes.first.some();

@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_would_make_the_state_inconsistent_is_refused() {
+    fn a_node_that_would_make_the_state_inconsistent_is_rejected() {
         let open = [AclEntry::open()];
         let mut builder = StateBuilder::new(Zxid(3), 0).unwrap();
         builder.add_lease(LeaseId(1), 4000, [1; 16]);

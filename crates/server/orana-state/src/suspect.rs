@@ -18,7 +18,7 @@ use crate::change::{ChangeKind, TreeChange};
 use crate::classify::is_registration_node;
 use crate::id::LeaseId;
 use crate::node::{NodeOwner, NodeSlot};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::registration::{self, PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
 use crate::state::State;
 use crate::tree::PathBuilder;
@@ -132,8 +132,8 @@ impl State {
         &mut self,
         id: LeaseId,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
-        let lease = *self.lease(id).ok_or(RefusalReason::LeaseGone)?;
+    ) -> Result<CommandEffect, RejectionReason> {
+        let lease = *self.lease(id).ok_or(RejectionReason::LeaseGone)?;
         if self
             .suspicion(id)
             .is_some_and(|known| known.cause == SuspicionCause::LostConnection)
@@ -158,8 +158,8 @@ impl State {
         Ok(CommandEffect::SelfPreservation(suspect))
     }
 
-    pub(crate) fn report_disconnection(&mut self, issuer: Option<LeaseId>) -> Result<CommandEffect, RefusalReason> {
-        let lease = issuer.ok_or(RefusalReason::LeaseGone)?;
+    pub(crate) fn report_disconnection(&mut self, issuer: Option<LeaseId>) -> Result<CommandEffect, RejectionReason> {
+        let lease = issuer.ok_or(RejectionReason::LeaseGone)?;
         self.suspect(lease, SuspicionCause::LostConnection);
         Ok(CommandEffect::Disconnected(lease))
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::change::{ChangeKind, TreeChange};
 use crate::id::Zxid;
 use crate::node::{ArcBytes, NodeOwner, NodeSlot, TreeNode};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::registration::system_tree_node;
 use crate::state::State;
 use crate::tree::PathBuilder;
@@ -111,19 +111,19 @@ impl State {
     }
 
     /// Returns the present record, or the reason why the write would be rejected.
-    pub(crate) fn check_record(&self, write: &RecordWrite) -> Result<Option<NodeSlot>, RefusalReason> {
+    pub(crate) fn check_record(&self, write: &RecordWrite) -> Result<Option<NodeSlot>, RejectionReason> {
         let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
         if names.is_empty() || names.iter().any(|name| name.is_empty()) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
         let current = self
             .system_node(&names)
             .filter(|slot| self.tree.node(*slot).data.is_some());
         let changed = current.map_or(Zxid(0), |slot| self.tree.node(slot).mzxid);
         match (&write.data, current) {
-            _ if write.expected.is_some_and(|expected| expected != changed) => Err(RefusalReason::BadVersion),
-            (None, None) => Err(RefusalReason::NoNode),
-            (None, Some(slot)) if self.tree.node(slot).children > 0 => Err(RefusalReason::NotEmpty),
+            _ if write.expected.is_some_and(|expected| expected != changed) => Err(RejectionReason::BadVersion),
+            (None, None) => Err(RejectionReason::NoNode),
+            (None, Some(slot)) if self.tree.node(slot).children > 0 => Err(RejectionReason::NotEmpty),
             _ => Ok(current),
         }
     }
@@ -132,7 +132,7 @@ impl State {
         &mut self,
         write: &RecordWrite,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
         let current = self.check_record(write)?;
         match (&write.data, current) {

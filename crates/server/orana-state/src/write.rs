@@ -1,4 +1,4 @@
-//! Applies write operations. The checks have the same order as in ZooKeeper's `PrepRequestProcessor`,
+//! Applies write operations. The checks have the same order as in ZooKeeper's `PrepRequestCpu`,
 //! because the client sees the first rejection.
 
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use crate::acl::{self, AclId, AclTable, ClientIdentity, Permission};
 use crate::change::{ChangeKind, TreeChange};
 use crate::command::{Command, NodeLifetime, WriteOp};
 use crate::node::{ArcBytes, NodeOwner, NodeSlot, TreeNode};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::state::{RESERVED, State};
 use undo::{SavedData, SavedParent, UndoRecord};
@@ -44,7 +44,7 @@ impl State {
         by: &Command,
         write: &WriteOp,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         // A client that returns with a new session replaces its registration. After "node exists", Curator
         // would only set the data, and the node would disappear with the suspect.
         if let WriteOp::Create {
@@ -73,7 +73,7 @@ impl State {
         by: &Command,
         writes: &[WriteOp],
         changes: &mut Vec<TreeChange>,
-    ) -> Vec<Result<CommandEffect, RefusalReason>> {
+    ) -> Vec<Result<CommandEffect, RejectionReason>> {
         let changes_before = changes.len();
         let mut done = Vec::with_capacity(writes.len());
         let mut effects = Vec::with_capacity(writes.len());
@@ -83,14 +83,14 @@ impl State {
                     effects.push(Ok(effect));
                     done.push(undo);
                 }
-                Err(refusal) => {
+                Err(rejection) => {
                     while let Some(undo) = done.pop() {
                         self.undo(undo);
                     }
                     changes.truncate(changes_before);
-                    effects.fill(Err(RefusalReason::RolledBack));
-                    effects.push(Err(refusal));
-                    effects.resize(writes.len(), Err(RefusalReason::NotAttempted));
+                    effects.fill(Err(RejectionReason::RolledBack));
+                    effects.push(Err(rejection));
+                    effects.resize(writes.len(), Err(RejectionReason::NotAttempted));
                     return effects;
                 }
             }
@@ -106,7 +106,7 @@ impl State {
         by: &Command,
         write: &WriteOp,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+    ) -> Result<(CommandEffect, UndoRecord), RejectionReason> {
         match write {
             WriteOp::Create {
                 path,
@@ -125,7 +125,7 @@ impl State {
             WriteOp::SetData { path, data, version } => self.set_data(by, path, data.as_deref(), *version, changes),
             WriteOp::SetAcl { path, acl, version } => self.set_acl(by, path, acl, *version),
             WriteOp::Check { path, version } => self.check(by, path, *version),
-            WriteOp::Refuse(refusal) => Err(*refusal),
+            WriteOp::Reject(rejection) => Err(*rejection),
             WriteOp::CreateWithParents {
                 path,
                 data,
@@ -150,10 +150,10 @@ impl State {
                         done.push(undo);
                         Ok((effect, UndoRecord::Several(done)))
                     }
-                    Err(refusal) => {
+                    Err(rejection) => {
                         self.undo(UndoRecord::Several(done));
                         changes.truncate(changes_before);
-                        Err(refusal)
+                        Err(rejection)
                     }
                 }
             }
@@ -175,7 +175,7 @@ impl State {
         path: &str,
         acl: &[acl::AclEntry],
         changes: &mut Vec<TreeChange>,
-    ) -> Result<(), RefusalReason> {
+    ) -> Result<(), RejectionReason> {
         let (changes_before, mut done) = (changes.len(), Vec::new());
         let created = self.create_directories(by, path, acl, &[], changes, &mut done);
         match created {
@@ -198,7 +198,7 @@ impl State {
         siblings: &[Arc<str>],
         changes: &mut Vec<TreeChange>,
         done: &mut Vec<UndoRecord>,
-    ) -> Result<(), RefusalReason> {
+    ) -> Result<(), RejectionReason> {
         if !path::is_valid(path) {
             // `create` returns the reason.
             return Ok(());
@@ -221,7 +221,7 @@ impl State {
         }
         let above = path::parent(parent);
         for name in siblings {
-            let above_slot = self.tree.find(above).ok_or(RefusalReason::NoNode)?;
+            let above_slot = self.tree.find(above).ok_or(RejectionReason::NoNode)?;
             if self.tree.child(above_slot, name.as_bytes()).is_none() {
                 // The node does not need this directory, so it is created even if this one is rejected.
                 let _ = create(self, &format!("{}/{name}", above.trim_end_matches('/')));
@@ -235,26 +235,26 @@ impl State {
         by: &Command,
         node: NewNode<'_>,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+    ) -> Result<(CommandEffect, UndoRecord), RejectionReason> {
         let (requested, data, lifetime) = (node.path, node.data, node.lifetime);
         if !lifetime.is_valid() {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
         if lifetime == NodeLifetime::Ephemeral && by.issuer.is_none() {
-            return Err(RefusalReason::LeaseGone);
+            return Err(RejectionReason::LeaseGone);
         }
         let (parent_path, _) = path::split(requested)
             .filter(|_| memchr::memchr(0, requested.as_bytes()).is_none())
-            .ok_or(RefusalReason::BadArguments)?;
+            .ok_or(RejectionReason::BadArguments)?;
         // Nearly all nodes have the open list, which is valid.
         let acl = match node.acl {
             [only] if *only == *OPEN => None,
-            acl => Some(acl::normalise(acl, &by.identities)?),
+            acl => Some(acl::normalize(acl, &by.identities)?),
         };
         let parent = node
             .parent
             .or_else(|| self.tree.find(parent_path))
-            .ok_or(RefusalReason::NoNode)?;
+            .ok_or(RejectionReason::NoNode)?;
         self.check_permission(parent, Permission::Create, &by.identities)?;
         let created = self.tree.node(parent).created;
         let path: Arc<str> = if node.sequential {
@@ -263,15 +263,15 @@ impl State {
             requested.clone()
         };
         if !path::is_valid(&path) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        let (_, name) = path::split(&path).ok_or(RefusalReason::BadArguments)?;
+        let (_, name) = path::split(&path).ok_or(RejectionReason::BadArguments)?;
         let key = self.tree.index_key(parent, name.as_bytes());
         if &*path == "/" || self.tree.find_in_index(key, name.as_bytes()).is_some() {
-            return Err(RefusalReason::NodeExists);
+            return Err(RejectionReason::NodeExists);
         }
         if matches!(self.tree.node(parent).owner, NodeOwner::Lease(_)) {
-            return Err(RefusalReason::NoChildrenForEphemerals);
+            return Err(RejectionReason::NoChildrenForEphemerals);
         }
         let acl = acl.map_or(AclTable::OPEN, |acl| self.acls.acquire(acl));
         let owner = NodeOwner::of(lifetime, by.issuer);
@@ -305,14 +305,14 @@ impl State {
         path: &Arc<str>,
         version: i32,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+    ) -> Result<(CommandEffect, UndoRecord), RejectionReason> {
         let (parent_path, name) = path::split(path)
             .filter(|_| !path.contains('\0'))
-            .ok_or(RefusalReason::BadArguments)?;
+            .ok_or(RejectionReason::BadArguments)?;
         if RESERVED.contains(&&**path) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        let parent = self.tree.find(parent_path).ok_or(RefusalReason::NoNode)?;
+        let parent = self.tree.find(parent_path).ok_or(RejectionReason::NoNode)?;
         self.check_permission(parent, Permission::Delete, &by.identities)?;
         // `//name` is not a node, although the part before its last slash is an alias of the root.
         let slot = match parent_path {
@@ -320,10 +320,10 @@ impl State {
             _ => self.tree.child(parent, name.as_bytes()),
         };
         let Some(slot) = slot else {
-            let slot = self.visible_registration(path).ok_or(RefusalReason::NoNode)?;
+            let slot = self.visible_registration(path).ok_or(RejectionReason::NoNode)?;
             let protocol = self.registration_ref(slot).map(|registration| registration.protocol);
             if protocol == Some(crate::ClientProtocol::Site) {
-                return Err(RefusalReason::NoAuth);
+                return Err(RejectionReason::NoAuth);
             }
             // Only clients of other protocols have registered this instance, and their registrations stay.
             return Ok((CommandEffect::Deleted, UndoRecord::Nothing));
@@ -331,7 +331,7 @@ impl State {
         let node = self.tree.node(slot);
         expect_version(version, node.version)?;
         if node.children > 0 || self.has_registrations(path) {
-            return Err(RefusalReason::NotEmpty);
+            return Err(RejectionReason::NotEmpty);
         }
         let bytes = self.bytes;
         let (node, parent) = self.detach_leaf(slot, path.clone(), changes);
@@ -375,7 +375,7 @@ impl State {
         data: Option<&[u8]>,
         version: i32,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+    ) -> Result<(CommandEffect, UndoRecord), RejectionReason> {
         let slot = self.find_valid(path)?;
         self.check_permission(slot, Permission::Write, &by.identities)?;
         let node = self.tree.node(slot);
@@ -416,12 +416,12 @@ impl State {
         path: &Arc<str>,
         list: &[acl::AclEntry],
         version: i32,
-    ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+    ) -> Result<(CommandEffect, UndoRecord), RejectionReason> {
         if !path::is_valid(path) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        let list = acl::normalise(list, &by.identities)?;
-        let slot = self.tree.find(path).ok_or(RefusalReason::NoNode)?;
+        let list = acl::normalize(list, &by.identities)?;
+        let slot = self.tree.find(path).ok_or(RejectionReason::NoNode)?;
         self.check_permission(slot, Permission::Admin, &by.identities)?;
         expect_version(version, self.tree.node(slot).aversion)?;
         let acl = self.acls.acquire(list);
@@ -440,7 +440,7 @@ impl State {
         by: &Command,
         path: &Arc<str>,
         version: i32,
-    ) -> Result<(CommandEffect, UndoRecord), RefusalReason> {
+    ) -> Result<(CommandEffect, UndoRecord), RejectionReason> {
         let slot = self.find_valid(path)?;
         self.check_permission(slot, Permission::Read, &by.identities)?;
         expect_version(version, self.tree.node(slot).version)?;
@@ -453,11 +453,11 @@ impl State {
         self.acls.release(node.acl);
     }
 
-    fn find_valid(&self, path: &str) -> Result<NodeSlot, RefusalReason> {
+    fn find_valid(&self, path: &str) -> Result<NodeSlot, RejectionReason> {
         if !path::is_valid(path) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        self.tree.find(path).ok_or(RefusalReason::NoNode)
+        self.tree.find(path).ok_or(RejectionReason::NoNode)
     }
 
     pub(crate) fn check_permission(
@@ -465,12 +465,12 @@ impl State {
         slot: NodeSlot,
         wanted: Permission,
         identities: &[ClientIdentity],
-    ) -> Result<(), RefusalReason> {
+    ) -> Result<(), RejectionReason> {
         let acl = self.tree.node(slot).acl;
         if self.decisions.permits(&self.acls, acl, wanted, identities) {
             Ok(())
         } else {
-            Err(RefusalReason::NoAuth)
+            Err(RejectionReason::NoAuth)
         }
     }
 
@@ -489,11 +489,11 @@ impl State {
 
 static OPEN: std::sync::LazyLock<acl::AclEntry> = std::sync::LazyLock::new(acl::AclEntry::open);
 
-fn expect_version(expected: i32, current: i32) -> Result<(), RefusalReason> {
+fn expect_version(expected: i32, current: i32) -> Result<(), RejectionReason> {
     if expected == -1 || expected == current {
         Ok(())
     } else {
-        Err(RefusalReason::BadVersion)
+        Err(RejectionReason::BadVersion)
     }
 }
 

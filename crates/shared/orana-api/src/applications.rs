@@ -119,15 +119,15 @@ pub struct ApplicationGraph {
     /// The number of the latest command that the member has applied.
     pub revision: i64,
     /// The applications that call it.
-    pub callers: Vec<Neighbour>,
+    pub callers: Vec<Neighbor>,
     /// The applications that it calls.
-    pub called: Vec<Neighbour>,
+    pub called: Vec<Neighbor>,
 }
 
 /// An application at the other end of calls.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct Neighbour {
+pub struct Neighbor {
     /// Its name.
     pub name: String,
     /// The number of services between the two applications.

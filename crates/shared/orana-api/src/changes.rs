@@ -264,7 +264,7 @@ pub enum AuditResult {
     /// It was carried out.
     Done,
     /// It was rejected.
-    Refused,
+    Rejected,
 }
 display_as_name!(AuditResult);
 

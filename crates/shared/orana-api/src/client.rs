@@ -17,5 +17,5 @@ mod transport;
 pub use api_client::{ApiClient, EncodedResponse};
 pub use applications::{Deregistration, LeaseRenewal};
 pub use body::ResponseBody;
-pub use error::{ClientError, ClientFailure, HttpError, Refusal, excerpt, root_cause};
+pub use error::{ClientError, ClientFailure, HttpError, Rejection, excerpt, root_cause};
 pub use http_client::{ConnectionMode, HttpClient, HttpSettings, USER_AGENT, basic_authorization};

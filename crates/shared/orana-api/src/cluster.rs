@@ -81,7 +81,7 @@ pub struct MemberDisk {
     /// Free bytes.
     pub free: Option<u64>,
     /// Whether the free space is below the reserve.
-    pub writes_refused: bool,
+    pub writes_rejected: bool,
     /// Whether the disk is failing.
     pub failed: bool,
 }

@@ -71,13 +71,13 @@ pub struct CopyResponse {
     /// The number of copies. Instances that their clients have registered here need none.
     pub copied: usize,
     /// The registrations that were not copied for another reason.
-    pub refused: Vec<RefusedCopy>,
+    pub rejected: Vec<RejectedCopy>,
 }
 
 /// Something that was not copied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct RefusedCopy {
+pub struct RejectedCopy {
     /// A path, or as in [`RegistrationCopy::name`].
     pub name: String,
     /// Why not.
@@ -158,5 +158,5 @@ pub struct ImportedStats {
     /// The command, which is the `mzxid` of each node with a new version; `null` if there was nothing to write.
     pub zxid: Option<i64>,
     /// The nodes and configurations that have not got everything.
-    pub refused: Vec<RefusedCopy>,
+    pub rejected: Vec<RejectedCopy>,
 }

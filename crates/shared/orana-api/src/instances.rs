@@ -330,8 +330,8 @@ mod tests {
             assert_eq!(field(body), wrong, "{body}");
         }
         for body in ["", "[]", "1", "{", "\u{0}"] {
-            let refused = InstanceRequest::decode(body.as_bytes());
-            assert!(matches!(refused, Err(InstanceRequestError::Syntax(_))), "{body}");
+            let rejected = InstanceRequest::decode(body.as_bytes());
+            assert!(matches!(rejected, Err(InstanceRequestError::Syntax(_))), "{body}");
         }
     }
 }

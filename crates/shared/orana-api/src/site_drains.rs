@@ -53,7 +53,7 @@ pub enum FollowerDrainState {
     /// All subscribers there have the new list.
     Notified,
     /// The site is not responding. Its consumers may still call the instance.
-    NoAnswer,
+    NoResponse,
     /// The site has not confirmed the drain in the time for which it keeps copies. The drain waits no longer.
     Expired,
 }
@@ -85,7 +85,7 @@ pub struct SiteFollower {
     /// The token with which it reads; `null` if it is anonymous, and for a caller with scopes.
     pub account: Option<String>,
     /// Whether it has asked for the drains within the last minute.
-    pub answers: bool,
+    pub responsive: bool,
     /// When it has last asked, in milliseconds since the Unix epoch.
     pub last_contact_at: i64,
     /// How long it keeps its copies after the last response of this site.

@@ -29,9 +29,9 @@ pub enum LinkState {
     /// The copies are current. A site that has no instances is in this state, too.
     Following,
     /// No address of the other site responds. The copies stay until `copies_end_at`.
-    NoAnswer,
+    NoResponse,
     /// The other site rejects the token, or this site rejects the response. `error` says why.
-    Refused,
+    Rejected,
     /// This site has no leader that could tell.
     Unknown,
 }
@@ -58,7 +58,7 @@ pub struct SiteLink {
     /// How long the latest change took from the other site into the lists of this one, in milliseconds.
     pub lag_ms: Option<u64>,
     /// The last response that was applied, in milliseconds since the Unix epoch.
-    pub answered_at: Option<i64>,
+    pub responded_at: Option<i64>,
     /// The age of the copies: the time since that response, in milliseconds.
     pub age_ms: Option<u64>,
     /// When the copies expire unless the other site responds, in milliseconds since the Unix epoch. Absent while the

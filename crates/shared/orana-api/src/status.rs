@@ -154,7 +154,7 @@ pub struct DiskStatus {
     /// The free space.
     pub free: Option<u64>,
     /// Whether the free space is below the reserve.
-    pub writes_refused: bool,
+    pub writes_rejected: bool,
     /// Why the disk is failing. The server only serves reads then, and tries again automatically.
     pub failure: Option<String>,
 }

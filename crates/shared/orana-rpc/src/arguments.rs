@@ -107,13 +107,13 @@ impl ArgumentDecoder<'_> {
         let index = self.next;
         self.next += 1;
         if index >= self.count {
-            return Err(self.refuse(index, None, ArgumentError::Missing(self.count)));
+            return Err(self.reject(index, None, ArgumentError::Missing(self.count)));
         }
         let here = self.input.mark();
-        T::from_hessian(&mut self.input).map_err(|error| self.refuse(index, Some(here), error.into()))
+        T::from_hessian(&mut self.input).map_err(|error| self.reject(index, Some(here), error.into()))
     }
 
-    fn refuse(&mut self, index: usize, at: Option<DecoderMark>, error: ArgumentError) -> RpcError {
+    fn reject(&mut self, index: usize, at: Option<DecoderMark>, error: ArgumentError) -> RpcError {
         let received = at.and_then(|mark| {
             self.input.rewind(mark).ok()?;
             describe_next(&mut self.input).ok()
@@ -127,10 +127,10 @@ impl ArgumentDecoder<'_> {
         if let Some(received) = received {
             message.push_str(&format!("; received {received}"));
         }
-        let refused = RpcError::new(RpcErrorCode::Serialization, message).with_source(error);
+        let rejected = RpcError::new(RpcErrorCode::Serialization, message).with_source(error);
         match self.method {
-            Some(method) => refused.with_subject(&method.name),
-            None => refused,
+            Some(method) => rejected.with_subject(&method.name),
+            None => rejected,
         }
     }
 }

@@ -22,8 +22,8 @@ struct ExportTable {
     /// Incremented with each change. Cached lookups compare it.
     revision: AtomicU64,
     /// Whether the port asks its callers to stay away.
-    refuses_calls: AtomicBool,
-    /// Notified of each change, also of `refuses_calls`.
+    rejects_calls: AtomicBool,
+    /// Notified of each change, also of `rejects_calls`.
     changes: watch::Sender<()>,
 }
 
@@ -119,12 +119,12 @@ impl Exporter {
 
     /// Whether callers may send calls to the port.
     pub(crate) fn accepts_calls(&self) -> bool {
-        !self.0.refuses_calls.load(Ordering::Acquire)
+        !self.0.rejects_calls.load(Ordering::Acquire)
     }
 
     /// Sets whether callers may send calls. They are served in any case.
     pub(crate) fn set_accepts_calls(&self, accepts: bool) {
-        self.0.refuses_calls.store(!accepts, Ordering::Release);
+        self.0.rejects_calls.store(!accepts, Ordering::Release);
         self.0.changes.send_replace(());
     }
 

@@ -102,8 +102,8 @@ impl RequestTask {
             Ok((Poll::Ready(outcome), _)) => outcome,
             Ok((Poll::Pending, task)) => task.await,
             Err(error) => {
-                let refused = RpcError::new(RpcErrorCode::Unknown, "the provider is shutting down").with_source(error);
-                (Err(refused), Attachments::new())
+                let rejected = RpcError::new(RpcErrorCode::Unknown, "the provider is shutting down").with_source(error);
+                (Err(rejected), Attachments::new())
             }
         }
     }

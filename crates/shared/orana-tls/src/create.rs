@@ -134,8 +134,8 @@ fn check_names(request: &CertificateRequest) -> Result<(), TlsError> {
         name: name.clone(),
         reason: reason.to_owned(),
     };
-    let mut machines = request.members.iter().chain(&request.aliases);
-    if let Some(name) = machines.find(|name| ServerName::try_from(name.as_str()).is_err()) {
+    let mut hosts = request.members.iter().chain(&request.aliases);
+    if let Some(name) = hosts.find(|name| ServerName::try_from(name.as_str()).is_err()) {
         return Err(invalid(name, "it is neither a host name nor an IP address"));
     }
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);

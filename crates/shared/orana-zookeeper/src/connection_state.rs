@@ -162,7 +162,7 @@ impl SharedConnection {
                 self.state.lock().watches.dispatch(event.kind, &event.path);
                 Ok(())
             }
-            _ => self.state.lock().answer(header, frame.slice_ref(reader.rest())),
+            _ => self.state.lock().respond(header, frame.slice_ref(reader.rest())),
         }
     }
 
@@ -212,7 +212,7 @@ impl ConnectionState {
         receiver
     }
 
-    fn answer(&mut self, header: ReplyHeader, body: Bytes) -> Result<(), ConnectionError> {
+    fn respond(&mut self, header: ReplyHeader, body: Bytes) -> Result<(), ConnectionError> {
         let Some(request) = self.unanswered.pop_front_if(|request| request.xid == header.xid) else {
             let reason = format!("request {} is not the next one to be answered", header.xid);
             return Err(ConnectionError::InvalidFrame(reason.into()));

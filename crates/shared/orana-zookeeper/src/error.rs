@@ -27,10 +27,10 @@ pub enum ConnectionError {
     InvalidFrame(Arc<str>),
     /// The server does not know the session any more, or grants no new one.
     #[error("the server rejects the session")]
-    SessionRefused,
+    SessionRejected,
     /// The server rejects the login with this index in [`ConnectionOptions::logins`](crate::ConnectionOptions).
     #[error("the server rejects the username or password")]
-    LoginRefused(usize),
+    LoginRejected(usize),
     /// The server serves no client without a valid login.
     #[error("the server requires a valid login")]
     LoginRequired,
@@ -95,7 +95,7 @@ impl ConnectionError {
     /// The end of the connection that the code in a reply announces, if it does.
     pub(crate) fn from_code(code: i32) -> Option<ConnectionError> {
         match ErrorCode::from_i32(code)? {
-            ErrorCode::SessionExpired => Some(ConnectionError::SessionRefused),
+            ErrorCode::SessionExpired => Some(ConnectionError::SessionRejected),
             ErrorCode::AuthFailed | ErrorCode::SessionClosedRequireSaslAuth => Some(ConnectionError::LoginRequired),
             _ => None,
         }

@@ -77,13 +77,13 @@ pub(crate) async fn open(
             auth: Some(login.as_bytes()),
         });
         if request_code(&mut socket, AUTH_XID, &request).await? != 0 {
-            return Err(ConnectionError::LoginRefused(index));
+            return Err(ConnectionError::LoginRejected(index));
         }
     }
     // A server that requires a login says so only in its reply to another request.
     let code = request_code(&mut socket, PING_XID, &ClientRequest::Ping).await?;
-    if let Some(refusal) = ConnectionError::from_code(code) {
-        return Err(refusal);
+    if let Some(rejection) = ConnectionError::from_code(code) {
+        return Err(rejection);
     }
     socket.reader.max_frame_bytes = options.max_reply_bytes;
     if options.fails_over {
@@ -127,8 +127,8 @@ async fn request_session(
         reply => reply?,
     };
     let response = ConnectResponse::decode(&reply).map_err(|_| ConnectionError::OtherProtocol)?;
-    if response.is_refused() {
-        return Err(ConnectionError::SessionRefused);
+    if response.is_rejected() {
+        return Err(ConnectionError::SessionRejected);
     }
     Ok(ResumableSession {
         id: response.session_id,

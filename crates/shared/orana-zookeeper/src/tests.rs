@@ -36,13 +36,13 @@ impl ScriptedServer {
         self.0.write_all(&output).await.unwrap();
     }
 
-    async fn answer(&mut self, op: OpCode, reply: ServerReply<'_>) {
+    async fn respond(&mut self, op: OpCode, reply: ServerReply<'_>) {
         let request = self.next_request().await;
         assert_eq!(request.op, op.as_i32());
         self.send(|output| reply.encode(request.xid, 9, output)).await;
     }
 
-    async fn refuse(&mut self, code: ErrorCode) {
+    async fn reject(&mut self, code: ErrorCode) {
         let xid = self.next_request().await.xid;
         self.send(|output| put_header_frame(output, xid, 9, code.as_i32()))
             .await;
@@ -95,7 +95,7 @@ async fn connect(
 async fn connected(options: &ConnectionOptions) -> (ZooKeeperClient, ScriptedServer) {
     let (client, server) = connect(options, async |server| {
         server.grant_session().await;
-        server.answer(OpCode::Ping, ServerReply::Empty).await;
+        server.respond(OpCode::Ping, ServerReply::Empty).await;
     })
     .await;
     (client.unwrap(), server)
@@ -160,7 +160,7 @@ async fn a_failed_handshake_names_its_reason() {
 
     let (client, _) = connect(&options(), async |server| {
         server.grant_session().await;
-        server.refuse(ErrorCode::SessionClosedRequireSaslAuth).await;
+        server.reject(ErrorCode::SessionClosedRequireSaslAuth).await;
     })
     .await;
     assert_eq!(client.err(), Some(ConnectionError::LoginRequired));
@@ -171,11 +171,11 @@ async fn a_failed_handshake_names_its_reason() {
     };
     let (client, _) = connect(&two_logins, async |server| {
         server.grant_session().await;
-        server.answer(OpCode::Auth, ServerReply::Empty).await;
-        server.refuse(ErrorCode::AuthFailed).await;
+        server.respond(OpCode::Auth, ServerReply::Empty).await;
+        server.reject(ErrorCode::AuthFailed).await;
     })
     .await;
-    assert_eq!(client.err(), Some(ConnectionError::LoginRefused(1)));
+    assert_eq!(client.err(), Some(ConnectionError::LoginRejected(1)));
 }
 
 #[tokio::test]
@@ -208,7 +208,7 @@ async fn a_watch_ends_if_its_reader_falls_too_far_behind() {
         }
     };
     server.send(flood).await;
-    let (deleted, ()) = tokio::join!(client.delete("/a"), server.answer(OpCode::Delete, ServerReply::Empty));
+    let (deleted, ()) = tokio::join!(client.delete("/a"), server.respond(OpCode::Delete, ServerReply::Empty));
     assert_eq!(deleted, Ok(()));
     assert_eq!(std::iter::from_fn(|| events.try_next()).count(), MAX_QUEUED_EVENTS);
     assert_eq!(events.next().await, None);
@@ -218,27 +218,27 @@ async fn a_watch_ends_if_its_reader_falls_too_far_behind() {
 async fn the_server_removes_a_watch_only_after_the_last_user_of_its_path() {
     let (client, mut server) = connected(&options()).await;
     let stat = ServerReply::Stat(Stat::default());
-    let (first, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat.clone()));
-    let (second, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat.clone()));
+    let (first, ()) = tokio::join!(client.watch_stat("/a"), server.respond(OpCode::Exists, stat.clone()));
+    let (second, ()) = tokio::join!(client.watch_stat("/a"), server.respond(OpCode::Exists, stat.clone()));
     drop(first);
     server.report(EventKind::NodeDeleted, "/a").await;
     let (_, fired) = second.unwrap();
     fired.changed().await;
     // Neither the dropped watch nor the fired one has caused a request.
-    let (third, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat));
+    let (third, ()) = tokio::join!(client.watch_stat("/a"), server.respond(OpCode::Exists, stat));
     drop(third);
-    server.answer(OpCode::RemoveWatches, ServerReply::Empty).await;
+    server.respond(OpCode::RemoveWatches, ServerReply::Empty).await;
 }
 
 #[tokio::test]
 async fn a_server_that_cannot_remove_watches_is_asked_only_once() {
     let (client, mut server) = connected(&options()).await;
     let stat = ServerReply::Stat(Stat::default());
-    let (first, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat.clone()));
+    let (first, ()) = tokio::join!(client.watch_stat("/a"), server.respond(OpCode::Exists, stat.clone()));
     drop(first);
-    server.refuse(ErrorCode::Unimplemented).await;
-    let (second, ()) = tokio::join!(client.watch_stat("/a"), server.answer(OpCode::Exists, stat));
+    server.reject(ErrorCode::Unimplemented).await;
+    let (second, ()) = tokio::join!(client.watch_stat("/a"), server.respond(OpCode::Exists, stat));
     drop(second);
-    let (deleted, ()) = tokio::join!(client.delete("/a"), server.answer(OpCode::Delete, ServerReply::Empty));
+    let (deleted, ()) = tokio::join!(client.delete("/a"), server.respond(OpCode::Delete, ServerReply::Empty));
     assert_eq!(deleted, Ok(()));
 }

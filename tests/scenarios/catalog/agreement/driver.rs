@@ -327,10 +327,10 @@ impl OperationDriver {
         let text = text_of(mark);
         if channel == Channel::Nacos {
             let fields = [config.config_fields(), vec![("content", &text)]].concat();
-            let answer = self
+            let response = self
                 .member()
                 .try_nacos("POST cs/configs", &format!("betaIps: {addresses}\r\n"), &fields)?;
-            ensure!(answer.0 == 200, "{answer:?}");
+            ensure!(response.0 == 200, "{response:?}");
             return Ok(());
         }
         let request = StartGrayRelease {

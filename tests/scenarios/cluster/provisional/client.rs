@@ -45,12 +45,12 @@ pub(super) const OVER_HTTP: &[Protocol] = ALL.split_at(6).0;
 
 /// What an answer tells a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum Reply {
     Done,
     /// It must register again.
     Unknown,
     /// It must try its next server.
-    Refused,
+    Rejected,
 }
 
 /// The client of one instance.
@@ -68,11 +68,11 @@ pub(super) struct LeasedClient {
 /// One client for each of some protocols.
 pub(super) struct ClientGroup(Vec<LeasedClient>);
 
-pub(super) type Request = fn(&mut LeasedClient) -> Result<Answer>;
+pub(super) type Request = fn(&mut LeasedClient) -> Result<Reply>;
 
 impl LeasedClient {
     /// Without a shared lease, it asks for one first.
-    pub(super) fn register(&mut self) -> Result<Answer> {
+    pub(super) fn register(&mut self) -> Result<Reply> {
         let mut fields = json!({"service": self.service, "id": self.port.to_string()});
         fields["address"] = format!("{HOST}:{}", self.port).into();
         let ttl = format!("{}s", self.period.as_secs());
@@ -118,31 +118,31 @@ impl LeasedClient {
         }
     }
 
-    pub(super) fn renew(&mut self) -> Result<Answer> {
+    pub(super) fn renew(&mut self) -> Result<Reply> {
         match self.protocol {
             Protocol::NacosV1 | Protocol::NacosV2 => self.nacos("PUT", "/beat", ""),
             Protocol::NacosV3 => self.nacos("POST", "", "&heartBeat=true"),
             Protocol::Eureka => self.eureka("PUT", &format!("/{}", self.eureka_id()), ""),
             Protocol::Http => self.api("PUT", &format!("{}/lease", self.instance_path()), ""),
             Protocol::SharedLease => {
-                let answer = self.api("PUT", self.lease()?, "")?;
-                self.lease.take_if(|_| answer == Answer::Unknown);
-                Ok(answer)
+                let response = self.api("PUT", self.lease()?, "")?;
+                self.lease.take_if(|_| response == Reply::Unknown);
+                Ok(response)
             }
             Protocol::NacosGrpc => {
                 self.connection
                     .take_if(|open| open.call(&HealthCheckRequest {}).is_err());
                 Ok(if self.connection.is_some() {
-                    Answer::Done
+                    Reply::Done
                 } else {
-                    Answer::Unknown
+                    Reply::Unknown
                 })
             }
         }
     }
 
     /// Removes the instance, and keeps a shared lease or a connection.
-    pub(super) fn deregister(&mut self) -> Result<Answer> {
+    pub(super) fn deregister(&mut self) -> Result<Reply> {
         match self.protocol {
             Protocol::NacosV1 | Protocol::NacosV2 | Protocol::NacosV3 => self.nacos("DELETE", "", ""),
             Protocol::Eureka => self.eureka("DELETE", &format!("/{}", self.eureka_id()), ""),
@@ -156,12 +156,12 @@ impl LeasedClient {
     }
 
     /// Ends the shared lease or the connection. The other protocols have neither, and deregister.
-    pub(super) fn leave(&mut self) -> Result<Answer> {
+    pub(super) fn leave(&mut self) -> Result<Reply> {
         match self.protocol {
             Protocol::SharedLease => self.api("DELETE", self.lease()?, ""),
             Protocol::NacosGrpc => {
                 self.connection = None;
-                Ok(Answer::Done)
+                Ok(Reply::Done)
             }
             _ => self.deregister(),
         }
@@ -180,16 +180,16 @@ impl LeasedClient {
         format!("{HOST}:{}:{}", self.service, self.port)
     }
 
-    fn api(&self, method: &str, path: &str, body: &str) -> Result<Answer> {
+    fn api(&self, method: &str, path: &str, body: &str) -> Result<Reply> {
         answer(http::request(self.member.http, method, path, JSON, body)?)
     }
 
-    fn eureka(&self, method: &str, rest: &str, body: &str) -> Result<Answer> {
+    fn eureka(&self, method: &str, rest: &str, body: &str) -> Result<Reply> {
         let path = format!("/eureka/apps/{}{rest}", self.service.to_uppercase());
         answer(http::request(self.member.eureka, method, &path, JSON, body)?)
     }
 
-    fn nacos(&self, method: &str, rest: &str, parameters: &str) -> Result<Answer> {
+    fn nacos(&self, method: &str, rest: &str, parameters: &str) -> Result<Reply> {
         let api = match self.protocol {
             Protocol::NacosV1 => "v1",
             Protocol::NacosV2 => "v2",
@@ -199,12 +199,12 @@ impl LeasedClient {
         let path = format!("/nacos/{api}/ns/instance{rest}?{instance}{parameters}");
         let (status, body) = http::request(self.member.nacos, method, &path, "", "")?;
         if body.contains(r#""code":20404"#) || body.contains(r#""code":21003"#) {
-            return Ok(Answer::Unknown);
+            return Ok(Reply::Unknown);
         }
         answer((status, body))
     }
 
-    fn grpc(&mut self, operation: RegisterOp) -> Result<Answer> {
+    fn grpc(&mut self, operation: RegisterOp) -> Result<Reply> {
         let connection = match self.connection.take() {
             Some(open) => open,
             None => NacosConnection::open(self.member.nacos)?,
@@ -216,18 +216,18 @@ impl LeasedClient {
         };
         let request = InstanceRequest::new(service, operation, Instance::new(HOST, self.port, BTreeMap::new()));
         match self.connection.insert(connection).call(&request) {
-            Ok(_) => Ok(Answer::Done),
-            Err(error) if error.to_string().contains("quorum") => Ok(Answer::Refused),
+            Ok(_) => Ok(Reply::Done),
+            Err(error) if error.to_string().contains("quorum") => Ok(Reply::Rejected),
             Err(error) => Err(error),
         }
     }
 }
 
-fn answer((status, body): (u16, String)) -> Result<Answer> {
+fn answer((status, body): (u16, String)) -> Result<Reply> {
     match status {
-        200..300 => Ok(Answer::Done),
-        404 => Ok(Answer::Unknown),
-        503 => Ok(Answer::Refused),
+        200..300 => Ok(Reply::Done),
+        404 => Ok(Reply::Unknown),
+        503 => Ok(Reply::Rejected),
         _ => bail!("status {status}: {body}"),
     }
 }
@@ -255,7 +255,7 @@ impl ClientGroup {
 
     /// Registers all instances. No request may be rejected.
     pub(super) fn registered(mut self) -> Result<ClientGroup> {
-        self.expect(LeasedClient::register, &[Answer::Done])?;
+        self.expect(LeasedClient::register, &[Reply::Done])?;
         Ok(self)
     }
 
@@ -269,15 +269,15 @@ impl ClientGroup {
     }
 
     /// Each client sends a request once for each of the answers, and must get them.
-    pub(super) fn expect(&mut self, request: Request, answers: &[Answer]) -> Result<()> {
+    pub(super) fn expect(&mut self, request: Request, responses: &[Reply]) -> Result<()> {
         for client in &mut self.0 {
             let name = format!("{:?} with port {}", client.protocol, client.port);
-            let got: Vec<Answer> = answers
+            let got: Vec<Reply> = responses
                 .iter()
                 .map(|_| request(client))
                 .collect::<Result<_>>()
                 .context(name.clone())?;
-            ensure!(got == answers, "{name} got {got:?} instead of {answers:?}");
+            ensure!(got == responses, "{name} got {got:?} instead of {responses:?}");
         }
         Ok(())
     }
@@ -286,7 +286,7 @@ impl ClientGroup {
     pub(super) fn send(&mut self, request: Request) -> Result<()> {
         for client in &mut self.0 {
             ensure!(
-                request(client)? != Answer::Refused,
+                request(client)? != Reply::Rejected,
                 "{:?} was rejected",
                 client.protocol
             );
@@ -295,7 +295,7 @@ impl ClientGroup {
     }
 
     /// Renews all instances while `step` runs. Each answer must be one of `allowed`.
-    pub(super) fn renew_during<T>(&mut self, allowed: &[Answer], step: impl FnOnce() -> Result<T>) -> Result<T> {
+    pub(super) fn renew_during<T>(&mut self, allowed: &[Reply], step: impl FnOnce() -> Result<T>) -> Result<T> {
         let renew = || self.0.iter_mut().try_for_each(|client| ensure_renewal(client, allowed));
         repeat_during(RENEWAL_INTERVAL, renew, step)
     }
@@ -304,7 +304,7 @@ impl ClientGroup {
     /// member is in the middle of some renewals.
     pub(super) fn renew_without_pause_during(
         &mut self,
-        allowed: &[Answer],
+        allowed: &[Reply],
         step: impl FnOnce() -> Result<()>,
     ) -> Result<()> {
         let mut step: Box<dyn FnOnce() -> Result<()>> = Box::new(step);
@@ -315,11 +315,11 @@ impl ClientGroup {
     }
 }
 
-fn ensure_renewal(client: &mut LeasedClient, allowed: &[Answer]) -> Result<()> {
-    let answer = client.renew()?;
+fn ensure_renewal(client: &mut LeasedClient, allowed: &[Reply]) -> Result<()> {
+    let response = client.renew()?;
     ensure!(
-        allowed.contains(&answer),
-        "a renewal of {:?} got {answer:?}",
+        allowed.contains(&response),
+        "a renewal of {:?} got {response:?}",
         client.protocol
     );
     Ok(())

@@ -10,9 +10,9 @@ use orana_tests::peer_network::PeerNetwork;
 use orana_tests::scenario::eventually;
 use orana_tests::{ServerSetup, run_scenario, tier};
 
-use super::client::Answer::{Done, Refused, Unknown};
+use super::client::Reply::{Done, Rejected, Unknown};
 use super::client::{ClientGroup, LeasedClient, OVER_HTTP, Protocol, Request};
-use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, wait_for_list, wait_for_merge, wait_for_refusals};
+use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, wait_for_list, wait_for_merge, wait_for_rejections};
 
 /// Lasts while the proxies begin to drop packets. A member keeps no connection so long that it must send away.
 const SHORT_LEASE: Duration = Duration::from_secs(8);
@@ -27,17 +27,17 @@ fn each_client_is_shed_once_and_served_when_it_returns() {
         let mut old = ClientGroup::new(OVER_HTTP, "shop", 10, LONG_LEASE, cut).registered()?;
         let mut connected = ClientGroup::new(&[Protocol::NacosGrpc], "cart", 10, LONG_LEASE, cut).registered()?;
         network.drop_packets_of(followers[0])?;
-        wait_for_refusals(cut)?;
+        wait_for_rejections(cut)?;
 
         let mut new = ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, cut);
-        new.expect(LeasedClient::register, &[Refused, Done])?;
+        new.expect(LeasedClient::register, &[Rejected, Done])?;
         for group in [&mut old, &mut new] {
-            group.expect(LeasedClient::renew, &[Refused, Done, Refused, Done])?;
+            group.expect(LeasedClient::renew, &[Rejected, Done, Rejected, Done])?;
         }
         ensure_listed(cut, "shop", &(&old.ports() | &new.ports()))?;
         ensure_listed(quorum, "shop", &old.ports())?;
         old.expect(LeasedClient::leave, &[Done])?;
-        old.expect(LeasedClient::renew, &[Refused, Unknown])?;
+        old.expect(LeasedClient::renew, &[Rejected, Unknown])?;
 
         // The member answers a client that has a later list from the majority, but not with an older one.
         ClientGroup::new(&[Protocol::Http], "mail", 10, LONG_LEASE, quorum).registered()?;
@@ -61,10 +61,10 @@ fn each_client_is_shed_once_and_served_when_it_returns() {
             // These instances outlive their lease by a renewal that is rejected.
             let mut rare = ClientGroup::new(OVER_HTTP, "pay", 10, SHORT_LEASE, cut);
             let renew_at = Instant::now() + SHORT_LEASE * 5 / 8;
-            rare.expect(LeasedClient::register, &[Refused, Done])?;
+            rare.expect(LeasedClient::register, &[Rejected, Done])?;
             let expired_at = Instant::now() + SHORT_LEASE * 9 / 8;
             thread::sleep(renew_at.saturating_duration_since(Instant::now()));
-            rare.expect(LeasedClient::renew, &[Refused])?;
+            rare.expect(LeasedClient::renew, &[Rejected])?;
             thread::sleep(expired_at.saturating_duration_since(Instant::now()));
             ensure_listed(cut, "pay", &rare.ports())?;
             network.repair();
@@ -90,12 +90,12 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
         let mut renewed_here = group(50, SHORT_LEASE).registered()?;
         let expected = &registered_again.ports() | &renewed_here.ports();
 
-        renewed_here.renew_during(&[Done, Refused], || {
+        renewed_here.renew_during(&[Done, Rejected], || {
             network.drop_packets_of(followers[0])?;
-            wait_for_refusals(cut)?;
+            wait_for_rejections(cut)?;
             ended_here.expect(LeasedClient::leave, &[Done])?;
 
-            ended_there.expect(LeasedClient::renew, &[Refused, Done])?;
+            ended_there.expect(LeasedClient::renew, &[Rejected, Done])?;
             ended_there.move_to(quorum);
             ended_there.expect(LeasedClient::leave, &[Done])?;
 
@@ -108,7 +108,7 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
             for service in ["myShop", "myCart"] {
                 for (base, ending) in endings {
                     let mut unknown = ClientGroup::new(OVER_HTTP, service, base, LONG_LEASE, cut);
-                    unknown.expect(LeasedClient::register, &[Refused, Done])?;
+                    unknown.expect(LeasedClient::register, &[Rejected, Done])?;
                     unknown.move_to(quorum);
                     unknown.send(ending)?;
                 }

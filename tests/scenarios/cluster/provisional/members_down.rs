@@ -9,14 +9,14 @@ use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
 use orana_tests::{TreeClient, run_scenario, tier};
 
-use super::client::{ALL, Answer, ClientGroup, LeasedClient, OVER_HTTP, Protocol, repeat_during};
+use super::client::{ALL, ClientGroup, LeasedClient, OVER_HTTP, Protocol, Reply, repeat_during};
 use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, stop, wait_for_list, wait_for_merge, wait_for_outage};
 
 /// Lasts while a member stops.
 const SHORT_LEASE: Duration = Duration::from_secs(8);
 const READ_INTERVAL: Duration = Duration::from_millis(20);
 /// A member that starts is not known to be down any more, and the majority may be with it.
-const WHILE_MEMBERS_START: &[Answer] = &[Answer::Done, Answer::Refused];
+const WHILE_MEMBERS_START: &[Reply] = &[Reply::Done, Reply::Rejected];
 
 fn nodes(member: ProtocolPorts) -> Result<usize> {
     let tree = TreeClient::new(format!("127.0.0.1:{}", member.zookeeper))?;
@@ -42,18 +42,18 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
         stop(&mut cluster, &[1, 2])?;
         let mut new = group(40, SHORT_LEASE)?;
         let expected = &old.ports() | &new.ports();
-        new.renew_during(&[Answer::Done], || {
-            deregistering.expect(LeasedClient::deregister, &[Answer::Done])?;
+        new.renew_during(&[Reply::Done], || {
+            deregistering.expect(LeasedClient::deregister, &[Reply::Done])?;
             ensure_listed(survivor, "shop", &(&expected | &leaving.ports()))?;
-            leaving.expect(LeasedClient::leave, &[Answer::Done])?;
+            leaving.expect(LeasedClient::leave, &[Reply::Done])?;
             wait_for_list(survivor, "shop", &expected)?;
             // A client that is sent away is gone by then, and an instance that is not renewed has expired.
-            old.renew_during(&[Answer::Done], || {
+            old.renew_during(&[Reply::Done], || {
                 wait_for_outage(&mut cluster, 0)?;
                 thread::sleep(SHORT_LEASE / 2 + Duration::from_secs(1));
                 Ok(())
             })?;
-            group(50, LONG_LEASE)?.expect(LeasedClient::leave, &[Answer::Done])?;
+            group(50, LONG_LEASE)?.expect(LeasedClient::leave, &[Reply::Done])?;
             wait_for_list(survivor, "shop", &expected)?;
             ensure!(
                 nodes(survivor)? == nodes_before,
@@ -82,8 +82,8 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
         // They are ordinary instances now, which any member renews and removes. The short leases go first.
         for group in [&mut new, &mut old] {
             group.move_to(cluster.ports[1]);
-            group.expect(LeasedClient::renew, &[Answer::Done])?;
-            group.expect(LeasedClient::leave, &[Answer::Done])?;
+            group.expect(LeasedClient::renew, &[Reply::Done])?;
+            group.expect(LeasedClient::leave, &[Reply::Done])?;
         }
         wait_for_list(cluster.ports[2], "shop", &BTreeSet::new())
     });
@@ -132,7 +132,7 @@ fn unheard_instances_are_suspects_until_half_are_known_to_live() {
             Ok(())
         })?;
         wait_for_list(survivor, "mail", &BTreeSet::new())?;
-        late.expect(LeasedClient::renew, &[Answer::Done])?;
+        late.expect(LeasedClient::renew, &[Reply::Done])?;
         ensure!(suspects(survivor, "cart")? == 0, "a renewal has not ended a suspicion");
 
         let late_ports = late.ports();
@@ -167,8 +167,8 @@ fn clients_register_again_after_a_restart_of_the_last_member() {
         cluster.members.restart(&[0])?;
 
         ensure!(listed(survivor, "shop")?.is_empty());
-        clients.expect(LeasedClient::renew, &[Answer::Unknown])?;
-        clients.expect(LeasedClient::register, &[Answer::Done])?;
+        clients.expect(LeasedClient::renew, &[Reply::Unknown])?;
+        clients.expect(LeasedClient::register, &[Reply::Done])?;
         ensure_listed(survivor, "shop", &clients.ports())?;
         cluster.members.restart(&[1])?;
         wait_for_merge(&mut cluster, "shop", &clients.ports())
@@ -187,15 +187,15 @@ fn two_of_five_members_share_their_registrations() {
         let mut moving = ClientGroup::new(OVER_HTTP, "shop", 30, SHORT_LEASE, first).registered()?;
         let expected = &staying.ports() | &moving.ports();
         let all = &expected | &leaving.ports();
-        moving.renew_during(&[Answer::Done], || {
+        moving.renew_during(&[Reply::Done], || {
             wait_for_list(first, "shop", &all)?;
             wait_for_list(second, "shop", &all)
         })?;
 
         moving.move_to(second);
         leaving.move_to(first);
-        moving.renew_during(&[Answer::Done], || {
-            leaving.expect(LeasedClient::leave, &[Answer::Done])?;
+        moving.renew_during(&[Reply::Done], || {
+            leaving.expect(LeasedClient::leave, &[Reply::Done])?;
             wait_for_list(second, "shop", &expected)?;
             // The first member hears of these renewals from the second one.
             thread::sleep(SHORT_LEASE + Duration::from_secs(1));
@@ -205,24 +205,24 @@ fn two_of_five_members_share_their_registrations() {
             cluster.members.restart(&[2])?;
             wait_for_merge(&mut cluster, "shop", &expected)
         })?;
-        staying.expect(LeasedClient::renew, &[Answer::Done])
+        staying.expect(LeasedClient::renew, &[Reply::Done])
     });
 }
 
 #[tier(basic)]
-fn a_new_nacos_connection_replaces_the_registrations_of_its_former_one() {
-    run_scenario("provisional-former", 0, |scenario| {
+fn a_new_nacos_connection_replaces_the_registrations_of_its_previous_one() {
+    run_scenario("provisional-previous", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let connect = |member| ClientGroup::new(&[Protocol::NacosGrpc], "shop", 10, LONG_LEASE, member).registered();
         let survivor = cluster.ports[0];
-        let former = connect(cluster.ports[1])?;
-        wait_for_list(survivor, "shop", &former.ports())?;
+        let previous = connect(cluster.ports[1])?;
+        wait_for_list(survivor, "shop", &previous.ports())?;
         stop(&mut cluster, &[1, 2])?;
 
         let mut moved = connect(survivor)?;
         // The member removes the former registration a moment later.
         thread::sleep(Duration::from_secs(2));
-        moved.expect(LeasedClient::deregister, &[Answer::Done])?;
+        moved.expect(LeasedClient::deregister, &[Reply::Done])?;
         ensure_listed(survivor, "shop", &BTreeSet::new())
     });
 }

@@ -43,7 +43,7 @@ fn wait_for_outage(cluster: &mut ProtocolCluster, member: usize) -> Result<()> {
 }
 
 /// Waits until a member that is cut off sends clients away.
-fn wait_for_refusals(member: ProtocolPorts) -> Result<()> {
+fn wait_for_rejections(member: ProtocolPorts) -> Result<()> {
     eventually(MAX_WAIT, || {
         let (status, _) = http::request(member.eureka, "GET", "/eureka/apps/delta", "", "")?;
         ensure!(status == 503, "the member serves each poll");

@@ -13,7 +13,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 
-use super::client::{ALL, Answer, ClientGroup, LeasedClient, OVER_HTTP};
+use super::client::{ALL, ClientGroup, LeasedClient, OVER_HTTP, Reply};
 use super::{LONG_LEASE, MAX_WAIT, ensure_listed, stop, wait_for_merge, wait_for_outage};
 
 fn instance(service: &str, port: u16) -> Value {
@@ -21,7 +21,7 @@ fn instance(service: &str, port: u16) -> Value {
 }
 
 #[tier(basic)]
-fn drains_and_settings_hold_and_all_other_writes_are_refused() {
+fn drains_and_settings_hold_and_all_other_writes_are_rejected() {
     run_scenario("provisional-rules", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let survivor = cluster.ports[0];
@@ -45,8 +45,8 @@ fn drains_and_settings_hold_and_all_other_writes_are_refused() {
 
         // The applications restart.
         for group in [&mut drained, &mut weighted] {
-            group.expect(LeasedClient::deregister, &[Answer::Done])?;
-            group.expect(LeasedClient::register, &[Answer::Done])?;
+            group.expect(LeasedClient::deregister, &[Reply::Done])?;
+            group.expect(LeasedClient::register, &[Reply::Done])?;
         }
         ensure_listed(survivor, "shop", &weighted.ports())?;
         let hosts = survivor.nacos_list("shop")?;
@@ -151,9 +151,9 @@ fn logins_permissions_and_limits_hold() {
         for port in 100..200 {
             let mut large = instance("shop", port);
             large["metadata"] = json!({"text": "x".repeat(50_000)});
-            let (status, answer) = shop.request("POST /v1/instances", large)?;
+            let (status, response) = shop.request("POST /v1/instances", large)?;
             if status != 201 {
-                ensure!(answer.to_string().contains("max-state-bytes"), "{status} {answer}");
+                ensure!(response.to_string().contains("max-state-bytes"), "{status} {response}");
                 return shop.expect(204, "DELETE /v1/instances/shop/1", "").map(drop);
             }
         }
@@ -171,16 +171,16 @@ fn the_setting_ends_provisional_registrations() {
         stop(&mut cluster, &[1, 2])?;
         wait_for_outage(&mut cluster, 0)?;
 
-        let refusals = [Answer::Refused; 2];
-        ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, survivor).expect(LeasedClient::register, &refusals)?;
+        let rejections = [Reply::Rejected; 2];
+        ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, survivor).expect(LeasedClient::register, &rejections)?;
         let mut connected = ClientGroup::new(&ALL[OVER_HTTP.len()..], "shop", 20, LONG_LEASE, survivor);
-        connected.expect(LeasedClient::register, &refusals)?;
-        old.expect(LeasedClient::renew, &refusals)?;
-        old.expect(LeasedClient::leave, &[Answer::Refused])?;
+        connected.expect(LeasedClient::register, &rejections)?;
+        old.expect(LeasedClient::renew, &rejections)?;
+        old.expect(LeasedClient::leave, &[Reply::Rejected])?;
         ensure_listed(survivor, "shop", &old.ports())?;
 
         // The client of a rejected registration is disconnected once, so that it registers again.
         cluster.members.restart(&[1, 2])?;
-        eventually(MAX_WAIT, || connected.expect(LeasedClient::renew, &[Answer::Unknown]))
+        eventually(MAX_WAIT, || connected.expect(LeasedClient::renew, &[Reply::Unknown]))
     });
 }

@@ -20,7 +20,7 @@ use orana_tests::{ServerProduct, ServerSetup, run_scenario, tier};
 use tokio::runtime::Runtime;
 
 use super::client::repeat_during;
-use super::{MAX_WAIT, ensure_listed, stop, wait_for_list, wait_for_merge, wait_for_outage, wait_for_refusals};
+use super::{MAX_WAIT, ensure_listed, stop, wait_for_list, wait_for_merge, wait_for_outage, wait_for_rejections};
 
 const INTERFACE: &str = "org.orana.interop.Greeter";
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -37,7 +37,7 @@ async fn provide(application: &Application, number: u16) -> Result<Provider> {
         .await?)
 }
 
-fn wait_for_answers(runtime: &Runtime, greeter: &GreeterClient, numbers: &[u16]) -> Result<()> {
+fn wait_for_responses(runtime: &Runtime, greeter: &GreeterClient, numbers: &[u16]) -> Result<()> {
     let mut missing: BTreeSet<String> = numbers.iter().map(|number| format!("{number} Ada")).collect();
     eventually(MAX_WAIT, || {
         missing.remove(&runtime.block_on(greeter.greet("Ada".to_owned(), 0))?);
@@ -70,17 +70,17 @@ fn providers_start_and_are_called_and_write_their_documents_later() {
         let by_instance = known();
         let _known = runtime.block_on(provide(&by_instance, 2))?;
         let caller = runtime.block_on(async { by_instance.consumer().refer::<GreeterClient>().retries(0).await })?;
-        wait_for_answers(&runtime, &caller, &[2])?;
+        wait_for_responses(&runtime, &caller, &[2])?;
         let by_default = application("new");
         let _new = runtime.block_on(provide(&by_default, 3))?;
         let web = application("web");
         let greeter = runtime.block_on(async { web.consumer().refer::<GreeterClient>().retries(0).await })?;
-        wait_for_answers(&runtime, &greeter, &[3])?;
+        wait_for_responses(&runtime, &greeter, &[3])?;
 
         let call = || Ok(runtime.block_on(greeter.greet("Ada".to_owned(), 0)).map(drop)?);
         repeat_during(CHECK_INTERVAL, call, || {
             cluster.members.restart(&[1, 2])?;
-            wait_for_answers(&runtime, &caller, &[2, 3])?;
+            wait_for_responses(&runtime, &caller, &[2, 3])?;
             eventually(MAX_WAIT, || {
                 ensure!(api.get(&format!("documents/dubbo/mapping/{INTERFACE}"))?["text"] == "known,new");
                 for name in ["known", "new"] {
@@ -108,7 +108,7 @@ fn a_client_moves_to_the_quorum_if_it_can_and_stays_registered_if_not() {
         let unreachable = BlackholeProxy::new(quorum.http)?;
         unreachable.drop_packets()?;
         network.drop_packets_of(followers[0])?;
-        wait_for_refusals(cut)?;
+        wait_for_rejections(cut)?;
 
         let runtime = Runtime::new()?;
         let register = |service: &str, backup: u16| {

@@ -15,7 +15,7 @@ use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::client::{Answer, ClientGroup, LeasedClient, Protocol};
+use super::client::{ClientGroup, LeasedClient, Protocol, Reply};
 use super::{LONG_LEASE, MAX_WAIT, stop, wait_for_merge};
 
 const PROVIDER: &str = "dubbo%3A%2F%2F127.0.0.1%3A20880%2Fa.Stock%3Finterface%3Da.Stock%26side%3Dprovider";
@@ -118,7 +118,7 @@ fn pushes_deltas_and_long_polls_follow_provisional_changes() {
         stop(&mut cluster, &[1, 2])?;
         follow(&mut || Ok(&register(20)?.ports() | &old.ports()))?;
         follow(&mut || {
-            old.expect(LeasedClient::deregister, &[Answer::Done])?;
+            old.expect(LeasedClient::deregister, &[Reply::Done])?;
             Ok(BTreeSet::from([25]))
         })?;
         cluster.members.restart(&[1, 2])?;

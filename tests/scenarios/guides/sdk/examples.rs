@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::{Context, Result, ensure};
 use orana_tests::manual_page::ManualPage;
 use orana_tests::process::LogFile;
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{InteropProcess, InteropProgram, TestScenario, run_scenario, tier};
 
 use crate::guides::reader::WAIT_TIMEOUT;
@@ -38,7 +38,7 @@ impl GuideExample {
     pub(super) fn start(self, scenario: &TestScenario, registry: &str) -> Result<InteropProcess> {
         let home = scenario.dir().join(format!("{}-home", self.name));
         fs::create_dir_all(&home)?;
-        let mut command = BuiltProgram::example(self.name)?.command(&home)?;
+        let mut command = BuiltBinary::example(self.name)?.command(&home)?;
         command.env("ORANA_REGISTRY", format!("zookeeper://{registry}"));
         let log = LogFile::new(scenario.dir().join(format!("{}.log", self.name)));
         InteropProcess::start(command, self.name, log)

@@ -74,12 +74,12 @@ fn serve(stream: TcpStream, backend: u16) -> Result<()> {
     let mut words = head.first().context("no request")?.split(' ');
     let method = words.next().context("no method")?;
     let target = words.next().context("no path")?;
-    let (status, answer) = answer(method, target, &String::from_utf8(body)?, backend)?;
+    let (status, response) = answer(method, target, &String::from_utf8(body)?, backend)?;
     let head = format!(
         "HTTP/1.1 {status} \r\nContent-Length: {}\r\nConnection: close",
-        answer.len()
+        response.len()
     );
-    Ok(write!(reader.get_mut(), "{head}\r\n\r\n{answer}")?)
+    Ok(write!(reader.get_mut(), "{head}\r\n\r\n{response}")?)
 }
 
 fn answer(method: &str, target: &str, form: &str, backend: u16) -> Result<(u16, String)> {
@@ -99,9 +99,9 @@ fn answer(method: &str, target: &str, form: &str, backend: u16) -> Result<(u16, 
     if has("namespaceId=") || (is_configuration && !query.contains("groupName=") && !form.contains("groupName=")) {
         return Ok((400, r#"{"code":10000,"message":"parameter missing"}"#.to_owned()));
     }
-    let (status, mut answer) = http::request(backend, method, target, http::FORM, form)?;
+    let (status, mut response) = http::request(backend, method, target, http::FORM, form)?;
     if is_configuration {
-        answer = answer.replace(CIPHERTEXT, "decrypted");
+        response = response.replace(CIPHERTEXT, "decrypted");
     }
-    Ok((status, answer))
+    Ok((status, response))
 }

@@ -194,8 +194,8 @@ fn only_an_administrator_imports_a_tree_and_a_closed_port_takes_the_same_account
         let token = created.lines().next().unwrap_or_default();
         let import = format!("import --from zookeeper://{}", old.address());
 
-        let refused = orana.run(&format!("{import} --token {token}"))?;
-        refused.expect(5, &["cannot keep counters, versions and times", "`admin`"])?;
+        let rejected = orana.run(&format!("{import} --token {token}"))?;
+        rejected.expect(5, &["cannot keep counters, versions and times", "`admin`"])?;
         let done = orana.run(&format!("{import} --user admin"))?;
         done.expect(0, &[": 2 created", "`/` belongs to Kafka", "zookeeper-data:DIR"])
     });

@@ -14,7 +14,7 @@ use orana_tests::{
     InteropProcess, JavaProgram, ServerProduct, ServerSetup, TestCluster, TestScenario, run_scenario, tier,
 };
 
-const MACHINES: [&str; 3] = ["a", "b", "c"];
+const HOSTS: [&str; 3] = ["a", "b", "c"];
 const ZOOKEEPER_DATA: &str = "/var/lib/zookeeper";
 const ORANA_DATA: &str = "/var/lib/orana/data";
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -27,7 +27,7 @@ const LOCK_CLIENTS: JavaProgram = JavaProgram {
 };
 
 /// The three hosts, on which one product runs at a time.
-struct Machines<'s> {
+struct Hosts<'s> {
     scenario: &'s TestScenario,
     shell: PageShell,
     ports: Vec<u16>,
@@ -38,22 +38,22 @@ struct Machines<'s> {
 fn the_guide_moves_an_ensemble_in_and_back_and_no_lock_changes_hands() {
     run_scenario("zookeeper-data-guide", 4, |scenario| {
         let page = ManualPage::read("docs/guides/migrate-from-zookeeper.md")?;
-        let mut machines = Machines::new(scenario)?;
-        machines.start(ServerProduct::Zookeeper)?;
-        let addresses = machines.cluster()?.addresses().join(",");
+        let mut hosts = Hosts::new(scenario)?;
+        hosts.start(ServerProduct::Zookeeper)?;
+        let addresses = hosts.cluster()?.addresses().join(",");
         let mut clients = scenario.start_program(&LOCK_CLIENTS, "curator", &[addresses])?;
         let first = clients.request("acquire first", "queued", TIMEOUT)?;
         let second = clients.request("acquire second", "queued", TIMEOUT)?;
         wait_for_status(&mut clients, "first", &format!("holds {first}"))?;
 
-        machines.follow(&page.section("Take over with the data directory")?)?;
+        hosts.follow(&page.section("Take over with the data directory")?)?;
         wait_for_status(&mut clients, "first", &format!("holds {first}"))?;
         wait_for_status(&mut clients, "second", &format!("waits {second}"))?;
         clients.request("release first", "released", TIMEOUT)?;
         wait_for_status(&mut clients, "second", &format!("holds {second}"))?;
         clients.request("acquire third", "queued", TIMEOUT)?;
 
-        machines.follow(&page.section("The way back")?)?;
+        hosts.follow(&page.section("The way back")?)?;
         wait_for_status(&mut clients, "second", &format!("holds {second}"))?;
         // Orana has opened its session.
         wait_for_status(&mut clients, "third", "waits lost")
@@ -69,28 +69,28 @@ fn wait_for_status(clients: &mut InteropProcess, name: &str, expected: &str) -> 
     })
 }
 
-impl<'s> Machines<'s> {
-    fn new(scenario: &'s TestScenario) -> Result<Machines<'s>> {
-        let ports = MACHINES.iter().map(|_| scenario.reserve_port());
-        let mut machines = Machines {
+impl<'s> Hosts<'s> {
+    fn new(scenario: &'s TestScenario) -> Result<Hosts<'s>> {
+        let ports = HOSTS.iter().map(|_| scenario.reserve_port());
+        let mut hosts = Hosts {
             scenario,
             shell: PageShell::new(&scenario.dir().join("reader"))?,
             ports: ports.collect::<Result<_>>()?,
             cluster: None,
         };
-        machines.shell.replace("scp -r", "cp -r");
-        for machine in MACHINES {
-            let directory = machines.path(machine, ZOOKEEPER_DATA);
+        hosts.shell.replace("scp -r", "cp -r");
+        for host in HOSTS {
+            let directory = hosts.path(host, ZOOKEEPER_DATA);
             fs::create_dir_all(&directory)?;
             // Without the space, the end of `zookeeper-data:` would name the host a.
-            let remote = format!(" {machine}:{ZOOKEEPER_DATA}");
-            machines.shell.replace(&remote, format!(" {}", directory.display()));
+            let remote = format!(" {host}:{ZOOKEEPER_DATA}");
+            hosts.shell.replace(&remote, format!(" {}", directory.display()));
         }
-        Ok(machines)
+        Ok(hosts)
     }
 
-    fn path(&self, machine: &str, path: &str) -> PathBuf {
-        self.scenario.dir().join(format!("{machine}{path}"))
+    fn path(&self, host: &str, path: &str) -> PathBuf {
+        self.scenario.dir().join(format!("{host}{path}"))
     }
 
     fn cluster(&mut self) -> Result<&mut TestCluster> {
@@ -104,11 +104,11 @@ impl<'s> Machines<'s> {
         };
         let adjust = |number: usize, setup: ServerSetup| {
             let port = self.ports[number];
-            let setup = with_long_sessions(setup).data(&self.path(MACHINES[number], data));
+            let setup = with_long_sessions(setup).data(&self.path(HOSTS[number], data));
             let setup = setup.setting(ServerProduct::Orana, "client-address", &format!("127.0.0.1:{port}"));
             setup.port(port)
         };
-        let mut cluster = TestCluster::start_with(self.scenario, product, MACHINES.len(), TICK, adjust)?;
+        let mut cluster = TestCluster::start_with(self.scenario, product, HOSTS.len(), TICK, adjust)?;
         self.shell.set_variable("ORANA_SERVER", cluster.server(0).admin());
         self.cluster = Some(cluster);
         Ok(())
@@ -122,11 +122,11 @@ impl<'s> Machines<'s> {
     }
 
     fn run(&mut self, command: &PageCommand) -> Result<()> {
-        let machine = command.machine.as_str();
-        let Some(number) = MACHINES.iter().position(|known| *known == machine) else {
-            bail!("the page names the machine `{machine}`");
+        let host = command.host.as_str();
+        let Some(number) = HOSTS.iter().position(|known| *known == host) else {
+            bail!("the page names the machine `{host}`");
         };
-        let is_last = number + 1 == MACHINES.len();
+        let is_last = number + 1 == HOSTS.len();
         match command.text.split(' ').collect::<Vec<_>>()[..] {
             ["systemctl", "stop", _] => self.cluster()?.terminate(number),
             // A member is ready only with others, so all start with the last command.
@@ -137,7 +137,7 @@ impl<'s> Machines<'s> {
             ["for", "m", "in", ..] => Ok(()),
             _ => {
                 for path in [ZOOKEEPER_DATA, ORANA_DATA] {
-                    let directory = self.path(machine, path);
+                    let directory = self.path(host, path);
                     self.shell.replace(path, directory.display());
                 }
                 self.shell.run(command).map(drop)

@@ -1,7 +1,7 @@
 //! `orana import --from zookeeper-data:` and `orana export --to zookeeper-data:`. The move under Dubbo applications is
 //! in `clients/dubbo_swap.rs`.
 
-mod damage;
+mod corruption;
 mod golden;
 mod guide;
 mod kafka;

@@ -55,9 +55,9 @@ fn migrate_and_roll_back(line: &str, compression: &str) {
         let mut original = scenario.start_server(setup.clone())?;
         let old_session = write_sample(original.port(), has_newer_kinds)?.session();
         let listing = list_tree(original.port(), "/")?;
-        let refused = import_directory(&original.data(), &scenario.dir().join("too-early"), &[]);
-        let is_refused = refused.is_err_and(|error| error.to_string().contains("ZooKeeper is still running"));
-        ensure!(is_refused, "the data of a running server are imported");
+        let rejected = import_directory(&original.data(), &scenario.dir().join("too-early"), &[]);
+        let is_rejected = rejected.is_err_and(|error| error.to_string().contains("ZooKeeper is still running"));
+        ensure!(is_rejected, "the data of a running server are imported");
         original.kill()?;
         if let Some(golden) = env::var_os("ZOOKEEPER_GOLDEN") {
             save_golden(&original.data(), &listing, old_session, &Path::new(&golden).join(line))?;
@@ -82,9 +82,9 @@ fn migrate_and_roll_back(line: &str, compression: &str) {
         export_directory(&orana.data(), &returned, options)?;
         let mut successor = scenario.start_server(setup.data(&returned))?;
         let port = successor.port();
-        let refusal = resume(port, newcomer.session(), last_seen);
-        let is_refused = matches!(refusal, Err(RawError::Refused));
-        ensure!(is_refused, "the client of Orana is not told to open a new session");
+        let rejection = resume(port, newcomer.session(), last_seen);
+        let is_rejected = matches!(rejection, Err(RawError::Rejected));
+        ensure!(is_rejected, "the client of Orana is not told to open a new session");
         ensure_same_tree(&list_tree(port, "/")?, &listing)?;
         let mut resumed = resume(port, old_session, last_seen)?;
         expect_number(&mut resumed, 4)?;
@@ -127,8 +127,8 @@ fn a_zookeeper_that_is_killed_under_writes_is_imported_as_it_would_restart() {
         original.kill()?;
 
         let data = scenario.dir().join("imported");
-        let refused = import_directory(&original.data(), &data, &[]);
-        let names_option = refused.is_err_and(|error| error.to_string().contains("`--data-log-dir`"));
+        let rejected = import_directory(&original.data(), &data, &[]);
+        let names_option = rejected.is_err_and(|error| error.to_string().contains("`--data-log-dir`"));
         ensure!(names_option, "the snapshot is imported without its log");
         let output = import_directory(&original.data(), &data, &["--data-log-dir", &logs])?;
         ensure!(output.contains("the tree matches the digest"), "{output}");

@@ -47,8 +47,8 @@ impl TestService for TestServer {
         requests: impl Stream<Item = Result<OutputRequest>> + Send + 'static,
     ) -> Result<impl Stream<Item = Result<PayloadMessage>> + 'static> {
         echo_metadata();
-        let answers = requests.and_then(|request| std::future::ready(responses(request)));
-        Ok(answers.try_flatten())
+        let replies = requests.and_then(|request| std::future::ready(responses(request)));
+        Ok(replies.try_flatten())
     }
 }
 

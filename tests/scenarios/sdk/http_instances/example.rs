@@ -6,7 +6,7 @@ use orana_tests::page_shell::PageShell;
 use orana_tests::process::LogFile;
 use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
-use orana_tests::sdk::programs::BuiltProgram;
+use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{InteropProcess, InteropProgram, http, run_scenario, tier};
 use rustix::process::Signal;
 
@@ -30,7 +30,7 @@ fn the_example_registers_can_be_drained_and_serves_after_sigterm() {
             })
         };
 
-        let mut command = BuiltProgram::example("axum")?.command(scenario.dir())?;
+        let mut command = BuiltBinary::example("axum")?.command(scenario.dir())?;
         command.env("ORANA_REGISTRY", registry(ports, "nacos"));
         command.env("SHOP_ADDRESS", format!("127.0.0.1:{port}"));
         // The port of a Dubbo provider in the same process.

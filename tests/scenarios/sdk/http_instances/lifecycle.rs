@@ -41,8 +41,8 @@ fn wait_for_health(shop: &AxumShop, is_ready: bool) -> Result<()> {
     let expected = if is_ready { &up } else { &out_of_service };
     eventually(WAIT_LIMIT, || {
         for path in ["/actuator/health", "/actuator/health/readiness"] {
-            let answer = shop.get(path)?;
-            ensure!(answer == *expected, "{path}: {answer:?}");
+            let response = shop.get(path)?;
+            ensure!(response == *expected, "{path}: {response:?}");
         }
         ensure!(shop.get("/actuator/health/liveness")? == up);
         Ok(())

@@ -41,11 +41,15 @@ fn plain_logins_work_on_the_named_protocols_only() {
                 ("eureka", ports.eureka, "/eureka/apps"),
                 ("http", ports.http, "/v1/services"),
             ] {
-                let (status, answer) = fixture.root.http(port).request(&format!("GET {path}"), "")?;
-                let is_refused = status == 403 && answer.to_string().contains("`plain-logins`");
+                let (status, response) = fixture.root.http(port).request(&format!("GET {path}"), "")?;
+                let is_rejected = status == 403 && response.to_string().contains("`plain-logins`");
                 ensure!(
-                    if protocol == allowed { status == 200 } else { is_refused },
-                    "{allowed}, {protocol}: {answer}"
+                    if protocol == allowed {
+                        status == 200
+                    } else {
+                        is_rejected
+                    },
+                    "{allowed}, {protocol}: {response}"
                 );
             }
         }
@@ -260,9 +264,9 @@ async fn log_in_from(address: Ipv4Addr, port: u16, name: &str, password: &str) -
         body.len()
     );
     stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    Ok(answer.split(' ').nth(1).context("a status")?.parse()?)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await?;
+    Ok(response.split(' ').nth(1).context("a status")?.parse()?)
 }
 
 #[tier(basic)]

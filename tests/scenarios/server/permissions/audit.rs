@@ -49,7 +49,7 @@ fn logins_backups_and_acls_are_audited_and_streamed() {
             "back up, http, root",
         ];
         ensure!(found == expected, "{found:#?}");
-        ensure!(entries[4]["result"] == "refused" && entries[5]["reason"] == "digest:stranger:rwcda");
+        ensure!(entries[4]["result"] == "rejected" && entries[5]["reason"] == "digest:stranger:rwcda");
 
         let rest = fixture
             .root

@@ -150,18 +150,18 @@ fn forced_drain(address: &str) -> Value {
 /// The application of `drainer` has the port 1 of `host`, and another application has the port 2.
 fn check_drains(drainer: &AdminClient, root: &AdminClient, host: &str) -> Result<()> {
     let own = format!("{host}:1");
-    let neighbour = format!("{host}:2");
-    drainer.expect(403, "POST /v1/drains", forced_drain(&neighbour))?;
+    let neighbor = format!("{host}:2");
+    drainer.expect(403, "POST /v1/drains", forced_drain(&neighbor))?;
     drainer.expect(403, "POST /v1/drains", forced_drain(host))?;
     drainer.expect(404, "POST /v1/drains", forced_drain(&format!("{host}:3")))?;
     drainer.expect(403, "POST /v1/drains", json!({"address": own, "force": true}))?;
     ensure_fields(&root.get("drains")?, json!({"drains": []}))?;
 
-    root.expect(201, "POST /v1/drains", forced_drain(&neighbour))?;
-    drainer.expect(404, &format!("GET /v1/drains/{neighbour}"), "")?;
-    drainer.expect(404, &format!("DELETE /v1/drains/{neighbour}"), "")?;
+    root.expect(201, "POST /v1/drains", forced_drain(&neighbor))?;
+    drainer.expect(404, &format!("GET /v1/drains/{neighbor}"), "")?;
+    drainer.expect(404, &format!("DELETE /v1/drains/{neighbor}"), "")?;
     ensure_fields(&drainer.get("drains")?, json!({"drains": []}))?;
-    root.expect(200, &format!("DELETE /v1/drains/{neighbour}"), "")?;
+    root.expect(200, &format!("DELETE /v1/drains/{neighbor}"), "")?;
 
     drainer.expect(201, "POST /v1/drains", forced_drain(&own))?;
     ensure_fields(&drainer.get(&format!("drains/{own}?wait=20s"))?, json!({"safe": true}))?;
@@ -237,12 +237,12 @@ fn a_drainer_has_no_other_right_even_within_its_scopes() {
         for (number, &(kind, route)) in routes.enumerate() {
             let subject = Subject::create(&mut session, kind, number)?;
             let before = subject.fingerprint(&root)?;
-            let answer = client.send(route, &subject)?;
+            let response = client.send(route, &subject)?;
             // A rejection can quote the address in its request.
-            let has_read = answer.contains(&subject.host) && !answer.starts_with("403 ");
+            let has_read = response.contains(&subject.host) && !response.starts_with("403 ");
             ensure!(
                 !has_read && subject.fingerprint(&root)? == before,
-                "{route:?}: {answer}"
+                "{route:?}: {response}"
             );
         }
         Ok(())

@@ -218,9 +218,9 @@ fn remote_clients_get_only_the_four_letter_words_of_monitors() {
             let mut fixture = PermissionsFixture::start(scenario, settings)?;
             let server = fixture.cluster.members.server(0);
             for word in "conf cons dirs dump envi stat wchc wchp wchs isro mntr ruok srvr".split(' ') {
-                let is_refused = server.four_letter_word(word)?.contains("is not executed");
+                let is_rejected = server.four_letter_word(word)?.contains("is not executed");
                 ensure!(
-                    is_refused == (is_remote && !"isro mntr ruok srvr".contains(word)),
+                    is_rejected == (is_remote && !"isro mntr ruok srvr".contains(word)),
                     "{word}"
                 );
             }

@@ -84,7 +84,7 @@ impl Placement {
         }
     }
 
-    fn expect_refusal(self, fixture: &PermissionsFixture, user: &str, password: &str, reason: &str) -> Result<()> {
+    fn expect_rejection(self, fixture: &PermissionsFixture, user: &str, password: &str, reason: &str) -> Result<()> {
         let Err(error) = self.publish(fixture, user, password) else {
             bail!("{self:?}: `{user}` was accepted, expected `{reason}`");
         };
@@ -107,16 +107,16 @@ fn a_password_works_until_it_changes_and_is_never_recorded() {
             fixture.add_user(&user, "client", "")?;
             placement.publish(&fixture, &user, PASSWORD)?;
             ensure_fields(&root.get("configs/public/G/shop")?, json!({"user": user}))?;
-            placement.expect_refusal(&fixture, "viewer", PASSWORD, "`viewer`")?;
-            placement.expect_refusal(&fixture, "bank", PASSWORD, "`bank`")?;
-            placement.expect_refusal(&fixture, &user, "", "needs a user")?;
-            placement.expect_refusal(&fixture, PASSWORD, &user, WRONG)?;
+            placement.expect_rejection(&fixture, "viewer", PASSWORD, "`viewer`")?;
+            placement.expect_rejection(&fixture, "bank", PASSWORD, "`bank`")?;
+            placement.expect_rejection(&fixture, &user, "", "needs a user")?;
+            placement.expect_rejection(&fixture, PASSWORD, &user, WRONG)?;
 
             root.expect(200, &format!("PUT /v1/users/{user}"), json!({"password": new_password}))?;
-            placement.expect_refusal(&fixture, &user, PASSWORD, WRONG)?;
+            placement.expect_rejection(&fixture, &user, PASSWORD, WRONG)?;
             placement.publish(&fixture, &user, &new_password)?;
             root.expect(200, &format!("DELETE /v1/users/{user}"), "")?;
-            placement.expect_refusal(&fixture, &user, &new_password, WRONG)?;
+            placement.expect_rejection(&fixture, &user, &new_password, WRONG)?;
         }
 
         let nacos = AdminClient::new(fixture.ports.nacos);
@@ -148,10 +148,10 @@ fn each_wrong_password_counts_as_one_guess() {
         let nacos = AdminClient::new(fixture.ports.nacos);
         nacos.expect(403, "POST /nacos/v1/auth/login?username=ann&password=guess", "")?;
         for placement in PLACEMENTS.into_iter().cycle().take(9) {
-            placement.expect_refusal(&fixture, "ann", "guess", WRONG)?;
+            placement.expect_rejection(&fixture, "ann", "guess", WRONG)?;
         }
         for placement in PLACEMENTS {
-            placement.expect_refusal(&fixture, "ann", PASSWORD, "too many failed logins")?;
+            placement.expect_rejection(&fixture, "ann", PASSWORD, "too many failed logins")?;
         }
         Ok(())
     });
@@ -183,7 +183,7 @@ fn an_open_port_ignores_unknown_users() {
         for placement in PLACEMENTS {
             placement.publish(&fixture, "nacos", "nacos")?;
             placement.publish(&fixture, "", "")?;
-            placement.expect_refusal(&fixture, "root", "guess", WRONG)?;
+            placement.expect_rejection(&fixture, "root", "guess", WRONG)?;
         }
         Ok(())
     });
@@ -206,7 +206,7 @@ fn a_remote_password_needs_tls_or_plain_logins() {
         ];
         let fixture = PermissionsFixture::start(scenario, &settings)?;
         for placement in PLACEMENTS {
-            placement.expect_refusal(&fixture, "root", PASSWORD, "`plain-logins`")?;
+            placement.expect_rejection(&fixture, "root", PASSWORD, "`plain-logins`")?;
         }
         Ok(())
     });

@@ -214,8 +214,8 @@ impl RouteClient {
             _ if line.starts_with("GET") => self.client.api(),
             _ => self.client.api().with("If-Match: *"),
         };
-        let (status, answer) = client.request(line, body)?;
-        Ok(format!("{status} {answer}"))
+        let (status, response) = client.request(line, body)?;
+        Ok(format!("{status} {response}"))
     }
 
     fn send_zookeeper(&mut self, call: ZooKeeperCall, subject: &Subject) -> Result<String> {
@@ -291,6 +291,6 @@ impl RouteClient {
     }
 }
 
-fn show(answer: Result<impl std::fmt::Debug>) -> String {
-    answer.map_or_else(|refusal| refusal.to_string(), |answer| format!("{answer:?}"))
+fn show(response: Result<impl std::fmt::Debug>) -> String {
+    response.map_or_else(|rejection| rejection.to_string(), |response| format!("{response:?}"))
 }

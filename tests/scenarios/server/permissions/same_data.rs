@@ -29,7 +29,7 @@ struct AccountRow {
     may_write: bool,
 }
 
-const REFUSED: AccountRow = AccountRow {
+const REJECTED: AccountRow = AccountRow {
     name: "",
     role: "operator",
     scopes: "",
@@ -41,12 +41,12 @@ const REFUSED: AccountRow = AccountRow {
 /// The first row proves that each route works.
 #[rustfmt::skip]
 const ACCOUNTS: [AccountRow; 6] = [
-    AccountRow { name: "owner", scopes: "bank*", may_read: true, may_write: true, ..REFUSED },
-    AccountRow { name: "reader", scopes: "shop* read:bank*", may_read: true, ..REFUSED },
-    AccountRow { name: "viewer", role: "viewer", may_read: true, ..REFUSED },
-    AccountRow { name: "foreign", scopes: "shop*", ..REFUSED },
-    AccountRow { name: "elsewhere", scopes: "namespace:dev", ..REFUSED },
-    AccountRow { name: "unlisted", is_protected: true, ..REFUSED },
+    AccountRow { name: "owner", scopes: "bank*", may_read: true, may_write: true, ..REJECTED },
+    AccountRow { name: "reader", scopes: "shop* read:bank*", may_read: true, ..REJECTED },
+    AccountRow { name: "viewer", role: "viewer", may_read: true, ..REJECTED },
+    AccountRow { name: "foreign", scopes: "shop*", ..REJECTED },
+    AccountRow { name: "elsewhere", scopes: "namespace:dev", ..REJECTED },
+    AccountRow { name: "unlisted", is_protected: true, ..REJECTED },
 ];
 
 fn passes_acl(kind: SubjectKind, route: Route) -> bool {
@@ -95,29 +95,29 @@ impl RouteWalk<'_> {
         let mut client = RouteClient::connect(client)?;
         for &(kind, route) in READS.iter().filter(|(kind, route)| applies(*kind, *route)) {
             let subject = self.subject(kind, row)?;
-            let mut answer = client.send(route, &subject)?;
+            let mut response = client.send(route, &subject)?;
             if row.may_read {
                 // The event log and the list of Eureka follow the state with a delay.
                 let _ = eventually(TIMEOUT / 4, || {
-                    answer = client.send(route, &subject)?;
-                    answer.contains(&subject.host).then_some(()).context("hidden")
+                    response = client.send(route, &subject)?;
+                    response.contains(&subject.host).then_some(()).context("hidden")
                 });
             }
-            if answer.contains(&subject.host) != row.may_read {
+            if response.contains(&subject.host) != row.may_read {
                 self.faults
-                    .push(format!("{} reads {kind:?} by {route:?}: {answer:.300}", row.name));
+                    .push(format!("{} reads {kind:?} by {route:?}: {response:.300}", row.name));
             }
         }
         let root = self.fixture.root.api();
         for &(kind, route) in WRITES.iter().filter(|(kind, route)| applies(*kind, *route)) {
             let subject = self.subject(kind, row)?;
             let before = subject.fingerprint(&root)?;
-            let answer = client.send(route, &subject)?;
+            let response = client.send(route, &subject)?;
             if (subject.fingerprint(&root)? != before)
                 != (row.may_write || (row.is_protected && passes_acl(kind, route)))
             {
                 self.faults
-                    .push(format!("{} writes {kind:?} by {route:?}: {answer:.300}", row.name));
+                    .push(format!("{} writes {kind:?} by {route:?}: {response:.300}", row.name));
             }
         }
         Ok(())
@@ -204,7 +204,7 @@ fn grants_and_acls_hold_on_every_route_with_a_password() {
         }
         let guest = AccountRow {
             name: "guest",
-            ..REFUSED
+            ..REJECTED
         };
         walk.check(guest, fixture.anonymous(), |kind, _| kind == SubjectKind::Config)?;
         walk.finish()
@@ -264,7 +264,7 @@ fn no_declared_route_shows_data_that_the_client_may_not_read() {
         walk.search_for_leaks(
             AccountRow {
                 name: "guest",
-                ..REFUSED
+                ..REJECTED
             },
             fixture.anonymous(),
             &[Config],

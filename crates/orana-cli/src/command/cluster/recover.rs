@@ -84,7 +84,7 @@ fn confirm() -> Result<bool, CommandError> {
     let mut output = io::stdout().lock();
     write!(output, "Start a new cluster from this data? Type `yes`: ")?;
     output.flush()?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(answer.trim() == "yes")
+    let mut response = String::new();
+    io::stdin().read_line(&mut response)?;
+    Ok(response.trim() == "yes")
 }

@@ -138,13 +138,13 @@ impl ExportArgs {
     }
 
     /// An export deletes nothing, so the next import would bring a deleted configuration back.
-    fn print_stale_files(&self, present: &[ArchivedConfig], answer: &ExportedConfigs) {
+    fn print_stale_files(&self, present: &[ArchivedConfig], response: &ExportedConfigs) {
         if !self.selection.names().is_empty() {
             return;
         }
         let group = self.selection.whole_group();
-        let skipped = answer.skipped.iter().map(|file| &file.path);
-        let existing: HashSet<&String> = answer.configs.iter().chain(skipped).collect();
+        let skipped = response.skipped.iter().map(|file| &file.path);
+        let existing: HashSet<&String> = response.configs.iter().chain(skipped).collect();
         for config in present {
             let path = config.path();
             let is_selected = group.as_ref().is_none_or(|group| *group == config.group);
@@ -160,7 +160,7 @@ impl ExportArgs {
     fn write_directory(
         &self,
         client: &OperatorArgs,
-        answer: &ExportedConfigs,
+        response: &ExportedConfigs,
         zipped: &[u8],
     ) -> Result<usize, CommandError> {
         let directory = &self.target;
@@ -173,7 +173,7 @@ impl ExportArgs {
                 .map_err(|error| file_error(directory, error))?
                 .configs;
         }
-        self.print_stale_files(&present, answer);
+        self.print_stale_files(&present, response);
         let plan = plan_directory(present, exported.configs, self.policy);
         let count =
             |wanted: &dyn Fn(TransferStatus) -> bool| plan.statuses.values().filter(|one| wanted(**one)).count();

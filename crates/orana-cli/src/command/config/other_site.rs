@@ -66,10 +66,10 @@ fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
 }
 
 /// `None` if the server has nothing at that place.
-fn unless_missing<T>(answer: Result<T, CommandError>) -> Result<Option<T>, CommandError> {
-    match answer {
+fn unless_missing<T>(response: Result<T, CommandError>) -> Result<Option<T>, CommandError> {
+    match response {
         Err(CommandError::Message(FailureKind::NotFound, _)) => Ok(None),
-        answer => answer.map(Some),
+        response => response.map(Some),
     }
 }
 

@@ -22,14 +22,14 @@ use crate::failure::CommandError;
 /// Dubbo reports once a minute, which is too long to wait for in a demo.
 const MONITOR_INTERVAL_MS: u32 = 5_000;
 
-const STOCK_MACHINES: [StockMachine; 3] = [
-    StockMachine::new(11, "east-1", "2.3.1", 3),
-    StockMachine::new(12, "east-1", "2.3.1", 4),
-    StockMachine::new(13, "west-1", "2.4.0", 12),
+const STOCK_HOSTS: [StockHost; 3] = [
+    StockHost::new(11, "east-1", "2.3.1", 3),
+    StockHost::new(12, "east-1", "2.3.1", 4),
+    StockHost::new(13, "west-1", "2.4.0", 12),
 ];
-const ORDER_MACHINES: [u8; 2] = [14, 15];
-const CART_MACHINE: u8 = 16;
-pub(super) const GATEWAY_MACHINE: u8 = 17;
+const ORDER_HOSTS: [u8; 2] = [14, 15];
+const CART_HOST: u8 = 16;
+pub(super) const GATEWAY_HOST: u8 = 17;
 
 /// The articles with the numbers in stock.
 const ARTICLES: [(&str, i32); 3] = [("tea", 120), ("teapot", 8), ("cup", 45)];
@@ -46,7 +46,7 @@ trait Order {
     async fn status(&self, id: i64) -> orana::Result<String>;
 }
 
-struct StockMachine {
+struct StockHost {
     number: u8,
     region: &'static str,
     revision: &'static str,
@@ -71,9 +71,9 @@ pub(super) struct DubboShop {
     _consumers: JoinSet<()>,
 }
 
-impl StockMachine {
-    const fn new(number: u8, region: &'static str, revision: &'static str, delay_ms: u64) -> StockMachine {
-        StockMachine {
+impl StockHost {
+    const fn new(number: u8, region: &'static str, revision: &'static str, delay_ms: u64) -> StockHost {
+        StockHost {
             number,
             region,
             revision,
@@ -118,20 +118,20 @@ impl Order for OrderProvider {
 
 /// Returns when all providers and consumers are registered.
 pub(super) async fn start(environment: &Environment<'_>) -> Result<DubboShop, CommandError> {
-    let stock = STOCK_MACHINES
+    let stock = STOCK_HOSTS
         .iter()
         .map(|machine| with_restarts(move || provide_stock(environment, machine)));
     let mut providers = try_join_all(stock).await?;
-    let orders = ORDER_MACHINES.map(|machine| with_restarts(move || provide_orders(environment, machine)));
+    let orders = ORDER_HOSTS.map(|machine| with_restarts(move || provide_orders(environment, machine)));
     providers.extend(try_join_all(orders).await?);
 
-    let host = environment.host(CART_MACHINE);
+    let host = environment.host(CART_HOST);
     let cart_service = application(environment, "cart-service", host)?;
     let cart = cart_service.consumer();
     let cart = cart.host(&host.to_string());
     let cart_stock = cart.refer::<StockClient>().check(false).await?;
     let cart_orders = cart.refer::<OrderClient>().check(false).await?;
-    let host = environment.host(GATEWAY_MACHINE);
+    let host = environment.host(GATEWAY_HOST);
     let mall_gateway = application(environment, "mall-gateway", host)?;
     let gateway = mall_gateway.consumer();
     let gateway = gateway.host(&host.to_string());
@@ -160,7 +160,7 @@ pub(super) async fn start(environment: &Environment<'_>) -> Result<DubboShop, Co
     })
 }
 
-async fn provide_stock(environment: &Environment<'_>, machine: &StockMachine) -> Result<Provider, SetupError> {
+async fn provide_stock(environment: &Environment<'_>, machine: &StockHost) -> Result<Provider, SetupError> {
     let host = environment.host(machine.number);
     let service = StockService::new(StockProvider { delay: machine.delay });
     let provider = application(environment, "stock-service", host)?.provider();

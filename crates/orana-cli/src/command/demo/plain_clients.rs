@@ -12,18 +12,18 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::configurations::{GROUP, PAYMENT};
-use super::dubbo_shop::GATEWAY_MACHINE;
+use super::dubbo_shop::GATEWAY_HOST;
 use super::environment::{CLIENT_PARAMETERS, Environment};
 use super::{failure, with_restarts};
 use crate::failure::CommandError;
 use crate::server_args::IDLE_TIMEOUT;
 
 /// The numbers of the hosts, with their zones.
-const SEARCH_MACHINES: [(u8, &str); 3] = [(21, "east"), (22, "east"), (23, "west")];
-const PAYMENT_MACHINES: [(u8, &str); 3] = [(31, "east"), (32, "east"), (33, "canary")];
-const REPORT_MACHINES: [(u8, &str); 2] = [(41, "east"), (42, "west")];
+const SEARCH_HOSTS: [(u8, &str); 3] = [(21, "east"), (22, "east"), (23, "west")];
+const PAYMENT_HOSTS: [(u8, &str); 3] = [(31, "east"), (32, "east"), (33, "canary")];
+const REPORT_HOSTS: [(u8, &str); 2] = [(41, "east"), (42, "west")];
 
-const HTTP_ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 3\r\nconnection: close\r\n\r\nok\n";
+const HTTP_RESPONSE: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 3\r\nconnection: close\r\n\r\nok\n";
 
 /// The clients run until this is dropped.
 #[derive(Default)]
@@ -37,17 +37,17 @@ pub(super) struct PlainClients {
 /// Returns when all instances are registered, and all listeners have their text.
 pub(super) async fn start(environment: &Environment<'_>) -> Result<PlainClients, CommandError> {
     let mut clients = PlainClients::default();
-    for (machine, zone) in SEARCH_MACHINES {
+    for (machine, zone) in SEARCH_HOSTS {
         let host = environment.host(machine);
         let registry = environment.nacos_url("mall-search", host);
         clients.serve("mall-search", &registry, host, zone).await?;
     }
-    let registry = environment.nacos_url("mall-gateway", environment.host(GATEWAY_MACHINE));
+    let registry = environment.nacos_url("mall-gateway", environment.host(GATEWAY_HOST));
     let gateway = Application::new("mall-gateway").registry(&registry)?;
     let watch = with_restarts(|| gateway.instances("mall-search")).await?;
     clients.subscribers.push((gateway, watch));
 
-    for (machine, zone) in PAYMENT_MACHINES {
+    for (machine, zone) in PAYMENT_HOSTS {
         let url = environment.nacos_url("payment-service", environment.host(machine));
         let url = ServiceUrl::parse(&format!("{url}&labels=zone={zone}")).map_err(failure)?;
         let center = ConfigCenter::builder(&url).build()?;
@@ -56,7 +56,7 @@ pub(super) async fn start(environment: &Environment<'_>) -> Result<PlainClients,
     }
     if environment.stage.is_production() {
         let registry = format!("eureka://{}?{CLIENT_PARAMETERS}", environment.server.eureka);
-        for (machine, zone) in REPORT_MACHINES {
+        for (machine, zone) in REPORT_HOSTS {
             let host = environment.host(machine);
             clients.serve("mall-report", &registry, host, zone).await?;
         }
@@ -69,7 +69,7 @@ impl PlainClients {
     async fn serve(&mut self, name: &str, registry: &str, host: Ipv4Addr, zone: &str) -> Result<(), CommandError> {
         let listener = TcpListener::bind((host, 0)).await.map_err(failure)?;
         let port = listener.local_addr().map_err(failure)?.port();
-        self.http_servers.spawn(answer_requests(listener));
+        self.http_servers.spawn(serve_requests(listener));
         let instance = ServiceInstance::new(name, &host.to_string(), port).with_zone(zone);
         let application = Application::new(name).registry(registry)?;
         let registration = with_restarts(|| application.register_instance(&instance)).await?;
@@ -79,13 +79,13 @@ impl PlainClients {
 }
 
 /// Answers each request with `ok`, for whoever tries the address of an instance.
-async fn answer_requests(listener: TcpListener) {
+async fn serve_requests(listener: TcpListener) {
     while let Ok((mut client, _)) = listener.accept().await {
-        let answer = async {
+        let response = async {
             let mut request = Vec::with_capacity(8192);
             client.read_buf(&mut request).await?;
-            client.write_all(HTTP_ANSWER).await
+            client.write_all(HTTP_RESPONSE).await
         };
-        let _ = timeout(IDLE_TIMEOUT, answer).await;
+        let _ = timeout(IDLE_TIMEOUT, response).await;
     }
 }

@@ -49,7 +49,7 @@ fn describe_follower(follower: &FollowerDrain) -> String {
         FollowerDrainState::Notifying | FollowerDrainState::Notified => {
             format!("{} of {} in site {site}", consumers.notified, consumers.total)
         }
-        FollowerDrainState::NoAnswer => format!(
+        FollowerDrainState::NoResponse => format!(
             "site {site} is not responding, and may keep its copy until {} (if that site is gone: `orana site forget \
              {site}`)",
             Time(follower.waits_until).text()
@@ -70,7 +70,7 @@ fn headline(status: &DrainStatus) -> String {
             for follower in &status.followers {
                 let is_open = matches!(
                     follower.state,
-                    FollowerDrainState::Notifying | FollowerDrainState::NoAnswer
+                    FollowerDrainState::Notifying | FollowerDrainState::NoResponse
                 );
                 if is_open && follower.consumers.missing.is_empty() {
                     names.push(format!("site {}", follower.site));

@@ -202,7 +202,7 @@ impl NacosExportArgs {
         // A namespace must exist before its content.
         let (namespaces, others): (Vec<_>, Vec<_>) =
             changes.partition(|planned| matches!(planned.document.id, DocumentId::Namespace(_)));
-        let mut refused = 0;
+        let mut rejected = 0;
         for batch in namespaces.chunks(1).chain(others.chunks(CONCURRENCY)) {
             let outcomes = join_all(batch.iter().map(|planned| apply(planned, nacos))).await;
             for (planned, outcome) in batch.iter().zip(outcomes) {
@@ -210,16 +210,16 @@ impl NacosExportArgs {
                     Ok(()) => {}
                     Err(error @ CommandError::Message(FailureKind::Unreachable, _)) => return Err(error),
                     Err(error) => {
-                        refused += 1;
+                        rejected += 1;
                         let path = planned.document.id.path();
                         print::note(format_args!("cannot export `{path}`: {}", error.message()));
                     }
                 }
             }
         }
-        let done = namespaces.len() + others.len() - refused;
+        let done = namespaces.len() + others.len() - rejected;
         print::text(&format!("made {done} changes in Nacos"))?;
-        Ok(refused)
+        Ok(rejected)
     }
 }
 

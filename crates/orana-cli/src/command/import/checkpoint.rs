@@ -48,8 +48,8 @@ impl ImportCheckpoint {
     pub(super) async fn load(server: &ServerArgs, source: &str) -> Result<ImportCheckpoint, CommandError> {
         let path = format!("/v1/imports/checkpoints/{}", encode_segment(source));
         let api = server.api(CHANGE_TIMEOUT)?;
-        let answer = unless_silent(&api, async { Ok(api.get(&path).await) }).await?;
-        let document: CheckpointDocument = match answer {
+        let response = unless_silent(&api, async { Ok(api.get(&path).await) }).await?;
+        let document: CheckpointDocument = match response {
             Err(error) if error.is_not_found() => CheckpointDocument::default(),
             document => document?,
         };

@@ -86,8 +86,8 @@ impl LiveCopies {
             Err(error) if error.is_not_found() => return Err(self.lose_lease()),
             response => response?,
         };
-        for refused in response.refused {
-            report.fail(&refused.name, &refused.reason);
+        for rejected in response.rejected {
+            report.fail(&rejected.name, &rejected.reason);
         }
         Ok(())
     }

@@ -37,7 +37,7 @@ enum DocumentChange {
     Unchanged,
     /// The destination has other content that was not imported.
     Keep,
-    Refused(String),
+    Rejected(String),
     Written(ImportAction),
 }
 
@@ -64,9 +64,9 @@ impl NacosRegistry {
         import: &mut PolledImport<'_>,
     ) -> Result<(), CommandError> {
         let mut documents = Vec::new();
-        let answers = join_all(batch.iter().map(|listed| source.configuration(listed))).await;
-        for (listed, answer) in batch.iter().zip(answers) {
-            match unless_unreachable(answer)? {
+        let responses = join_all(batch.iter().map(|listed| source.configuration(listed))).await;
+        for (listed, response) in batch.iter().zip(responses) {
+            match unless_unreachable(response)? {
                 Ok(document) => documents.extend(document),
                 Err(reason) => import.report.fail(&listed.id.path(), &reason),
             }
@@ -80,7 +80,7 @@ impl NacosRegistry {
         for (document, change) in documents.iter().zip(changes) {
             let md5 = content_md5(document.text().unwrap_or_default());
             match (change, document.times) {
-                (DocumentChange::Refused(_), _) => continue,
+                (DocumentChange::Rejected(_), _) => continue,
                 (DocumentChange::Keep, _) => {}
                 (_, Some(times)) => request.configs.extend(config_times(&document.id, &md5, times)),
                 (_, None) if self.has_noted_times => {}
@@ -249,7 +249,7 @@ impl PolledImport<'_> {
         if !self.is_dry_run {
             let written = document.write(destination, action == ImportAction::Create).await;
             if let Err(reason) = unless_unreachable(written)? {
-                return Ok(DocumentChange::Refused(reason));
+                return Ok(DocumentChange::Rejected(reason));
             }
         }
         Ok(DocumentChange::Written(action))
@@ -267,7 +267,7 @@ impl PolledImport<'_> {
                 match &change {
                     DocumentChange::Unchanged => self.report.count_unchanged(),
                     DocumentChange::Keep => self.report.keep(&path),
-                    DocumentChange::Refused(reason) => self.report.fail(&path, reason),
+                    DocumentChange::Rejected(reason) => self.report.fail(&path, reason),
                     DocumentChange::Written(action) => {
                         self.report.count(*action, &path)?;
                         self.checkpoint
@@ -290,10 +290,10 @@ impl PolledImport<'_> {
             return Ok(());
         }
         match unless_unreachable(send_stats(self.server, request).await)? {
-            Ok(answer) => {
-                for refused in answer.refused {
+            Ok(response) => {
+                for rejected in response.rejected {
                     self.report
-                        .fail(&refused.name, &format!("its times: {}", refused.reason));
+                        .fail(&rejected.name, &format!("its times: {}", rejected.reason));
                 }
             }
             Err(reason) => {

@@ -81,8 +81,8 @@ fn difference(node: &CopiedNode, copy: &Stat, is_imported: bool) -> Option<NodeS
 
 /// Sends counters, versions or times to the server.
 pub(super) async fn send_stats(server: &ServerArgs, request: &ImportStats) -> Result<ImportedStats, CommandError> {
-    let answer = server.api(CHANGE_TIMEOUT)?.send(request).await;
-    answer.map_err(|error| match CommandError::from(error) {
+    let response = server.api(CHANGE_TIMEOUT)?.send(request).await;
+    response.map_err(|error| match CommandError::from(error) {
         CommandError::Message(kind, reason) => {
             let message = format!("the server cannot keep counters, versions and times: {reason}");
             CommandError::Message(kind, message)
@@ -163,12 +163,12 @@ impl StatCopier {
                     bytes += node.path.len();
                     part.push(node);
                 }
-                let answer = send_stats(server, &self.request(part)).await?;
-                if let Some(zxid) = answer.zxid {
+                let response = send_stats(server, &self.request(part)).await?;
+                if let Some(zxid) = response.zxid {
                     destination.checkpoint.insert(zxid);
                 }
-                for refused in answer.refused {
-                    report.fail(&refused.name, &format!("versions and times: {}", refused.reason));
+                for rejected in response.rejected {
+                    report.fail(&rejected.name, &format!("versions and times: {}", rejected.reason));
                 }
             }
             // The session may be at another member than the API, and must not read the previous versions.

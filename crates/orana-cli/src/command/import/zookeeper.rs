@@ -78,8 +78,8 @@ impl ZooKeeperImport<'_> {
     async fn open_destination(&self) -> Result<DestinationTree, CommandError> {
         let session = ImportSession::open(&self.destination).await?;
         let replies = session.exchange(&[ClientRequest::Exists(read("/", false))]).await?;
-        let is_refused = |reply: &RawReply| reply.result().is_err_and(|error| error == ReplyError::NoAuth);
-        if replies.iter().any(is_refused) {
+        let is_rejected = |reply: &RawReply| reply.result().is_err_and(|error| error == ReplyError::NoAuth);
+        if replies.iter().any(is_rejected) {
             let message = "the port for ZooKeeper clients needs a login; use `--user NAME` or ORANA_TOKEN, and \
                            `--allow-plain` if that port has no TLS";
             return Err(CommandError::new(FailureKind::Forbidden, message));

@@ -30,7 +30,7 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 const EVENT_DELAY: Duration = Duration::from_millis(20);
 const MAX_EVENTS: usize = 10_000;
 const DEFAULT_PORT: u16 = 2181;
-const ACCOUNT_REFUSAL: &str = "the account; the session of `orana login` is not valid on the port for ZooKeeper \
+const ACCOUNT_REJECTION: &str = "the account; the session of `orana login` is not valid on the port for ZooKeeper \
     clients, so use `--user NAME` or ORANA_TOKEN; without TLS, the setting `plain-logins` must have `zookeeper`";
 
 /// Where a server is, and how to connect.
@@ -153,7 +153,7 @@ impl ImportSession {
             max_reply_bytes: MAX_REPLY_BYTES,
         };
         let connected = within(CONNECT_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
-        let refused = match connected {
+        let rejected = match connected {
             Ok(client) => {
                 return Ok(ImportSession {
                     address: address.to_owned(),
@@ -161,11 +161,11 @@ impl ImportSession {
                     client,
                 });
             }
-            Err(ConnectionError::LoginRefused(0)) if endpoints.account.is_some() => ACCOUNT_REFUSAL,
-            Err(ConnectionError::LoginRefused(_)) => "the username or password",
+            Err(ConnectionError::LoginRejected(0)) if endpoints.account.is_some() => ACCOUNT_REJECTION,
+            Err(ConnectionError::LoginRejected(_)) => "the username or password",
             Err(error) => return Err(connection_failure(address, &error)),
         };
-        let message = format!("`{address}` rejects {refused}");
+        let message = format!("`{address}` rejects {rejected}");
         Err(CommandError::new(FailureKind::Forbidden, message))
     }
 

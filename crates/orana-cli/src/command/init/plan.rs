@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_cannot_form_a_cluster_are_refused() {
+    fn members_that_cannot_form_a_cluster_are_rejected() {
         let cases = [
             ("a,b,A", "listed twice"),
             ("a,,c", "neither a host name"),
@@ -125,8 +125,8 @@ mod tests {
             ("localhost,b,c", "not an address"),
         ];
         for (members, expected) in cases {
-            let refusal = plan(members).complete(None).unwrap_err();
-            assert!(refusal.contains(expected), "{members}: {refusal}");
+            let rejection = plan(members).complete(None).unwrap_err();
+            assert!(rejection.contains(expected), "{members}: {rejection}");
         }
         for members in ["localhost", "a.example.com,10.0.0.2,fd00::3"] {
             assert_eq!(plan(members).complete(None), Ok(plan(members)));

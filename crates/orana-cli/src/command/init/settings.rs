@@ -7,8 +7,8 @@ const TEMPLATE: &str = include_str!("orana.toml.template");
 /// The protocols of applications whose protocol has passwords.
 const APPLICATION_PROTOCOLS: &str = "zookeeper,nacos,eureka";
 
-/// The settings of `machine`, which is one of the members.
-pub(super) fn render(plan: &ClusterPlan, machine: &str) -> String {
+/// The settings of `host`, which is one of the members.
+pub(super) fn render(plan: &ClusterPlan, host: &str) -> String {
     let has_ipv6 = plan.members.iter().any(|name| is_ipv6(name));
     let any = if has_ipv6 { "[::]" } else { "0.0.0.0" };
     let peers = plan.members.iter().map(|name| format!("{}:7711", url_host(name)));
@@ -24,7 +24,7 @@ pub(super) fn render(plan: &ClusterPlan, machine: &str) -> String {
     };
     let plain_logins = if plan.tls_logins { "none" } else { APPLICATION_PROTOCOLS };
     let values = [
-        ("{machine}", url_host(machine)),
+        ("{host}", url_host(host)),
         ("{any}", any.to_owned()),
         ("{peers}", Vec::from_iter(peers).join(",")),
         ("{anonymous}", anonymous),
@@ -44,10 +44,10 @@ mod tests {
 
     use super::*;
 
-    fn load(plan: &ClusterPlan, machine: &str) -> ServerConfig {
+    fn load(plan: &ClusterPlan, host: &str) -> ServerConfig {
         let file = ConfigFile {
             path: "orana.toml".into(),
-            text: render(plan, machine),
+            text: render(plan, host),
         };
         let sources = ConfigSources {
             file: Some(file),

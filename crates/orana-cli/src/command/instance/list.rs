@@ -19,7 +19,7 @@ use crate::namespace_args::note_if_empty;
 use crate::operator_args::OperatorArgs;
 use crate::print;
 use crate::registry::{ListingArgs, Registries, ServiceArgs};
-use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
+use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 use crate::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry, health, service_notes};
 use crate::service_name::ServiceName;
 use crate::table_cell::{Time, row, utc};
@@ -160,7 +160,7 @@ fn http_registrations(server: &ServerArgs, service: &Service) -> Result<Vec<List
     if !has_bare_name || !service.registered_through.contains(&Protocol::Http) {
         return Ok(Vec::new());
     }
-    let api = server.api(ANSWER_TIMEOUT)?;
+    let api = server.api(RESPONSE_TIMEOUT)?;
     server.wait(async { Ok(api.instances(&service.name).await?.instances) })
 }
 

@@ -23,7 +23,7 @@ pub enum ConnectionStatus {
     },
     /// The product rejects the client, for example because of wrong credentials. The backend retries at
     /// long intervals.
-    Refused {
+    Rejected {
         /// The reason given by the product.
         reason: Arc<str>,
     },

@@ -16,10 +16,10 @@ use crate::error::{RegistryError, RegistryErrorKind};
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The longest delay after the server has rejected the client. An operator must change something first.
-pub(crate) const REFUSED_RETRY_DELAY: Duration = Duration::from_secs(30);
+pub(crate) const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// How many times longer than other delays the delays after a rejection are.
-const REFUSED_DELAY_FACTOR: u32 = 16;
+const REJECTED_DELAY_FACTOR: u32 = 16;
 
 /// A shorter session counts as a failed attempt, so the next one is delayed.
 const MIN_SESSION_LIFETIME: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ pub(crate) type ResponseSender<T> = oneshot::Sender<Result<T, RegistryError>>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SessionError {
     /// The server rejects the client.
-    Refused(String),
+    Rejected(String),
     /// The server does not respond, or the session has ended.
     Unreachable(String),
 }
@@ -184,7 +184,7 @@ impl<C: Clone + Send + Sync + 'static, R: Send + 'static> SessionHandle<C, R> {
         };
         match (self.session.borrow().clone(), status) {
             (Some(session), _) => Ok(session),
-            (None, ConnectionStatus::Refused { reason }) => Err(error(RegistryErrorKind::Refused, reason)),
+            (None, ConnectionStatus::Rejected { reason }) => Err(error(RegistryErrorKind::Rejected, reason)),
             (None, ConnectionStatus::Disconnected { reason }) => Err(unreachable_error(&self.address, &reason)),
             (None, _) => Err(unreachable_error(&self.address, "connection lost")),
         }
@@ -263,12 +263,12 @@ async fn run<P: SessionProtocol>(
             Err(error) => error,
         };
         let wait = match error {
-            SessionError::Refused(reason) => {
+            SessionError::Rejected(reason) => {
                 tracing::error!(registry, reason, "the server rejects the client");
                 publisher.session.send_replace(None);
                 let reason = reason.into();
-                publisher.status.send_replace(ConnectionStatus::Refused { reason });
-                REFUSED_RETRY_DELAY.min(backoff.next_delay() * REFUSED_DELAY_FACTOR)
+                publisher.status.send_replace(ConnectionStatus::Rejected { reason });
+                REJECTED_RETRY_DELAY.min(backoff.next_delay() * REJECTED_DELAY_FACTOR)
             }
             SessionError::Unreachable(reason) => {
                 tracing::debug!(registry, reason, "not connected, retrying");
@@ -297,21 +297,21 @@ pub(crate) async fn connect_first<'s, C, F: Future<Output = Result<C, SessionErr
     connect: impl Fn(&'s ServerAddress) -> F,
 ) -> Result<(usize, C), SessionError> {
     let mut reasons = Vec::new();
-    let mut refused = true;
+    let mut rejected = true;
     for (index, server) in servers {
         let reason = match connect(server).await {
             Ok(connection) => return Ok((index, connection)),
-            Err(SessionError::Refused(reason)) => reason,
+            Err(SessionError::Rejected(reason)) => reason,
             Err(SessionError::Unreachable(reason)) => {
-                refused = false;
+                rejected = false;
                 reason
             }
         };
         reasons.push(format!("{server}: {reason}"));
     }
     let reasons = reasons.join("; ");
-    Err(match refused {
-        true => SessionError::Refused(reasons),
+    Err(match rejected {
+        true => SessionError::Rejected(reasons),
         false => SessionError::Unreachable(reasons),
     })
 }

@@ -241,7 +241,7 @@ impl<K: Clone + Ord + Hash, L: SourceList<K>> WatchList<K, L> {
 
     /// The client may not read a source. Subscribers of exactly this source fail with `error`. Those that
     /// follow a listing continue without it.
-    pub(crate) fn source_refused(&mut self, key: &K, error: &RegistryError) -> WatchDelta<K> {
+    pub(crate) fn source_rejected(&mut self, key: &K, error: &RegistryError) -> WatchDelta<K> {
         let mut delta = WatchDelta::default();
         let Some(source) = self.sources.get(key) else {
             return delta;

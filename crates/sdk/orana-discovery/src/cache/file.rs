@@ -160,12 +160,12 @@ impl CacheFile {
             match entry {
                 Ok((key, value)) => each(key, value).map_err(|source| self.io("write", source))?,
                 Err(PropertiesError::Read(source)) => return Err(self.io("read", source)),
-                Err(PropertiesError::Damaged { line, why }) if lock.is_none() => {
+                Err(PropertiesError::Corrupt { line, why }) if lock.is_none() => {
                     let path = self.path.display();
                     tracing::warn!(%path, line, "cache file corrupted or currently written by another process: {why}");
                     return Ok(());
                 }
-                Err(PropertiesError::Damaged { line, why }) => {
+                Err(PropertiesError::Corrupt { line, why }) => {
                     let aside = self.sibling_path("damaged");
                     fs::rename(&self.path, &aside).map_err(|source| self.io("rename", source))?;
                     tracing::warn!(
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_renamed_and_the_next_save_works() {
+    fn a_corrupt_file_is_renamed_and_the_next_save_works() {
         let (_directory, file) = file();
         file.save(&[entry("i", &["dubbo://h:1/i"])]).unwrap();
         fs::write(file.path(), b"i=\\uZZZZ\n").unwrap();

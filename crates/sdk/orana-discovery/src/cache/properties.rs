@@ -14,7 +14,7 @@ pub enum PropertiesError {
     /// Reading failed.
     Read(io::Error),
     /// The text has an invalid format.
-    Damaged {
+    Corrupt {
         /// The line, from 1. For an entry with several lines, usually the first one.
         line: usize,
         /// What is invalid.
@@ -122,12 +122,12 @@ impl<R: BufRead> PropertiesReader<R> {
                     before_text = false;
                     comment = true;
                 }
-                0 => return Err(damaged(self.lines_read + 1, "zero byte")),
+                0 => return Err(corrupt(self.lines_read + 1, "zero byte")),
                 _ => {
                     before_text = false;
                     if !comment {
                         if line.len() == MAX_LINE {
-                            return Err(damaged(self.lines_read + 1, "line too long"));
+                            return Err(corrupt(self.lines_read + 1, "line too long"));
                         }
                         line.push(byte);
                     }
@@ -141,7 +141,7 @@ impl<R: BufRead> PropertiesReader<R> {
         match self.encoding {
             TextEncoding::Latin1 => self.characters(text.len(), text.iter().map(|byte| char::from(*byte))),
             TextEncoding::Utf8 => {
-                let text = std::str::from_utf8(text).map_err(|_| damaged(self.entry_line, "invalid UTF-8"))?;
+                let text = std::str::from_utf8(text).map_err(|_| corrupt(self.entry_line, "invalid UTF-8"))?;
                 self.characters(text.len(), text.chars())
             }
         }
@@ -163,7 +163,7 @@ impl<R: BufRead> PropertiesReader<R> {
                         for _ in 0..4 {
                             let digit = text.next().and_then(|digit| digit.to_digit(16));
                             let why = "`\\u` is not followed by four hexadecimal digits";
-                            let digit = digit.ok_or(damaged(self.entry_line, why))?;
+                            let digit = digit.ok_or(corrupt(self.entry_line, why))?;
                             unit = unit << 4 | digit as u16;
                         }
                         units.push(unit);
@@ -180,8 +180,8 @@ impl<R: BufRead> PropertiesReader<R> {
     }
 }
 
-fn damaged(line: usize, why: &'static str) -> PropertiesError {
-    PropertiesError::Damaged { line, why }
+fn corrupt(line: usize, why: &'static str) -> PropertiesError {
+    PropertiesError::Corrupt { line, why }
 }
 
 impl<R: BufRead> Iterator for PropertiesReader<R> {
@@ -312,15 +312,15 @@ mod tests {
 
     #[test]
     fn an_invalid_text_is_reported_with_its_line() {
-        let damaged = |text: &[u8]| match PropertiesReader::new(text).find_map(Result::err) {
-            Some(PropertiesError::Damaged { line, .. }) => line,
+        let corrupt = |text: &[u8]| match PropertiesReader::new(text).find_map(Result::err) {
+            Some(PropertiesError::Corrupt { line, .. }) => line,
             other => panic!("{other:?}"),
         };
-        assert_eq!(damaged(b"a=1\nb=\\u12G4\n"), 2);
-        assert_eq!(damaged(b"a=\\u12"), 1);
-        assert_eq!(damaged(b"a=1\nb=\\u12"), 2);
-        assert_eq!(damaged(b"a=1\n\nb=\x00"), 3);
-        assert_eq!(damaged(b"PK\x03\x04\x00\x00"), 1);
+        assert_eq!(corrupt(b"a=1\nb=\\u12G4\n"), 2);
+        assert_eq!(corrupt(b"a=\\u12"), 1);
+        assert_eq!(corrupt(b"a=1\nb=\\u12"), 2);
+        assert_eq!(corrupt(b"a=1\n\nb=\x00"), 3);
+        assert_eq!(corrupt(b"PK\x03\x04\x00\x00"), 1);
     }
 
     #[test]

@@ -31,8 +31,8 @@ impl ConfigKey {
             ));
         }
         for (what, text) in [("group", group), ("key", key)] {
-            if let Some(fault) = text.split('/').find_map(name_error) {
-                return Err(format!("invalid {what} `{}`: {fault}", text.escape_debug()));
+            if let Some(error) = text.split('/').find_map(name_error) {
+                return Err(format!("invalid {what} `{}`: {error}", text.escape_debug()));
             }
         }
         Ok(ConfigKey {

@@ -136,16 +136,16 @@ async fn a_failure_is_retried_after_the_period_and_not_before() {
 #[tokio::test(start_paused = true)]
 async fn a_rejected_client_sends_no_requests_until_it_is_accepted() {
     let (switches, center) = center("config-refused", "check=false&retry.period=100");
-    switches.refuse(Some("wrong password"));
+    switches.reject(Some("wrong password"));
     let mut subscription = center.subscribe(DEFAULT_GROUP, "a").await.unwrap();
     advance(LONG).await;
     settle().await;
     assert_eq!(switches.requests(), 0);
     let error = center.get(DEFAULT_GROUP, "a").await.unwrap_err();
-    assert_eq!(error.kind(), RegistryErrorKind::Refused);
+    assert_eq!(error.kind(), RegistryErrorKind::Rejected);
     assert!(error.to_string().contains("wrong password"), "{error}");
     switches.put(DEFAULT_GROUP, "a", "text").unwrap();
-    switches.refuse(None);
+    switches.reject(None);
     assert_eq!(changed(&mut subscription).await.text.as_deref(), Some("text"));
 }
 
@@ -244,16 +244,16 @@ async fn the_last_handle_closes_the_session() {
 
 #[tokio::test(start_paused = true)]
 async fn a_program_has_one_center_per_address() {
-    let centres = ConfigCenterFactory::default();
+    let centers = ConfigCenterFactory::default();
     let url = |text: &str| ServiceUrl::parse(text).unwrap();
-    let one = centres.get(&url("memory://config-one?check=false")).unwrap();
-    let same = centres.get(&url("memory://config-one?timeout=1")).unwrap();
-    let other = centres.get(&url("memory://config-other")).unwrap();
+    let one = centers.get(&url("memory://config-one?check=false")).unwrap();
+    let same = centers.get(&url("memory://config-one?timeout=1")).unwrap();
+    let other = centers.get(&url("memory://config-other")).unwrap();
     assert!(!same.settings().check && other.settings().check);
-    assert_eq!(centres.in_use().len(), 2);
+    assert_eq!(centers.in_use().len(), 2);
     assert_eq!(MemoryConfigCenter::named("config-one").sessions(), 1);
     drop((one, same));
-    assert_eq!(centres.in_use().len(), 1);
+    assert_eq!(centers.in_use().len(), 1);
 }
 
 #[tokio::test]

@@ -133,7 +133,7 @@ impl ApplicationBackend {
         let mut status = self.instances.connection_status();
         let known = status.wait_for(|status| *status != ConnectionStatus::Connecting).await;
         match known.as_deref() {
-            Ok(ConnectionStatus::Refused { reason }) => error(RegistryErrorKind::Refused, reason),
+            Ok(ConnectionStatus::Rejected { reason }) => error(RegistryErrorKind::Rejected, reason),
             Ok(ConnectionStatus::Disconnected { reason }) => {
                 error(RegistryErrorKind::Unreachable, &format!("not connected: {reason}"))
             }

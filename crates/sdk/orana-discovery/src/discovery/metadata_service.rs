@@ -64,7 +64,7 @@ impl MetadataService {
         }
     }
 
-    fn answer(&self, method: usize, arguments: &EncodedArguments) -> Result<RpcReply, RpcError> {
+    fn respond(&self, method: usize, arguments: &EncodedArguments) -> Result<RpcReply, RpcError> {
         match method {
             0 if self.definition.interface == INTERFACE_2 => {
                 let MetadataRequest { revision } = decode_message(arguments)?;
@@ -100,6 +100,6 @@ impl Service for MetadataService {
     }
 
     fn call<'a>(&'a self, method: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
-        Box::pin(std::future::ready(self.answer(method, arguments)))
+        Box::pin(std::future::ready(self.respond(method, arguments)))
     }
 }

@@ -378,10 +378,10 @@ async fn subscribe(
     location: NacosServiceKey,
     request: InstanceWatchRequest,
 ) -> (InstanceWatchRequest, Result<ServiceInfo, NacosRequestError>) {
-    let answer = client
+    let response = client
         .call(&SubscribeServiceRequest::new(location, true, String::new()))
         .await;
-    let info = answer.and_then(|answer| naming_client::complete_list(answer.service_info));
+    let info = response.and_then(|response| naming_client::complete_list(response.service_info));
     (request, info)
 }
 

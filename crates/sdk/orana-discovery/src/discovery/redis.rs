@@ -168,7 +168,7 @@ impl RedisReportClient {
         let mut subscription = connection.open_subscription().await?;
         let channels = [Arc::from(self.channel())];
         let confirmed = subscription.send(PubSubCommand::Subscribe(&channels)).await?;
-        confirmed.map_err(SessionError::Refused)?;
+        confirmed.map_err(SessionError::Rejected)?;
         loop {
             changes.send_modify(|count| *count += 1);
             tokio::select! {

@@ -10,7 +10,7 @@ use super::spring_metadata::{self, SECURE_KEY, WEIGHT_KEY, ZONE_KEY};
 /// The key under which the gRPC starters of Spring look for the port.
 const GRPC_PORT_KEY: &str = "gRPC_port";
 /// The same in their older releases.
-const FORMER_GRPC_PORT_KEY: &str = "gRPC.port";
+const PREVIOUS_GRPC_PORT_KEY: &str = "gRPC.port";
 
 /// The limit of Nacos.
 const MAX_WEIGHT: f64 = 10_000.0;
@@ -114,7 +114,7 @@ impl ServiceInstance {
 
     /// Like [`url`](Self::url), with the gRPC port if the instance names one.
     pub fn grpc_url(&self) -> String {
-        let named = [GRPC_PORT_KEY, FORMER_GRPC_PORT_KEY]
+        let named = [GRPC_PORT_KEY, PREVIOUS_GRPC_PORT_KEY]
             .into_iter()
             .find_map(|key| self.metadata().get(key)?.parse().ok());
         self.url_with(named.unwrap_or(self.port()))
@@ -159,11 +159,11 @@ mod tests {
     fn urls_have_the_scheme_and_the_port_for_their_protocol() {
         let plain = ServiceInstance::new("shop", "10.0.0.5", 80);
         let secure = ServiceInstance::new("shop", "[::1]", 443).with_secure(true);
-        let former = plain.clone().with_metadata("gRPC.port", "9091");
+        let previous = plain.clone().with_metadata("gRPC.port", "9091");
         for (instance, url, grpc_url) in [
             (plain, "http://10.0.0.5:80", "http://10.0.0.5:80"),
             (secure.with_grpc_port(9090), "https://[::1]:443", "https://[::1]:9090"),
-            (former, "http://10.0.0.5:80", "http://10.0.0.5:9091"),
+            (previous, "http://10.0.0.5:80", "http://10.0.0.5:9091"),
         ] {
             assert_eq!(instance.url(), url);
             assert_eq!(instance.grpc_url(), grpc_url);

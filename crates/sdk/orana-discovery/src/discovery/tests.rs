@@ -269,7 +269,7 @@ async fn a_new_consumer_starts_without_an_instance_that_hangs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rules_and_incomplete_urls_are_refused_and_consumers_need_no_record() {
+async fn rules_and_incomplete_urls_are_rejected_and_consumers_need_no_record() {
     let shop = process(&MemoryDiscovery::named("discovery invalid"), &Arc::default());
     for (text, kind) in [
         (

@@ -35,19 +35,19 @@ struct MemoryTestClient {
     registry: MemoryRegistry,
     backend: Mutex<Option<Arc<MemoryBackend>>>,
     /// It was told that it is not let in; that ends with it.
-    refused: bool,
+    rejected: bool,
 }
 
 impl RegistryUnderTest for MemoryUnderTest {
     fn connect(&self, login: TestLogin) -> Result<Arc<dyn RegistryTestClient>, RegistryError> {
-        let refused = login == TestLogin::WrongCredentials;
-        if refused {
-            self.0.refuse(Some("wrong password"));
+        let rejected = login == TestLogin::WrongCredentials;
+        if rejected {
+            self.0.reject(Some("wrong password"));
         }
         Ok(Arc::new(MemoryTestClient {
             registry: self.0.clone(),
             backend: Mutex::new(Some(Arc::new(self.0.connect()))),
-            refused,
+            rejected,
         }))
     }
 
@@ -103,8 +103,8 @@ impl RegistryTestClient for MemoryTestClient {
 
 impl Drop for MemoryTestClient {
     fn drop(&mut self) {
-        if self.refused {
-            self.registry.refuse(None);
+        if self.rejected {
+            self.registry.reject(None);
         }
     }
 }

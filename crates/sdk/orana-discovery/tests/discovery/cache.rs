@@ -116,7 +116,7 @@ async fn a_lookup_is_answered_from_disk_when_the_registry_is_down() {
 }
 
 #[tokio::test]
-async fn a_damaged_file_is_renamed_and_has_no_other_effect() {
+async fn a_corrupt_file_is_renamed_and_has_no_other_effect() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("shop.cache");
     fs::write(&file, b"\x7fELF\0\0\0").unwrap();
@@ -137,7 +137,7 @@ async fn a_failed_save_is_retried() {
     let blocked = directory.path().join("blocked");
     fs::write(&blocked, "a file where a directory should be").unwrap();
     let file = blocked.join("shop.cache");
-    let (_centre, registry) = registry("save_again", &parameters(&file, ""));
+    let (_center, registry) = registry("save_again", &parameters(&file, ""));
     let _one = registry.register(&provider(1)).await.unwrap();
     let _subscription = registry.subscribe(&consumer()).await.unwrap();
     sleep(Duration::from_millis(800)).await;
@@ -149,7 +149,7 @@ async fn a_failed_save_is_retried() {
 async fn the_last_change_is_saved_at_shutdown() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("shop.cache");
-    let (_centre, registry) = registry("before_the_end", &parameters(&file, ""));
+    let (_center, registry) = registry("before_the_end", &parameters(&file, ""));
     let _one = registry.register(&provider(1)).await.unwrap();
     let _subscription = registry.subscribe(&consumer()).await.unwrap();
     registry.close().await;
@@ -162,7 +162,7 @@ async fn a_failed_save_is_retried_at_shutdown() {
     let blocked = directory.path().join("blocked");
     fs::write(&blocked, "a file where a directory should be").unwrap();
     let file = blocked.join("shop.cache");
-    let (_centre, registry) = registry("save_before_the_end", &parameters(&file, ""));
+    let (_center, registry) = registry("save_before_the_end", &parameters(&file, ""));
     let _one = registry.register(&provider(1)).await.unwrap();
     let _subscription = registry.subscribe(&consumer()).await.unwrap();
     sleep(Duration::from_millis(800)).await;

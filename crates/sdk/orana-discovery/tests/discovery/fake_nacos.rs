@@ -30,7 +30,7 @@ pub(crate) struct Shared {
     /// The streams for pushes.
     streams: Vec<mpsc::UnboundedSender<Payload>>,
     /// A registration with an instance at one of these ports is rejected completely.
-    pub(crate) refused_ports: HashSet<u64>,
+    pub(crate) rejected_ports: HashSet<u64>,
     /// Responses to return instead of the real ones.
     pub(crate) instead: Vec<Payload>,
     /// The number of registrations that are executed but not answered.
@@ -127,7 +127,7 @@ impl Shared {
             return self.instead.remove(0);
         }
         let service = body["serviceName"].as_str().unwrap_or_default().to_owned();
-        let (kind, answer) = match kind {
+        let (kind, response) = match kind {
             "ServerCheckRequest" => (
                 "ServerCheckResponse",
                 json!({"connectionId": "1", "supportAbilityNegotiation": true}),
@@ -142,12 +142,12 @@ impl Shared {
                     Some(instances) => instances.clone(),
                     None => vec![body["instance"].clone()],
                 };
-                let is_refused = |one: &Value| {
+                let is_rejected = |one: &Value| {
                     one["port"]
                         .as_u64()
-                        .is_some_and(|port| self.refused_ports.contains(&port))
+                        .is_some_and(|port| self.rejected_ports.contains(&port))
                 };
-                if told.iter().any(is_refused) {
+                if told.iter().any(is_rejected) {
                     let message = "Param 'Metadata' is illegal, the param length should not exceed 1024.";
                     (
                         "ErrorResponse",
@@ -173,11 +173,11 @@ impl Shared {
                 json!({"resultCode": 500, "errorCode": 302, "message": "no handler"}),
             ),
         };
-        let mut answer = answer;
-        if answer.get("resultCode").is_none() {
-            answer["resultCode"] = 200.into();
+        let mut response = response;
+        if response.get("resultCode").is_none() {
+            response["resultCode"] = 200.into();
         }
-        Payload::new(kind, answer.to_string(), HashMap::new())
+        Payload::new(kind, response.to_string(), HashMap::new())
     }
 }
 
@@ -205,12 +205,12 @@ async fn respond_to(
         .ok()?;
     if !is_stream {
         let asked = next(&mut body, &mut buffer).await?;
-        let answer = shared.lock().ok()?.hear(&asked, true)?;
+        let reply = shared.lock().ok()?.hear(&asked, true)?;
         if asked.kind().ends_with("InstanceRequest") && shared.lock().ok()?.keeps_silent() {
             std::future::pending::<()>().await;
         }
         let mut send = respond.send_response(response, false).ok()?;
-        send.send_data(framed(&answer), false).ok()?;
+        send.send_data(framed(&reply), false).ok()?;
         let mut trailers = HeaderMap::new();
         trailers.insert("grpc-status", HeaderValue::from_static("0"));
         return send.send_trailers(trailers).ok();
@@ -243,9 +243,9 @@ impl Shared {
 
     fn hear(&mut self, payload: &Payload, answers: bool) -> Option<Payload> {
         let body = serde_json::from_slice(payload.body()).unwrap_or_default();
-        let answer = answers.then(|| self.answer(payload.kind(), &body));
+        let response = answers.then(|| self.answer(payload.kind(), &body));
         self.heard.push((payload.kind().to_owned(), body));
-        answer
+        response
     }
 }
 

@@ -67,7 +67,7 @@ async fn a_server_that_replaces_registrations_receives_the_complete_set_each_tim
 #[tokio::test]
 async fn a_rejected_url_fails_alone_with_the_reason() {
     let server = Fake::start().await;
-    server.lock().refused_ports.insert(13);
+    server.lock().rejected_ports.insert(13);
     let backend = open(&server.url());
     backend.register(&provider(1)).await.unwrap();
     let all: Vec<_> = (2..=20).map(provider).collect();

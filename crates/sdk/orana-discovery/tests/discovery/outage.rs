@@ -122,7 +122,7 @@ async fn a_provider_that_does_not_return_is_removed_after_the_grace_period() {
 
 #[tokio::test(start_paused = true)]
 async fn on_empty_delays_an_empty_list() {
-    let (_centre, registry) = registry("kept_for_a_while", "on-empty=keep:30000");
+    let (_center, registry) = registry("kept_for_a_while", "on-empty=keep:30000");
     let registration = registry.register(&provider(1)).await.unwrap();
     let mut subscription = registry.subscribe(&consumer()).await.unwrap();
     wait_for_ports(&mut subscription, &[1]).await;
@@ -211,10 +211,10 @@ async fn a_checked_registration_times_out_and_is_not_retried() {
 async fn a_checked_registration_waits_for_a_starting_registry() {
     let (server, registry) = registry("just_coming_up", "timeout=10000");
     server.disconnect();
-    let mender = server.clone();
+    let fixer = server.clone();
     tokio::spawn(async move {
         sleep(Duration::from_secs(4)).await;
-        mender.reconnect();
+        fixer.reconnect();
     });
     let _registration = registry.register(&provider(1)).await.unwrap();
     assert_eq!(registered(&server), [1]);
@@ -254,11 +254,11 @@ async fn a_checked_subscription_without_a_cached_list_times_out() {
 #[tokio::test(start_paused = true)]
 async fn wrong_credentials_are_reported_immediately_and_cause_no_busy_loop() {
     let (server, registry) = registry("wrong_credentials", "");
-    server.refuse(Some("no such user"));
+    server.reject(Some("no such user"));
     let begun = Instant::now();
     let error = registry.register(&provider(1)).await.err().expect("an error");
     assert!(begun.elapsed() < SOON);
-    assert_eq!(error.kind(), RegistryErrorKind::Refused);
+    assert_eq!(error.kind(), RegistryErrorKind::Rejected);
     assert!(error.to_string().contains("no such user"), "{error}");
     let _kept = registry
         .register(&url("dubbo://h:1/com.a.B?check=false"))
@@ -271,7 +271,7 @@ async fn wrong_credentials_are_reported_immediately_and_cause_no_busy_loop() {
         "{} requests",
         server.requests() - before
     );
-    server.refuse(None);
+    server.reject(None);
     within(Duration::from_secs(10), "registered", || registered(&server) == [1]).await;
 }
 

@@ -19,7 +19,7 @@ const SOON: Duration = Duration::from_millis(100);
 
 #[tokio::test(start_paused = true)]
 async fn the_first_notification_is_available_when_subscribe_returns() {
-    let (_centre, registry) = registry("first_notification", "");
+    let (_center, registry) = registry("first_notification", "");
     let _registration = registry.register(&provider(1)).await.unwrap();
     let subscription = registry.subscribe(&consumer()).await.unwrap();
     let mut subscription = subscription;
@@ -38,7 +38,7 @@ async fn the_first_notification_is_available_when_subscribe_returns() {
 
 #[tokio::test(start_paused = true)]
 async fn subscribers_are_notified_until_the_registry_is_closed() {
-    let (_centre, registry) = registry("told_until_closed", "");
+    let (_center, registry) = registry("told_until_closed", "");
     let mut subscription = registry.subscribe(&consumer()).await.unwrap();
     assert_eq!(ports(&subscription.current()), [0; 0]);
     let registration = registry.register(&provider(1)).await.unwrap();
@@ -116,7 +116,7 @@ async fn a_consumer_is_registered_unless_its_url_disables_that() {
 
 #[tokio::test(start_paused = true)]
 async fn a_subscription_can_be_for_all_interfaces() {
-    let (_centre, registry) = registry("every_interface", "");
+    let (_center, registry) = registry("every_interface", "");
     let all = url("admin://127.0.0.1/*?interface=*&group=*&version=*&classifier=*&enabled=*&category=*&check=false");
     let mut subscription = registry.subscribe(&all).await.unwrap();
     assert_eq!(subscription.freshness(), Freshness::Fresh);
@@ -145,7 +145,7 @@ async fn a_subscription_can_be_for_all_interfaces() {
 
 #[tokio::test(start_paused = true)]
 async fn a_single_change_is_reported_immediately_and_a_burst_after_the_merge_window() {
-    let (_centre, registry) = registry("window", "delay-notification=1000");
+    let (_center, registry) = registry("window", "delay-notification=1000");
     let mut subscription = registry.subscribe(&consumer()).await.unwrap();
     sleep(Duration::from_secs(5)).await;
     let begun = Instant::now();

@@ -6,7 +6,7 @@ use syn::{Attribute, Field, Ident, LitStr, Path, Result, Variant};
 
 use crate::attribute_items::parse_items;
 use crate::case::NameCase;
-use crate::refuse;
+use crate::reject;
 
 /// The name of the attribute.
 pub(crate) const HESSIAN: &str = "hessian";
@@ -78,11 +78,11 @@ impl FieldAttributes {
         })?;
         let named = on.rename.is_some() || on.default;
         if on.skip && (named || on.flatten) {
-            return refuse(field, "`skip` cannot be combined with other attributes");
+            return reject(field, "`skip` cannot be combined with other attributes");
         }
         if on.flatten && named {
             let message = "`flatten` cannot be combined with `rename` or `default`; set them on the inner fields";
-            return refuse(field, message);
+            return reject(field, message);
         }
         Ok(on)
     }
@@ -101,7 +101,7 @@ impl VariantAttributes {
             Ok(true)
         })?;
         match on.other && on.rename.is_some() {
-            true => refuse(variant, "`other` cannot be combined with `rename`"),
+            true => reject(variant, "`other` cannot be combined with `rename`"),
             false => Ok(on),
         }
     }
@@ -110,7 +110,7 @@ impl VariantAttributes {
 fn parse_name(meta: &ParseNestedMeta<'_>) -> Result<LitStr> {
     let text: LitStr = meta.value()?.parse()?;
     match text.value().is_empty() {
-        true => refuse(text, "the name must not be empty"),
+        true => reject(text, "the name must not be empty"),
         false => Ok(text),
     }
 }
@@ -122,7 +122,7 @@ fn parse_case(meta: &ParseNestedMeta<'_>) -> Result<NameCase> {
         Some((_, case)) => Ok(*case),
         None => {
             let names = NameCase::ALL.map(|(name, _)| name).join(", ");
-            refuse(text, &format!("unknown case; supported: {names}"))
+            reject(text, &format!("unknown case; supported: {names}"))
         }
     }
 }

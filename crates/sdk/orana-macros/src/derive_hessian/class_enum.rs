@@ -6,7 +6,7 @@ use syn::{DataEnum, DeriveInput, Fields, LitStr, Result};
 use super::attributes::{TypeAttributes, VariantAttributes};
 use super::generics::GenericBounds;
 use super::{GeneratedCode, impl_from_hessian, impl_java_type, impl_to_hessian};
-use crate::refuse;
+use crate::reject;
 
 pub(crate) fn generate(
     input: &DeriveInput,
@@ -19,7 +19,7 @@ pub(crate) fn generate(
     let mut variants = data.variants.iter();
     if variants.all(|variant| matches!(variant.fields, Fields::Unit)) {
         let message = "a Java enum needs a class: add #[hessian(class = \"org.example.Name\")]";
-        return refuse(name, message);
+        return reject(name, message);
     }
     for variant in &data.variants {
         let variant_attributes = VariantAttributes::parse(variant)?;
@@ -30,11 +30,11 @@ pub(crate) fn generate(
         };
         let Some(held) = held else {
             let message = "a variant must hold exactly one type; move its fields into a struct";
-            return refuse(variant, message);
+            return reject(variant, message);
         };
         if let Some(rename) = &variant_attributes.rename {
             let message = "`rename` has no effect here, because the held class determines the name";
-            return refuse(rename, message);
+            return reject(rename, message);
         }
         to_bounds.require_for_parameters(held, &quote!(hessian::ToHessian));
         to_arms.push(quote!(Self::#ident(held) => hessian::ToHessian::to_hessian(held, out)));
@@ -48,7 +48,7 @@ pub(crate) fn generate(
                 }
             });
         } else if other.replace(read).is_some() {
-            return refuse(variant, "only one variant can have `other`");
+            return reject(variant, "only one variant can have `other`");
         }
     }
     let unexpected_class = quote!(hessian::derive::unexpected_class(input, ::core::stringify!(#name)));

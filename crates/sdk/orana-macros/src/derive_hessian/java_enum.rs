@@ -8,7 +8,7 @@ use syn::{DataEnum, DeriveInput, Fields, LitStr, Result};
 use super::attributes::{TypeAttributes, VariantAttributes};
 use super::generics::GenericBounds;
 use super::{GeneratedCode, impl_classed, impl_from_hessian, impl_to_hessian};
-use crate::refuse;
+use crate::reject;
 
 pub(crate) fn generate(
     input: &DeriveInput,
@@ -35,27 +35,27 @@ pub(crate) fn generate(
                 }
                 _ => {
                     let message = "a variant with `other` can only hold the name of the constant";
-                    return refuse(variant, message);
+                    return reject(variant, message);
                 }
             };
             if other.replace(quote!(::core::option::Option::Some(#unknown))).is_some() {
-                return refuse(variant, "only one variant can have `other`");
+                return reject(variant, "only one variant can have `other`");
             }
             continue;
         }
         if !matches!(variant.fields, Fields::Unit) {
             let message = "a constant of a Java enum cannot have fields; remove `class` for an enum of classes";
-            return refuse(variant, message);
+            return reject(variant, message);
         }
         let constant = type_attributes.wire_name(variant_attributes.rename.as_ref(), ident);
         if !names.insert(constant.value()) {
-            return refuse(variant, &format!("duplicate constant `{}`", constant.value()));
+            return reject(variant, &format!("duplicate constant `{}`", constant.value()));
         }
         to_arms.push(quote!(Self::#ident => #constant));
         from_arms.push(quote!(#constant => ::core::option::Option::Some(Self::#ident)));
     }
     if data.variants.is_empty() {
-        return refuse(&input.ident, "an enum needs at least one constant");
+        return reject(&input.ident, "an enum needs at least one constant");
     }
     let other = other.unwrap_or_else(|| quote!(::core::option::Option::None));
     let bounds = GenericBounds::of(input);

@@ -13,7 +13,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{Data, DeriveInput, Error, Fields, LitStr, Path, Result};
 
-use crate::refuse;
+use crate::reject;
 use attributes::TypeAttributes;
 use generics::GenericBounds;
 
@@ -47,7 +47,7 @@ fn generate(input: &DeriveInput, runtime: &str) -> Result<TokenStream> {
             Some(class) => java_enum::generate(input, &type_attributes, class, data)?,
             None => class_enum::generate(input, &type_attributes, data)?,
         },
-        Data::Union(_) => return refuse(&input.ident, "a union cannot be encoded in Hessian"),
+        Data::Union(_) => return reject(&input.ident, "a union cannot be encoded in Hessian"),
     };
     let decoder = (!type_attributes.write_only).then_some(decoder);
     // A scope of its own lets the code use short names.

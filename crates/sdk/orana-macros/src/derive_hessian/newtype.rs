@@ -6,7 +6,7 @@ use syn::{DeriveInput, FieldsUnnamed, Result};
 use super::attributes::{HESSIAN, TypeAttributes};
 use super::generics::GenericBounds;
 use super::{GeneratedCode, impl_from_hessian, impl_to_hessian};
-use crate::refuse;
+use crate::reject;
 
 pub(crate) fn generate(
     input: &DeriveInput,
@@ -16,15 +16,15 @@ pub(crate) fn generate(
     let mut fields = fields.unnamed.iter();
     let (Some(field), None) = (fields.next(), fields.next()) else {
         let message = "a tuple struct must have exactly one field; name the fields of other structs";
-        return refuse(&input.ident, message);
+        return reject(&input.ident, message);
     };
     if let Some(attribute) = field.attrs.iter().find(|attribute| attribute.path().is_ident(HESSIAN)) {
         let message = "this attribute has no effect here, because the field is the whole value";
-        return refuse(attribute, message);
+        return reject(attribute, message);
     }
     if let Some(class) = &type_attributes.class {
         let message = "a tuple struct is encoded as its field and cannot have a `class`; name the field";
-        return refuse(class, message);
+        return reject(class, message);
     }
     let held = &field.ty;
     let bounds = |wanted| {

@@ -10,7 +10,7 @@ use syn::{DeriveInput, Fields, Ident, LitStr, Result, Type};
 use super::attributes::{FieldAttributes, TypeAttributes};
 use super::generics::GenericBounds;
 use super::{GeneratedCode, impl_classed, impl_from_hessian, impl_to_hessian};
-use crate::refuse;
+use crate::reject;
 
 /// A field and its encoding.
 struct StructField<'a> {
@@ -46,7 +46,7 @@ fn parse_fields<'a>(type_attributes: &TypeAttributes, fields: &'a Fields) -> Res
     for field in fields {
         let field_attributes = FieldAttributes::parse(field)?;
         let Some(ident) = &field.ident else {
-            return refuse(field, "the fields must have names");
+            return reject(field, "the fields must have names");
         };
         let encoding = if field_attributes.skip {
             FieldEncoding::Skipped
@@ -55,7 +55,7 @@ fn parse_fields<'a>(type_attributes: &TypeAttributes, fields: &'a Fields) -> Res
         } else {
             let name = type_attributes.wire_name(field_attributes.rename.as_ref(), ident);
             if !names.insert(name.value()) {
-                return refuse(ident, &format!("duplicate field `{}`", name.value()));
+                return reject(ident, &format!("duplicate field `{}`", name.value()));
             }
             let default = field_attributes.default;
             FieldEncoding::Named { name, default }

@@ -4,7 +4,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{GenericArgument, LitStr, Path, PathArguments, Type, TypeParamBound, parse_quote};
 
-use crate::refuse;
+use crate::reject;
 
 /// The encoding of all parameters and results of a service.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub(super) fn stream_item(ty: &mut Type) -> syn::Result<Option<Type>> {
         *ty = parse_quote!(impl #stream + ::core::marker::Send + 'static);
         return Ok(Some(message));
     }
-    refuse(
+    reject(
         bounds,
         "a service method needs a concrete type here, or `impl Stream<Item = orana::Result<…>>`",
     )

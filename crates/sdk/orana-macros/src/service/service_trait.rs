@@ -14,7 +14,7 @@ use syn::{
 use super::messages::{MessageCodec, ok_type, stream_item};
 use super::names::java_name;
 use crate::attribute_items::parse_items;
-use crate::refuse;
+use crate::reject;
 
 /// A trait that describes a Dubbo service.
 pub(super) struct ServiceTrait {
@@ -73,33 +73,33 @@ impl ServiceTrait {
         })?;
         let Some(interface) = interface else {
             let message = "missing Java interface: #[service(interface = \"org.example.Greeter\")]";
-            return refuse(item.ident, message);
+            return reject(item.ident, message);
         };
         let name = interface.value();
         if name.is_empty() || name.contains(|c: char| c.is_whitespace() || "/:,?&".contains(c)) {
-            return refuse(interface, "not a valid name of a Java interface");
+            return reject(interface, "not a valid name of a Java interface");
         }
         if let Some(first) = item.generics.params.first() {
             let message = "a service trait cannot be generic, because Java needs concrete types";
-            return refuse(first, message);
+            return reject(first, message);
         }
         let mut methods = Vec::new();
         for member in &mut item.items {
             match member {
                 TraitItem::Fn(method) => methods.push(TraitMethod::parse(method, codec)?),
-                other => return refuse(other, "a service trait can only contain methods"),
+                other => return reject(other, "a service trait can only contain methods"),
             }
         }
         if let Some(clause) = &item.generics.where_clause {
             let message = "a service trait cannot have a `where` clause, because Java needs concrete types";
-            return refuse(clause, message);
+            return reject(clause, message);
         }
         let mut signatures = HashSet::new();
         for method in &methods {
             if !signatures.insert(method.java_signature()) {
                 let message = "another method has the same Java name and parameter types; \
                                set another name with #[method(name = \"…\")]";
-                return refuse(&method.name, message);
+                return reject(&method.name, message);
             }
         }
         Ok(ServiceTrait {
@@ -173,21 +173,21 @@ impl TraitMethod {
     fn parse(item: &mut TraitItemFn, codec: MessageCodec) -> syn::Result<TraitMethod> {
         let signature = &mut item.sig;
         if signature.asyncness.is_none() {
-            return refuse(signature.fn_token, "a service method must be an `async fn`");
+            return reject(signature.fn_token, "a service method must be an `async fn`");
         }
         if let Some(body) = &item.default {
-            return refuse(body, "a service method cannot have a default body");
+            return reject(body, "a service method cannot have a default body");
         }
         if let Some(first) = signature.generics.params.first() {
-            return refuse(first, "a service method cannot be generic");
+            return reject(first, "a service method cannot be generic");
         }
         let is_condition = |one: &&Attribute| one.path().is_ident("cfg") || one.path().is_ident("cfg_attr");
         if let Some(condition) = item.attrs.iter().find(is_condition) {
             let message = "a service method cannot be conditional, because its index is part of the interface";
-            return refuse(condition, message);
+            return reject(condition, message);
         }
         if let Some(clause) = &signature.generics.where_clause {
-            return refuse(clause, "a service method cannot have a `where` clause");
+            return reject(clause, "a service method cannot have a `where` clause");
         }
         let attributes = MethodAttributes::extract(&mut item.attrs)?;
         let (output, value, returns_stream) = return_types(signature)?;
@@ -196,13 +196,13 @@ impl TraitMethod {
             Some(FnArg::Receiver(receiver)) if receiver.reference.is_some() && receiver.mutability.is_none() => {}
             _ => {
                 let message = "the first parameter of a service method must be `&self`";
-                return refuse(&signature.ident, message);
+                return reject(&signature.ident, message);
             }
         }
         let parameters = arguments.map(MethodParameter::parse).collect::<syn::Result<Vec<_>>>()?;
         let takes_stream = parameters.iter().any(|parameter| parameter.stream_of.is_some());
         if parameters.len() != 1 && (takes_stream || codec == MessageCodec::Protobuf) {
-            return refuse(
+            return reject(
                 &signature.ident,
                 "a method that takes a protobuf message or a stream has exactly one parameter",
             );
@@ -293,15 +293,15 @@ impl TraitMethod {
 impl MethodParameter {
     fn parse(argument: &mut FnArg) -> syn::Result<MethodParameter> {
         let FnArg::Typed(argument) = argument else {
-            return refuse(argument, "`self` must be the first parameter");
+            return reject(argument, "`self` must be the first parameter");
         };
         let Pat::Ident(name) = &*argument.pat else {
-            return refuse(&argument.pat, "a parameter of a service method must be a plain name");
+            return reject(&argument.pat, "a parameter of a service method must be a plain name");
         };
         if let Type::Reference(reference) = &*argument.ty {
             let message =
                 "a parameter of a service method must be owned, because the server decodes it from the request";
-            return refuse(reference, message);
+            return reject(reference, message);
         }
         let stream_of = stream_item(&mut argument.ty)?;
         let is_java = |attribute: &Attribute| attribute.path().is_ident("java");
@@ -378,5 +378,5 @@ fn return_types(signature: &Signature) -> syn::Result<(Type, Type, bool)> {
         let is_stream = message.is_some();
         return Ok((*output, message.unwrap_or(value), is_stream));
     }
-    refuse(signature, "a service method must return `orana::Result<…>`")
+    reject(signature, "a service method must return `orana::Result<…>`")
 }

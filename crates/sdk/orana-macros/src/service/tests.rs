@@ -7,8 +7,8 @@ use super::*;
 /// The error for a trait with these methods.
 fn error(methods: TokenStream) -> String {
     let arguments = quote!(interface = "org.example.Shop");
-    let refused = expand(arguments, quote!(trait Shop { #methods }));
-    refused
+    let rejected = expand(arguments, quote!(trait Shop { #methods }));
+    rejected
         .map(|code| panic!("expected an error, got: {code}"))
         .unwrap_err()
         .to_string()

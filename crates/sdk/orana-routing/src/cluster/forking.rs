@@ -52,14 +52,14 @@ impl Cluster for ForkingCluster {
                 while let Some(outcome) = attempts.next().await {
                     match outcome {
                         Err(error) if error.code() != RpcErrorCode::Business => last = Some(error),
-                        answer => return answer,
+                        response => return response,
                     }
                 }
                 let error = last.unwrap_or_else(|| RpcError::new(RpcErrorCode::Unknown, "no provider was called"));
                 Err(error.append_message(format!("all {} providers failed (forking)", chosen.len())))
             };
             match tokio::time::timeout(timeout, first_answer).await {
-                Ok(answer) => answer,
+                Ok(response) => response,
                 Err(_) => {
                     let message = format!(
                         "none of {} providers responded within {} ms (forking)",

@@ -43,7 +43,7 @@ pub enum MockValue {
 /// Creates the replies of mocks.
 pub trait MockAnswers: Send + Sync + 'static {
     /// Answers `invocation`. An exception of the service is an error with its class.
-    fn answer<'a>(&'a self, invocation: &'a Invocation, action: &'a MockAction) -> ReplyFuture<'a>;
+    fn respond<'a>(&'a self, invocation: &'a Invocation, action: &'a MockAction) -> ReplyFuture<'a>;
 }
 
 /// Wraps a reference and answers calls from its `mock` setting.
@@ -110,13 +110,13 @@ impl MockClusterInvoker {
         }
     }
 
-    async fn answer(
+    async fn respond(
         &self,
         invocation: &Invocation,
         action: &MockAction,
         failed: Option<RpcError>,
     ) -> Result<RpcReply, RpcError> {
-        match self.answers.answer(invocation, action).await {
+        match self.answers.respond(invocation, action).await {
             Ok(reply) => Ok(reply),
             Err(error) if error.exception().is_some() => Err(error),
             Err(error) => Err(match failed {
@@ -145,13 +145,13 @@ impl Invoker for MockClusterInvoker {
             None | Some(MockRule::Off) => self.next.invoke(invocation),
             Some(MockRule::Force(action)) => Box::pin(async move {
                 tracing::debug!(call = %invocation.method(), "call answered by `mock`");
-                self.answer(invocation, &action, None).await
+                self.respond(invocation, &action, None).await
             }),
             Some(MockRule::Fail(action)) => Box::pin(async move {
                 match self.next.invoke(invocation).await {
                     Err(error) if error.code() != RpcErrorCode::Business => {
                         tracing::warn!(%error, "call failed; answered by `mock`");
-                        self.answer(invocation, &action, Some(error)).await
+                        self.respond(invocation, &action, Some(error)).await
                     }
                     outcome => outcome,
                 }

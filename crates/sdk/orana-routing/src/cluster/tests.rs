@@ -17,7 +17,7 @@ use crate::testing::call_with;
 /// How a provider responds to calls.
 #[derive(Clone)]
 enum Behavior {
-    Answer,
+    Reply,
     AnswerAfter(Duration),
     Fail(RpcErrorCode),
     FailAfter(Duration, RpcErrorCode),
@@ -62,12 +62,12 @@ impl Invoker for Provider {
             self.network.called.lock().push(port);
             let mut counter = CancelCounter(&self.network.cancelled, true);
             let behaviors = self.network.behaviors.lock().get(&port).cloned();
-            let answer = || Ok(RpcReply::new(ReplyLayout::Value, port.to_string().into()));
-            let outcome = match behaviors.unwrap_or(Behavior::Answer) {
-                Behavior::Answer => answer(),
+            let response = || Ok(RpcReply::new(ReplyLayout::Value, port.to_string().into()));
+            let outcome = match behaviors.unwrap_or(Behavior::Reply) {
+                Behavior::Reply => response(),
                 Behavior::AnswerAfter(time) => {
                     tokio::time::sleep(time).await;
-                    answer()
+                    response()
                 }
                 Behavior::AnswerNull => Ok(RpcReply::null()),
                 Behavior::Fail(code) => Err(RpcError::new(code, "simulated failure")),
@@ -259,7 +259,7 @@ async fn failback_retries_every_five_seconds_until_success() {
     assert_eq!(calls(), 1);
     tokio::time::sleep(Duration::from_millis(5_100)).await;
     assert_eq!(calls(), 2);
-    network.behaviors.lock().insert(1, Behavior::Answer);
+    network.behaviors.lock().insert(1, Behavior::Reply);
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert_eq!(calls(), 3);
     tokio::time::sleep(Duration::from_secs(60)).await;
@@ -501,7 +501,7 @@ async fn zone_aware_uses_the_preferred_registry_then_the_zone_then_any() {
 struct TextAnswers;
 
 impl MockAnswers for TextAnswers {
-    fn answer<'a>(&'a self, _: &'a Invocation, action: &'a MockAction) -> ReplyFuture<'a> {
+    fn respond<'a>(&'a self, _: &'a Invocation, action: &'a MockAction) -> ReplyFuture<'a> {
         Box::pin(async move {
             match action {
                 MockAction::Return(_) => Ok(RpcReply::new(ReplyLayout::Value, format!("{action:?}").into())),
@@ -528,21 +528,21 @@ async fn mocked(mock: &str, behaviors: Behavior) -> (usize, Result<String, RpcEr
 
 #[tokio::test(start_paused = true)]
 async fn a_forced_mock_replaces_the_call_and_a_fail_mock_only_a_failure() {
-    let (calls, answer) = mocked("force:return null", Behavior::Answer).await;
-    assert_eq!((calls, answer.unwrap().contains("Null")), (0, true));
-    let (calls, answer) = mocked("fail:return null", Behavior::Answer).await;
-    assert_eq!((calls, &*answer.unwrap()), (1, "1"));
-    let (calls, answer) = mocked("fail:return null", NETWORK).await;
-    assert_eq!((calls, answer.unwrap().contains("Null")), (1, true));
-    let (_, answer) = mocked("return null", Behavior::Throw).await;
+    let (calls, response) = mocked("force:return null", Behavior::Reply).await;
+    assert_eq!((calls, response.unwrap().contains("Null")), (0, true));
+    let (calls, response) = mocked("fail:return null", Behavior::Reply).await;
+    assert_eq!((calls, &*response.unwrap()), (1, "1"));
+    let (calls, response) = mocked("fail:return null", NETWORK).await;
+    assert_eq!((calls, response.unwrap().contains("Null")), (1, true));
+    let (_, response) = mocked("return null", Behavior::Throw).await;
     assert!(
-        answer.unwrap_err().exception().is_some(),
+        response.unwrap_err().exception().is_some(),
         "an exception of the service is not a failure"
     );
-    let (_, answer) = mocked("throw com.x.Y", NETWORK).await;
-    assert_eq!(answer.unwrap_err().exception().unwrap().class.as_ref(), "com.x.Y");
-    let (_, answer) = mocked("true", NETWORK).await;
-    let error = answer.unwrap_err();
+    let (_, response) = mocked("throw com.x.Y", NETWORK).await;
+    assert_eq!(response.unwrap_err().exception().unwrap().class.as_ref(), "com.x.Y");
+    let (_, response) = mocked("true", NETWORK).await;
+    let error = response.unwrap_err();
     assert!(
         error.message().contains("no such implementation") && error.message().contains("simulated failure"),
         "{error}"
@@ -605,8 +605,11 @@ async fn running_calls_count_for_actives_when_other_parameters_change() {
     }
     let mut ends = calls.join_all().await;
     ends.sort_by_key(Result::is_err);
-    let refused = Err(RpcErrorCode::LimitExceeded);
-    assert_eq!(ends, [Ok("1".to_owned()), Ok("1".to_owned()), refused.clone(), refused]);
+    let rejected = Err(RpcErrorCode::LimitExceeded);
+    assert_eq!(
+        ends,
+        [Ok("1".to_owned()), Ok("1".to_owned()), rejected.clone(), rejected]
+    );
     assert_eq!(network.called.lock().len(), 2);
 }
 

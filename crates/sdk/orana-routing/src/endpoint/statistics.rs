@@ -209,7 +209,7 @@ impl FailureBackoff {
 struct LatencyAverage {
     /// Microseconds plus one. 0 before the first response.
     average: AtomicU64,
-    answered_at: AtomicU64,
+    responded_at: AtomicU64,
 }
 
 impl LatencyAverage {
@@ -218,7 +218,7 @@ impl LatencyAverage {
         let micros = u64::try_from(duration.as_micros())
             .unwrap_or(u64::MAX >> 1)
             .min(u64::MAX >> 1);
-        self.answered_at.store(now.0, Ordering::Relaxed);
+        self.responded_at.store(now.0, Ordering::Relaxed);
         let mix = |average: u64| {
             let before = average.checked_sub(1).unwrap_or(micros);
             Some(before.midpoint(micros) + 1)
@@ -229,7 +229,7 @@ impl LatencyAverage {
     /// The average, halved for each `half_life` since the last response.
     pub(crate) fn at(&self, now: EpochMillis, half_life: Duration) -> Option<Duration> {
         let micros = self.average.load(Ordering::Relaxed).checked_sub(1)?;
-        let idle = now.0.saturating_sub(self.answered_at.load(Ordering::Relaxed));
+        let idle = now.0.saturating_sub(self.responded_at.load(Ordering::Relaxed));
         let halvings = idle / u64::try_from(half_life.as_millis()).unwrap_or(u64::MAX).max(1);
         Some(Duration::from_micros(micros >> halvings.min(63)))
     }

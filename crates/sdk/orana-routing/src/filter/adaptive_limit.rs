@@ -201,9 +201,9 @@ mod tests {
     use crate::testing::invokers::{GatedInvoker, call, poll_once, url};
 
     #[derive(Default)]
-    struct Answer(Mutex<Vec<(&'static str, String)>>);
+    struct Reply(Mutex<Vec<(&'static str, String)>>);
 
-    impl CallContext for Answer {
+    impl CallContext for Reply {
         fn set_response_attachment(&self, name: &'static str, text: Arc<str>) {
             self.0.lock().push((name, text.to_string()));
         }
@@ -238,7 +238,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_remaining_capacity_is_reported_on_request() {
-        let context = Arc::new(Answer::default());
+        let context = Arc::new(Reply::default());
         let (limit, gate) = (limit_of(3, Arc::clone(&context) as _), GatedInvoker::new());
         gate.open(2);
         let mut say = call("say");

@@ -114,11 +114,11 @@ mod tests {
         );
         let methods = ["say", "say", "hear", "hear", "see", "see"].map(call);
         let mut calls: Vec<_> = methods.iter().map(|call| limit.invoke(&gate, call)).collect();
-        let refused = calls
+        let rejected = calls
             .iter_mut()
             .map(|call| poll_once(call).is_some())
             .collect::<Vec<_>>();
-        assert_eq!(refused, [false, true, false, false, false, false]);
+        assert_eq!(rejected, [false, true, false, false, false, false]);
     }
 
     #[tokio::test]

@@ -51,7 +51,7 @@ mod tests {
     #[test]
     fn eight_threads_never_exceed_the_limit_and_the_counter_returns_to_zero() {
         let calls = Arc::new(InFlightCounter::default());
-        let (highest, refused) = (AtomicU32::new(0), AtomicU32::new(0));
+        let (highest, rejected) = (AtomicU32::new(0), AtomicU32::new(0));
         let inside = AtomicU32::new(0);
         std::thread::scope(|scope| {
             for _ in 0..8 {
@@ -64,7 +64,7 @@ mod tests {
                                 inside.fetch_sub(1, Ordering::SeqCst);
                             }
                             None => {
-                                refused.fetch_add(1, Ordering::Relaxed);
+                                rejected.fetch_add(1, Ordering::Relaxed);
                             }
                         }
                     }

@@ -24,7 +24,7 @@ const CACHE_MS: u64 = 1_000;
 /// processors. Adds nothing on systems without a load average.
 pub(super) struct LoadReportFilter {
     call_context: Arc<dyn CallContext>,
-    processors: f64,
+    cpus: f64,
     cached: Mutex<(EpochMillis, Option<f64>)>,
 }
 
@@ -33,7 +33,7 @@ impl LoadReportFilter {
     pub(super) fn new(call_context: Arc<dyn CallContext>) -> LoadReportFilter {
         LoadReportFilter {
             call_context,
-            processors: available_parallelism().map_or(1.0, |processors| processors.get() as f64),
+            cpus: available_parallelism().map_or(1.0, |cpus| cpus.get() as f64),
             cached: Mutex::new((EpochMillis(0), None)),
         }
     }
@@ -44,7 +44,7 @@ impl LoadReportFilter {
         if now.0.abs_diff(cached.0.0) >= CACHE_MS {
             // The kernel generates this file, so reading it does not wait for a disk.
             let loads = std::fs::read_to_string(LOADAVG_PATH).ok();
-            *cached = (now, loads.and_then(|loads| load_percent(&loads, self.processors)));
+            *cached = (now, loads.and_then(|loads| load_percent(&loads, self.cpus)));
         }
         cached.1
     }
@@ -68,9 +68,9 @@ impl Filter for LoadReportFilter {
 }
 
 /// Converts the one-minute load average to percent of all processors.
-fn load_percent(loads: &str, processors: f64) -> Option<f64> {
+fn load_percent(loads: &str, cpus: f64) -> Option<f64> {
     let load: f64 = loads.split_whitespace().next()?.parse().ok()?;
-    load.is_finite().then_some(load * 100.0 / processors)
+    load.is_finite().then_some(load * 100.0 / cpus)
 }
 
 fn format_report(now: EpochMillis, load: f64) -> String {
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn the_load_average_is_reported_in_percent_of_all_processors() {
+    fn the_load_average_is_reported_in_percent_of_all_cpus() {
         assert_eq!(load_percent("3.00 2.10 1.00 2/345 6789\n", 4.0), Some(75.0));
         assert_eq!(load_percent("", 4.0), None);
         assert_eq!(load_percent("much 1 1", 4.0), None);

@@ -17,13 +17,13 @@ use crate::filter::LOAD_ATTACHMENT;
 
 /// Minimum load of a host, and the value for hosts without a report. A load of 0 would cancel all
 /// other factors.
-const MIN_MACHINE_LOAD: f64 = 1.0;
+const MIN_HOST_LOAD: f64 = 1.0;
 
 /// Samples two different candidates evenly and selects the one with the lower load:
 ///
 /// `machine * (sqrt(latency) + 1) * (running + 1) / ((succeeded + 1) / (finished + 1) * weight + 1)`
 ///
-/// `machine` is the load that the provider reported in the attachment `lb_adaptive`, `latency` is in
+/// `host` is the load that the provider reported in the attachment `lb_adaptive`, `latency` is in
 /// milliseconds, and the numbers of calls belong to this method. If both loads are equal, the weights
 /// decide. A provider without a call for twice the timeout has load 0, so that it can show whether it
 /// has recovered. As in Dubbo, weight 0 increases the load but does not exclude a provider.
@@ -118,12 +118,12 @@ fn load(
     if u128::from(idle) > timeout.as_millis() * 2 {
         return 0.0;
     }
-    let machine = reported.unwrap_or(MIN_MACHINE_LOAD).max(MIN_MACHINE_LOAD);
+    let host = reported.unwrap_or(MIN_HOST_LOAD).max(MIN_HOST_LOAD);
     let latency = counters.latency(call.now, timeout).unwrap_or_default().as_secs_f64() * 1_000.0;
     let running = f64::from(counters.active());
     let succeeded = counters.succeeded() as f64;
     let finished = succeeded + counters.failed() as f64;
-    machine * (latency.sqrt() + 1.0) * (running + 1.0) / ((succeeded + 1.0) / (finished + 1.0) * weight as f64 + 1.0)
+    host * (latency.sqrt() + 1.0) * (running + 1.0) / ((succeeded + 1.0) / (finished + 1.0) * weight as f64 + 1.0)
 }
 
 /// Requested values, as in Dubbo. Providers only report the load.

@@ -264,7 +264,7 @@ fn shortest_response_multiplies_the_average_by_the_running_calls() {
 }
 
 #[test]
-fn adaptive_avoids_a_machine_that_reports_high_load() {
+fn adaptive_avoids_a_host_that_reports_high_load() {
     let lab = RoutingFixture::with_size(2);
     for (place, said) in [(0, 95.0), (1, 20.0)] {
         let statistics = lab.list.endpoints()[place].statistics();

@@ -59,12 +59,12 @@ impl Invoker for GatedInvoker {
     }
 }
 
-type AnswerFn = Box<dyn Fn(&Invocation) -> Result<RpcReply, RpcError> + Send + Sync>;
+type RespondFn = Box<dyn Fn(&Invocation) -> Result<RpcReply, RpcError> + Send + Sync>;
 
 /// An invoker that answers at once.
 pub(crate) struct AnsweringInvoker {
     url: ServiceUrl,
-    answer: AnswerFn,
+    answer: RespondFn,
 }
 
 pub(crate) fn answering(answer: impl Fn() -> Result<RpcReply, RpcError> + Send + Sync + 'static) -> AnsweringInvoker {

@@ -39,11 +39,11 @@ impl GivenAddress {
             .rsplit_once(':')
             .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
         let host = joined.map_or(text, |(host, _)| host);
-        let host = parse_host(host, purpose).map_err(|expected| refusal(source, text, expected))?;
+        let host = parse_host(host, purpose).map_err(|expected| rejection(source, text, expected))?;
         let port = joined.map(|(_, port)| parse_port(port, purpose)).transpose();
         Ok(GivenAddress {
             host: Some(host),
-            port: port.map_err(|expected| refusal(source, text, expected))?,
+            port: port.map_err(|expected| rejection(source, text, expected))?,
         })
     }
 
@@ -66,7 +66,7 @@ impl GivenAddress {
         if protocol.is_none() {
             address.port = None;
         } else if let Some((name, text)) = first_variable(read, protocol, port_name)? {
-            let port = parse_port(text.trim(), purpose).map_err(|expected| refusal(&name, &text, expected))?;
+            let port = parse_port(text.trim(), purpose).map_err(|expected| rejection(&name, &text, expected))?;
             address.port.get_or_insert(port);
         }
         Ok(address)
@@ -84,7 +84,7 @@ fn first_variable(
         match read(&name).unwrap_or_default().into_string() {
             Ok(text) if text.trim().is_empty() => {}
             Ok(text) => return Ok(Some((name, text))),
-            Err(bytes) => return Err(refusal(&name, &bytes.to_string_lossy(), "a UTF-8 string")),
+            Err(bytes) => return Err(rejection(&name, &bytes.to_string_lossy(), "a UTF-8 string")),
         }
     }
     Ok(None)
@@ -120,7 +120,7 @@ fn parse_port(text: &str, purpose: AddressUse) -> Result<u16, &'static str> {
     }
 }
 
-fn refusal(source: &str, text: &str, expected: &str) -> SetupError {
+fn rejection(source: &str, text: &str, expected: &str) -> SetupError {
     SetupError::invalid(format!("`{source}` is `{}`; expected {expected}", text.escape_debug()))
 }
 
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_nobody_can_call_is_refused() {
+    fn an_address_that_nobody_can_call_is_rejected() {
         for text in [
             "host:x",
             "host:",
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn every_variable_that_cannot_be_parsed_is_refused_with_its_name() {
+    fn every_variable_that_cannot_be_parsed_is_rejected_with_its_name() {
         for (end, purpose) in [("REGISTRY", AddressUse::Advertise), ("BIND", AddressUse::Listen)] {
             for (part, value) in [
                 ("PORT", "30881/tcp"),
@@ -194,7 +194,7 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_variable_that_is_not_unicode_is_refused() {
+    fn a_variable_that_is_not_unicode_is_rejected() {
         use std::os::unix::ffi::OsStringExt;
         let bytes = |_: &str| Some(OsString::from_vec(vec![0xff]));
         let error = GivenAddress::from_variables(&bytes, None, AddressUse::Advertise).unwrap_err();

@@ -27,12 +27,12 @@ pub(super) fn replace_placeholders(layers: &mut [ConfigLayer], warnings: &mut Wa
         if !entry.value.contains('$') || !is_dubbo_key(entry) {
             continue;
         }
-        let refuse = |why| ConfigError::Placeholder {
+        let reject = |why| ConfigError::Placeholder {
             key: entry.key.clone(),
             origin: entry.origin.clone(),
             why,
         };
-        let replaced = placeholder::replace(&entry.value, &values).map_err(refuse)?;
+        let replaced = placeholder::replace(&entry.value, &values).map_err(reject)?;
         for name in replaced.unresolved {
             warnings.add(|| ConfigWarning::Unresolved {
                 key: entry.key.clone(),
@@ -43,7 +43,7 @@ pub(super) fn replace_placeholders(layers: &mut [ConfigLayer], warnings: &mut Wa
         grown += replaced.value.len().saturating_sub(entry.value.len());
         if grown > MAX_TEXT {
             let why = format!("placeholders add more than {MAX_TEXT} bytes to the configuration");
-            return Err(refuse(why));
+            return Err(reject(why));
         }
         entry.value = replaced.value;
     }
@@ -216,7 +216,7 @@ fn ends_in_attribute(section: &ConfigSection, rest: &str) -> bool {
 
 fn check_value(what: &KeyKind<'_>, prefix: &str, entry: &ConfigEntry) -> Result<(), ConfigError> {
     let value = entry.value.trim();
-    let refuse = |key: String, expected| {
+    let reject = |key: String, expected| {
         Err(ConfigError::Value {
             given: redacted(&entry.key, value),
             key,
@@ -227,13 +227,13 @@ fn check_value(what: &KeyKind<'_>, prefix: &str, entry: &ConfigEntry) -> Result<
     match what {
         KeyKind::Attribute(attribute) => match attribute.kind.check(value) {
             Ok(()) => Ok(()),
-            Err(expected) => refuse(canonical_key(entry, prefix, attribute.name), expected),
+            Err(expected) => reject(canonical_key(entry, prefix, attribute.name), expected),
         },
         KeyKind::Argument(_) => match ARGUMENT.kind.check(value) {
             Ok(()) => Ok(()),
-            Err(expected) => refuse(entry.key.clone(), expected),
+            Err(expected) => reject(entry.key.clone(), expected),
         },
-        KeyKind::Parameters if parse_pairs(value).is_none() => refuse(
+        KeyKind::Parameters if parse_pairs(value).is_none() => reject(
             canonical_key(entry, prefix, "parameters"),
             "a list `[{name:value},{name:value}]`",
         ),

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn every_typed_key_refuses_a_word_from_every_source() {
+    fn every_typed_key_rejects_a_word_from_every_source() {
         for key in TYPES.iter().flat_map(|(_, keys)| keys.iter()) {
             for key in [(*key).to_owned(), format!("say.{key}")] {
                 let error = reference(Layers::new(), &[(key.clone(), "soon".to_owned())]).unwrap_err();

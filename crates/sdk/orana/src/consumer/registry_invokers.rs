@@ -97,7 +97,7 @@ impl<C> ReferenceBuilder<C> {
         let mut addresses: Vec<_> = registries.iter().map(|(url, _)| url.address()).collect();
         addresses.dedup();
         let directory = self.directory(url, &addresses.join(", "));
-        let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.program_rules.clone());
+        let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.code_rules.clone());
         let metrics = application.rule_observer.metrics();
         let config_center = application.config_center_for(registries)?;
         let updater_start = DirectoryUpdater::new(
@@ -165,7 +165,7 @@ impl<C> ReferenceBuilder<C> {
     /// Creates the invoker for providers with fixed addresses.
     pub(super) fn direct_invoker(&self, url: &ServiceUrl, service: &Arc<ServiceKey>) -> SetupResult<RegistryInvoker> {
         let directory = self.directory(url, "a fixed list");
-        let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.program_rules.clone());
+        let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.code_rules.clone());
         directory.set_governance(rules.governance());
         directory.notify(self.direct_urls(service)?);
         Ok(RegistryInvoker {
@@ -261,17 +261,18 @@ async fn wait_for_any(registry_subscriptions: &[RegistrySubscription]) -> Result
     };
     let deadline = Instant::now() + timeout;
     loop {
-        let has_answered = |entry: &RegistrySubscription| entry.subscription.current().freshness != Freshness::NotReady;
-        if registry_subscriptions.iter().any(has_answered) {
+        let has_responded =
+            |entry: &RegistrySubscription| entry.subscription.current().freshness != Freshness::NotReady;
+        if registry_subscriptions.iter().any(has_responded) {
             return Ok(());
         }
-        let is_refused = |entry: &RegistrySubscription| {
+        let is_rejected = |entry: &RegistrySubscription| {
             matches!(
                 *entry.registry.connection_status().borrow(),
-                ConnectionStatus::Refused { .. }
+                ConnectionStatus::Rejected { .. }
             )
         };
-        if checked().all(is_refused) || Instant::now() >= deadline {
+        if checked().all(is_rejected) || Instant::now() >= deadline {
             let reason: Vec<_> = registry_subscriptions
                 .iter()
                 .map(|entry| unavailable_reason(&entry.registry))
@@ -286,7 +287,7 @@ async fn wait_for_any(registry_subscriptions: &[RegistrySubscription]) -> Result
 fn unavailable_reason(registry: &Registry) -> String {
     let address = registry.address();
     match &*registry.connection_status().borrow() {
-        ConnectionStatus::Refused { reason } => {
+        ConnectionStatus::Rejected { reason } => {
             format!("{address} refuses the connection: {reason}")
         }
         ConnectionStatus::Disconnected { reason } => format!("{address} is unreachable: {reason}"),

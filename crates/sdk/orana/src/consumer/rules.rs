@@ -21,27 +21,27 @@ impl<C> ReferenceBuilder<C> {
     /// # }
     /// ```
     pub fn conditions(mut self, document: &str) -> ReferenceBuilder<C> {
-        self.program_rules.add_conditions(document);
+        self.code_rules.add_conditions(document);
         self
     }
 
     /// Assigns tags to providers, in the format of a `….tag-router` document. Applies until an operator
     /// writes such a document.
     pub fn tags(mut self, document: &str) -> ReferenceBuilder<C> {
-        self.program_rules.set_tags(document);
+        self.code_rules.set_tags(document);
         self
     }
 
     /// Overrides parameters of providers and of this consumer, in the format of a `….configurators`
     /// document. Overrides of operators are stronger.
     pub fn overrides(mut self, document: &str) -> ReferenceBuilder<C> {
-        self.program_rules.add_overrides(document);
+        self.code_rules.add_overrides(document);
         self
     }
 
     /// Adds a router, which runs after the routers of all rules.
     pub fn router(mut self, router: impl Router) -> ReferenceBuilder<C> {
-        self.program_rules.routers.push(Arc::new(router));
+        self.code_rules.routers.push(Arc::new(router));
         self
     }
 
@@ -50,6 +50,6 @@ impl<C> ReferenceBuilder<C> {
             let interface = &self.service.definition.interface;
             SetupError::invalid(error.to_string()).with_subject(interface)
         };
-        self.program_rules.check().map_err(invalid)
+        self.code_rules.check().map_err(invalid)
     }
 }

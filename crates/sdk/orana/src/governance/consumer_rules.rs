@@ -14,9 +14,9 @@ use orana_wire::rule::{self, ParsedRule, RuleWarning};
 
 use super::active_overrides::ActiveOverrides;
 use super::active_rule::{ActiveRule, ActiveRules};
+use super::code_rules::CodeRules;
 use super::document_kind::RuleDocumentKind;
 use super::document_watch::RuleChange;
-use super::program_rules::ProgramRules;
 use super::url_rules::{UrlRules, new_notes};
 
 /// The rules in force for one consumer.
@@ -24,7 +24,7 @@ use super::url_rules::{UrlRules, new_notes};
 pub(crate) struct ConsumerRules {
     /// The host under which the consumer registers. Rules for single consumers are compared with it.
     local_host: Box<str>,
-    program: ProgramRules,
+    program: CodeRules,
     /// The overrides and the routers that the registry lists as URLs, the format of Dubbo 2.6.
     override_urls: UrlRules,
     router_urls: UrlRules,
@@ -43,7 +43,7 @@ pub(crate) struct ConsumerRules {
 
 impl ConsumerRules {
     /// Starts with the rules of the program.
-    pub(crate) fn new(local_host: &str, own: ProgramRules) -> ConsumerRules {
+    pub(crate) fn new(local_host: &str, own: CodeRules) -> ConsumerRules {
         let mut rules = ConsumerRules {
             local_host: local_host.into(),
             program: own,

@@ -14,7 +14,7 @@ use orana_routing::load_balance::LoadBalancers;
 use orana_routing::{ClusterInvoker, Configurator, Directory, DirectoryOptions, EpochMillis};
 use orana_rpc::{ProtocolConnector, encode_values};
 
-use super::{ActiveOverrides, ConsumerRules, ProgramRules, RuleChange, RuleDocumentKind};
+use super::{ActiveOverrides, CodeRules, ConsumerRules, RuleChange, RuleDocumentKind};
 use crate::Result;
 use crate::explain::OfflineConnector;
 
@@ -77,7 +77,7 @@ impl RegistrySnapshot<'_> {
     /// # Errors
     /// If the call cannot be encoded.
     pub async fn explain(&self, consumer: &ServiceUrl, method: &str) -> Result<Explanation> {
-        let mut rules = ConsumerRules::new(consumer.host().unwrap_or_default(), ProgramRules::default());
+        let mut rules = ConsumerRules::new(consumer.host().unwrap_or_default(), CodeRules::default());
         let of_provider = self
             .providers
             .first()

@@ -9,6 +9,7 @@
 
 mod active_overrides;
 mod active_rule;
+mod code_rules;
 mod consumer_rules;
 mod directory_updater;
 mod document_kind;
@@ -16,11 +17,11 @@ mod document_watch;
 mod dry_run;
 mod merged_registries;
 mod migration;
-mod program_rules;
 mod rule_observer;
 mod url_rules;
 
 pub(crate) use active_overrides::ActiveOverrides;
+pub(crate) use code_rules::CodeRules;
 pub(crate) use consumer_rules::ConsumerRules;
 pub(crate) use directory_updater::{DirectoryUpdater, notifications_of};
 pub(crate) use document_kind::RuleDocumentKind;
@@ -28,6 +29,5 @@ pub(crate) use document_watch::{RuleChange, watch_documents};
 pub use dry_run::RegistrySnapshot;
 pub(crate) use merged_registries::MergedRegistries;
 pub(crate) use migration::RegistrationKind;
-pub(crate) use program_rules::ProgramRules;
 pub(crate) use rule_observer::RuleObserver;
 pub(crate) use url_rules::{UrlRules, new_notes};

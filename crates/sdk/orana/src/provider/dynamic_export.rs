@@ -192,7 +192,7 @@ async fn watch_rules(
     desired: watch::Sender<ServiceUrl>,
 ) {
     let service = original.url.path().unwrap_or_default();
-    let mut refused = None;
+    let mut rejected = None;
     while let Some(update) = sources.updates.next().await {
         sources.apply(&original.url, update);
         let next = original.with_rules(sources.rules());
@@ -204,13 +204,13 @@ async fn watch_rules(
                 if changed {
                     desired.send_replace(registered);
                 }
-                refused = None;
+                rejected = None;
             }
-            Ok(ReexportOutcome::Unchanged) => refused = None,
+            Ok(ReexportOutcome::Unchanged) => rejected = None,
             Ok(ReexportOutcome::Declined) => tracing::debug!(service, "`need-reexport=false`: rule change ignored"),
-            Err(error) if refused.as_ref() != Some(&next) => {
+            Err(error) if rejected.as_ref() != Some(&next) => {
                 tracing::warn!(service, %error, "rule change cannot be applied; the service stays as it is");
-                refused = Some(next);
+                rejected = Some(next);
             }
             Err(_) => {}
         }

@@ -46,19 +46,19 @@ impl CollectorSettings {
         }
         match variable("OTEL_TRACES_EXPORTER") {
             Some(exporter) if exporter.is("none") => return Ok(None),
-            Some(exporter) if !exporter.is("otlp") => return Err(exporter.refuse("use `otlp` or `none`")),
+            Some(exporter) if !exporter.is("otlp") => return Err(exporter.reject("use `otlp` or `none`")),
             _ => {}
         }
         if let Some(protocol) = of_exporter("PROTOCOL")
             && !protocol.is("http/protobuf")
         {
-            return Err(protocol.refuse("use `http/protobuf` and the HTTP port of the collector, usually 4318"));
+            return Err(protocol.reject("use `http/protobuf` and the HTTP port of the collector, usually 4318"));
         }
         if let Some(compression) = of_exporter("COMPRESSION")
             && !compression.is("gzip")
             && !compression.is("none")
         {
-            return Err(compression.refuse("use `gzip` or `none`"));
+            return Err(compression.reject("use `gzip` or `none`"));
         }
         let timeout = match of_exporter("TIMEOUT") {
             Some(timeout) => timeout.milliseconds()?,
@@ -85,7 +85,7 @@ impl Variable {
 
     fn milliseconds(&self) -> Result<Duration, SetupError> {
         match self.value.parse() {
-            Ok(0) | Err(_) => Err(self.refuse("use a positive number of milliseconds")),
+            Ok(0) | Err(_) => Err(self.reject("use a positive number of milliseconds")),
             Ok(milliseconds) => Ok(Duration::from_millis(milliseconds)),
         }
     }
@@ -94,11 +94,11 @@ impl Variable {
         match self.value.split_once("://") {
             Some(("https", _)) => Ok(true),
             Some(("http", _)) => Ok(false),
-            _ => Err(self.refuse("use a URL that starts with `http://` or `https://`")),
+            _ => Err(self.reject("use a URL that starts with `http://` or `https://`")),
         }
     }
 
-    fn refuse(&self, hint: &str) -> SetupError {
+    fn reject(&self, hint: &str) -> SetupError {
         let message = format!("cannot export traces with `{}={}`; {hint}", self.name, self.value);
         SetupError::invalid(message)
     }
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_the_exporter_cannot_follow_is_refused_with_its_name() {
+    fn a_value_that_the_exporter_cannot_follow_is_rejected_with_its_name() {
         for variable in [
             "OTEL_TRACES_EXPORTER=zipkin",
             "OTEL_EXPORTER_OTLP_PROTOCOL=grpc",

@@ -257,7 +257,7 @@ async fn slow_patterns_do_not_delay_calls() {
             "configVersion: v3.0\ntags:\n  - name: gray\n    match:\n      - key: region\n        value: {{ regex: '{pattern}' }}\n"
         )
     };
-    for (pattern, refused) in [
+    for (pattern, rejected) in [
         ("(e*)*(a|a)*(e|a|s|t)*$", false),
         ("(.*.*.*.*.*)*x", false),
         ("((((a{99}){99}){99}){99}){99}", true),
@@ -265,7 +265,7 @@ async fn slow_patterns_do_not_delay_calls() {
         ("(?<=a)b", true),
     ] {
         stage.write(TAGS, &with(pattern));
-        if refused {
+        if rejected {
             let logged = warnings.next().await;
             assert_eq!(logged.len(), 1, "{pattern}: {logged:?}");
             assert!(
@@ -275,8 +275,8 @@ async fn slow_patterns_do_not_delay_calls() {
             );
         }
         // Calls without a tag, while the rule gives the tag to some, all or no providers.
-        let answer = super::stage::reached(stage.reference()).await;
-        assert_ne!(answer, Err(orana::ErrorCode::Timeout), "{pattern}");
+        let response = super::stage::reached(stage.reference()).await;
+        assert_ne!(response, Err(orana::ErrorCode::Timeout), "{pattern}");
     }
     stage.erase(TAGS);
     stage.becomes(&["east", "north", "west"]).await;

@@ -60,7 +60,7 @@ impl Stage {
     pub(crate) async fn set_under(name: &str, reached: &[&str]) -> Stage {
         let alone = ALONE.lock().await;
         let url = format!("memory://{name}:1");
-        let centre = MemoryRegistry::named(name);
+        let center = MemoryRegistry::named(name);
         let rules = MemoryConfigCenter::named(name);
         let mut providers = Vec::new();
         for region in ["east", "west", "north"] {
@@ -79,7 +79,7 @@ impl Stage {
         let stage = Stage {
             stock,
             rules,
-            registry: centre.connect(),
+            registry: center.connect(),
             _providers: providers,
             _alone: alone,
         };
@@ -129,9 +129,9 @@ impl Stage {
 pub(crate) async fn reached(reference: &Reference) -> Result<BTreeSet<String>, ErrorCode> {
     let mut reached = BTreeSet::new();
     for _ in 0..40 {
-        let answer = reference.call("find", &["java.lang.String"], &[Value::from("x")]).await;
-        let answer = answer.map_err(|error| error.code())?;
-        reached.insert(answer.as_text().unwrap().to_owned());
+        let response = reference.call("find", &["java.lang.String"], &[Value::from("x")]).await;
+        let response = response.map_err(|error| error.code())?;
+        reached.insert(response.as_text().unwrap().to_owned());
     }
     Ok(reached)
 }

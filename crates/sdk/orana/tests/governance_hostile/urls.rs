@@ -30,8 +30,8 @@ fn route(number: usize, rule: &str) -> ServiceUrl {
 
 #[tokio::test]
 async fn ten_thousand_registry_rules_apply_and_each_invalid_one_is_reported_once() {
-    let centre = MemoryRegistry::named("crowd");
-    let author = centre.connect();
+    let center = MemoryRegistry::named("crowd");
+    let author = center.connect();
     let only = route(0, "%3D%3E+region%3Deast");
     author.register(&only).await.unwrap();
     for number in 1..MANY / 2 {

@@ -90,9 +90,9 @@ async fn an_invalid_forced_mock_is_the_error_of_its_calls() {
     stage.write(CONFIGURATORS, &override_document("find.mock", "force:return {{{"));
     active(&stage, Some("find.mock")).await;
     // For a method that returns a string, text that is not JSON is the string itself.
-    let answer = stage.stock.find("x".into()).await;
-    println!("{answer:?}");
-    match answer {
+    let response = stage.stock.find("x".into()).await;
+    println!("{response:?}");
+    match response {
         Ok(text) => assert_eq!(text, "{{{"),
         Err(error) => assert!(error.to_string().contains("mock"), "{error}"),
     }

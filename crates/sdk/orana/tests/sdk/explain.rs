@@ -58,7 +58,7 @@ fn rule_of(explanation: &Explanation, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn the_error_of_a_call_summarises_the_explanation() {
+async fn the_error_of_a_call_summarizes_the_explanation() {
     let registry = "memory://short:1";
     let _providers = fleet(registry, &["east", "west", "west"]).await;
     let rules = MemoryConfigCenter::named("short");

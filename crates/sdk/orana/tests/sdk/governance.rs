@@ -56,10 +56,10 @@ async fn fleet(name: &str) -> (Application, MemoryConfigCenter, Vec<Provider>) {
 async fn reached(reference: &Reference, item: &str) -> Result<BTreeSet<String>, ErrorCode> {
     let mut reached = BTreeSet::new();
     for _ in 0..60 {
-        let answer = reference
+        let response = reference
             .call("find", &["java.lang.String"], &[Value::from(item)])
             .await;
-        match answer {
+        match response {
             Ok(who) => reached.insert(who.as_text().unwrap_or("null").to_owned()),
             Err(error) => return Err(error.code()),
         };
@@ -142,8 +142,8 @@ async fn existing_rules_apply_to_the_first_call() {
         .put("dubbo", "shop.condition-router", "conditions: [ '=> region=west' ]\n")
         .unwrap();
     let stock = application.consumer().refer::<StockClient>().await.unwrap();
-    let answer = stock.find("x".into()).await.unwrap();
-    assert_eq!(answer.as_deref(), Some("west"));
+    let response = stock.find("x".into()).await.unwrap();
+    assert_eq!(response.as_deref(), Some("west"));
     let gray = stock.with(|calls| calls.attachment("dubbo.tag", "gray"));
     let error = gray.find("x".into()).await.unwrap_err();
     assert_eq!(error.code(), ErrorCode::NoInvokerAfterFilter);
@@ -255,7 +255,7 @@ async fn the_preferred_registry_is_used_until_it_has_no_provider() {
 }
 
 #[tokio::test]
-async fn files_and_the_configuration_centre_apply_together_with_code() {
+async fn files_and_the_config_center_apply_together_with_code() {
     use orana::config::Layers;
 
     let (_, rules, _providers) = fleet("configured").await;

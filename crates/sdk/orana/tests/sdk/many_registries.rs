@@ -30,7 +30,7 @@ impl Desk for Clerk {
 /// Two registries of a test.
 struct Two {
     names: [String; 2],
-    centres: [MemoryRegistry; 2],
+    centers: [MemoryRegistry; 2],
 }
 
 /// The parameters of all registries: short retry intervals, and no retained providers.
@@ -39,8 +39,8 @@ const PARAMETERS: &str = "file-cache=false&recovery-grace=0&retry.period=100&tim
 impl Two {
     fn of(test: &str) -> Two {
         let names = [format!("{test}-one"), format!("{test}-two")];
-        let centres = names.each_ref().map(|name| MemoryRegistry::named(name));
-        Two { names, centres }
+        let centers = names.each_ref().map(|name| MemoryRegistry::named(name));
+        Two { names, centers }
     }
 
     fn url(&self, nth: usize, more: &str) -> String {
@@ -63,9 +63,9 @@ impl Two {
 
     /// The number of providers in each registry.
     fn listed(&self) -> [usize; 2] {
-        self.centres
+        self.centers
             .each_ref()
-            .map(|centre| centre.list(INTERFACE, Category::Providers).len())
+            .map(|center| center.list(INTERFACE, Category::Providers).len())
     }
 }
 
@@ -148,7 +148,7 @@ async fn a_registry_with_subscribe_false_is_not_searched() {
 async fn a_registry_that_has_never_answered_does_not_keep_a_removed_provider() {
     for cluster in ["zone-aware", "prefer", "merge"] {
         let two = Two::of(&format!("silent-{cluster}"));
-        two.centres[0].disconnect();
+        two.centers[0].disconnect();
         let provider = two.provider(1, "two").await;
         let reference = consume(&two.application("shop", ["", ""]), cluster).await;
         becomes(&reference, &["two"]).await;
@@ -162,7 +162,7 @@ async fn a_registry_that_has_never_answered_does_not_keep_a_removed_provider() {
 #[tokio::test]
 async fn a_registry_that_is_down_at_the_start_is_used_as_soon_as_it_returns() {
     let two = Two::of("down");
-    two.centres[0].disconnect();
+    two.centers[0].disconnect();
     // Nothing may wait for this timeout.
     const PATIENT: &str = "&timeout=3600000";
     let _both = provide(&two.application("office", [PATIENT, ""]), "both").await;
@@ -175,7 +175,7 @@ async fn a_registry_that_is_down_at_the_start_is_used_as_soon_as_it_returns() {
     let shop = two.application("shop", ["&preferred=true", ""]);
     let zone_aware = consume(&shop, "zone-aware").await;
     let merged = consume(&shop, "merge").await;
-    two.centres[0].reconnect();
+    two.centers[0].reconnect();
     until("the provider is registered in both registries", || {
         two.listed() == [1, 1]
     })
@@ -188,8 +188,8 @@ async fn a_registry_that_is_down_at_the_start_is_used_as_soon_as_it_returns() {
 #[tokio::test]
 async fn if_no_registry_answers_the_error_names_each() {
     let two = Two::of("none");
-    two.centres[0].refuse(Some("wrong password"));
-    two.centres[1].refuse(Some("not on the list"));
+    two.centers[0].reject(Some("wrong password"));
+    two.centers[1].reject(Some("not on the list"));
     let application = two.application("shop", ["", ""]);
     let error = application.consumer().refer::<DeskClient>().await.err().unwrap();
     let message = error.to_string();
@@ -204,8 +204,8 @@ async fn if_no_registry_answers_the_error_names_each() {
         message.contains("wrong password") && message.contains("not on the list"),
         "{message}"
     );
-    two.centres[1].refuse(None);
-    two.centres[1].disconnect();
+    two.centers[1].reject(None);
+    two.centers[1].disconnect();
     // An unreachable registry is waited for until its timeout.
     let error = application.consumer().refer::<DeskClient>().await.err().unwrap();
     assert_eq!(error.kind(), SetupErrorKind::Registry);
@@ -216,7 +216,7 @@ async fn if_no_registry_answers_the_error_names_each() {
     let refer = unchecked.consumer().refer::<DeskClient>().check(false);
     let reference = refer.await.unwrap().reference().clone();
     let _provider = provide(&unchecked, "patient").await;
-    two.centres[1].reconnect();
+    two.centers[1].reconnect();
     until("the provider is available", || reference.is_available()).await;
     becomes(&reference, &["patient"]).await;
 }
@@ -232,14 +232,14 @@ async fn a_registry_that_goes_down_or_loses_its_data_does_not_affect_calls() {
     for cluster in ["zone-aware", "prefer", "merge"] {
         references.push(consume(&shop, cluster).await);
     }
-    two.centres[0].disconnect();
+    two.centers[0].disconnect();
     let _new = provide(&two.application("office", ["", ""]), "new").await;
     becomes(&references[1], &["both", "new"]).await;
     becomes(&references[2], &["both", "new"]).await;
     becomes(&references[0], &["both", "new"]).await;
-    two.centres[0].lose_data();
-    two.centres[1].lose_data();
-    two.centres[0].reconnect();
+    two.centers[0].lose_data();
+    two.centers[1].lose_data();
+    two.centers[0].reconnect();
     until("all providers are registered again", || two.listed() == [2, 2]).await;
     for reference in &references {
         becomes(reference, &["both", "new"]).await;
@@ -281,17 +281,17 @@ async fn a_later_registry_is_used_only_while_the_first_one_is_down_or_empty() {
         explained.contains("`prefer`") && explained.contains("100.0 %"),
         "{explained}"
     );
-    two.centres[0].disconnect();
+    two.centers[0].disconnect();
     becomes(&reference, &["second"]).await;
-    two.centres[0].reconnect();
+    two.centers[0].reconnect();
     becomes(&reference, &["first"]).await;
     first.stop().await;
     becomes(&reference, &["second"]).await;
     let _again = two.provider(0, "again").await;
     becomes(&reference, &["again"]).await;
     // With both registries down, the last known lists are used.
-    two.centres[0].disconnect();
-    two.centres[1].disconnect();
+    two.centers[0].disconnect();
+    two.centers[1].disconnect();
     becomes(&reference, &["again"]).await;
 }
 
@@ -327,7 +327,7 @@ async fn zone_aware_selects_by_preference_zone_and_weight_of_the_registries() {
 }
 
 #[tokio::test]
-async fn an_unknown_registry_mode_is_refused() {
+async fn an_unknown_registry_mode_is_rejected() {
     let two = Two::of("nonsense");
     let application = two.application("shop", ["", ""]);
     let refer = application.consumer().refer::<DeskClient>();
@@ -392,8 +392,8 @@ async fn overrides_of_any_registry_apply_to_a_provider_and_are_registered_in_all
     let two = Two::of("overrides");
     let _provider = provide(&two.application("office", ["", ""]), "governed").await;
     let weights = || {
-        two.centres.each_ref().map(|centre| {
-            let listed = centre.list(INTERFACE, Category::Providers);
+        two.centers.each_ref().map(|center| {
+            let listed = center.list(INTERFACE, Category::Providers);
             listed
                 .iter()
                 .map(|url| url.number_or("weight", 100))
@@ -414,10 +414,10 @@ async fn overrides_of_any_registry_apply_to_a_provider_and_are_registered_in_all
     })
     .await;
     // The override of an unreachable registry stays in force.
-    two.centres[1].disconnect();
+    two.centers[1].disconnect();
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert_eq!(weights(), [[7], [7]]);
-    two.centres[1].reconnect();
+    two.centers[1].reconnect();
     written.unregister().await.unwrap();
     until("both registries have the original weight", || {
         weights() == [[100], [100]]

@@ -190,8 +190,8 @@ async fn running_calls_count_for_a_limit_after_any_rule_change() {
 
     shop.rule("weight: 7");
     until("the weight", || shop.values("weight") == ["7"]).await;
-    let refused = tokio::time::timeout(WAIT_LIMIT, till.hold()).await;
-    let error = refused.expect("the call is refused at once").unwrap_err();
+    let rejected = tokio::time::timeout(WAIT_LIMIT, till.hold()).await;
+    let error = rejected.expect("the call is refused at once").unwrap_err();
     assert!(error.to_string().contains("executes=\"1\""), "{error}");
 
     shop.rule("hold.executes: 2");

@@ -102,7 +102,7 @@ async fn answers_for_one_call_come_first() {
 }
 
 #[tokio::test]
-async fn an_answer_is_computed_from_beans_over_both_protocols() {
+async fn a_response_is_computed_from_beans_over_both_protocols() {
     for protocol in [Protocol::Dubbo, Protocol::Triple] {
         let registry = TestRegistry::new();
         let stock = MockService::of::<StockClient>();
@@ -151,7 +151,7 @@ async fn an_unexpected_call_fails_and_so_does_the_test() {
 }
 
 #[test]
-fn an_unknown_method_is_refused_at_once() {
+fn an_unknown_method_is_rejected_at_once() {
     let stock = MockService::of::<StockClient>();
     assert_eq!(
         panic_of(|| stock.on("cuont").returns(1)),

@@ -159,8 +159,8 @@ async fn each_wrong_setting_has_an_error_that_names_it() -> anyhow::Result<()> {
         let direct = app.consumer().refer().protocol(protocol);
         assert_fails_with(direct.direct(&provider.address().to_string()), "may require TLS").await?;
         // A reference with `check` has the reason, too.
-        let refused = app.consumer().tls(foreign.client()?).refer::<StockClient>().await;
-        let error = refused.unwrap_err().to_string();
+        let rejected = app.consumer().tls(foreign.client()?).refer::<StockClient>().await;
+        let error = rejected.unwrap_err().to_string();
         assert!(error.contains("no CA that this consumer trusts"), "{error}");
     }
     Ok(())
@@ -177,8 +177,8 @@ async fn a_consumer_with_tls_neither_calls_nor_asks_a_provider_without() -> anyh
     // With this address, the consumer can only learn of the provider from its metadata service.
     let app = Application::new("stock").registry("service-discovery-registry://tls-metadata?registry=memory")?;
     let _provider = provide(&app, Protocol::Dubbo, None).await?;
-    let refused = app.consumer().tls(certificates.client()?).refer::<StockClient>().await;
-    let error = refused.unwrap_err().to_string();
+    let rejected = app.consumer().tls(certificates.client()?).refer::<StockClient>().await;
+    let error = rejected.unwrap_err().to_string();
     assert!(
         error.contains("did not respond") && error.contains("may not use TLS"),
         "{error}"
@@ -197,8 +197,8 @@ async fn a_port_can_accept_both_while_the_consumers_change_over() -> anyhow::Res
         caller(app.consumer().tls(certificates.client()?)).await?;
     }
     let tls = tls.require_client_certificate(certificates.stock.join("ca.pem"))?;
-    let refused = provide(&Application::new("stock"), Protocol::Dubbo, Some(tls)).await;
-    assert_eq!(refused.unwrap_err().kind(), SetupErrorKind::Invalid);
+    let rejected = provide(&Application::new("stock"), Protocol::Dubbo, Some(tls)).await;
+    assert_eq!(rejected.unwrap_err().kind(), SetupErrorKind::Invalid);
     Ok(())
 }
 

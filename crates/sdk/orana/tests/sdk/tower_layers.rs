@@ -164,12 +164,12 @@ async fn a_provider_sheds_the_calls_above_its_limit() {
         let first = spawn_hold(&shop.greeter);
         shop.wait_until_held(1).await;
 
-        let refused = shop.greeter.add(1, 1).await.unwrap_err();
+        let rejected = shop.greeter.add(1, 1).await.unwrap_err();
         // Neither protocol has a status of its own for a limit.
-        assert_eq!(refused.code(), ErrorCode::Network, "{refused}");
+        assert_eq!(rejected.code(), ErrorCode::Network, "{rejected}");
         assert!(
-            refused.retryable() && refused.message().contains("overloaded"),
-            "{refused}"
+            rejected.retryable() && rejected.message().contains("overloaded"),
+            "{rejected}"
         );
 
         shop.gate.open.add_permits(1);

@@ -17,7 +17,7 @@ trait Bank {
     #[orana(once)]
     async fn pay(&self, delay: i32) -> Result<i32>;
     async fn double(&self, amounts: impl Stream<Item = Result<i32>>) -> Result<impl Stream<Item = Result<i32>>>;
-    async fn instalments(&self, amount: i32) -> Result<impl Stream<Item = Result<i32>>>;
+    async fn installments(&self, amount: i32) -> Result<impl Stream<Item = Result<i32>>>;
 }
 
 /// Counts its calls.
@@ -47,7 +47,7 @@ impl Bank for SlowBank {
     }
 
     /// Two instalments, and then none for ever.
-    async fn instalments(&self, amount: i32) -> Result<impl Stream<Item = Result<i32>> + 'static> {
+    async fn installments(&self, amount: i32) -> Result<impl Stream<Item = Result<i32>> + 'static> {
         Ok(stream::iter([Ok(amount / 2), Ok(amount - amount / 2)]).chain(stream::pending()))
     }
 }

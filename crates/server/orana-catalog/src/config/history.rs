@@ -6,7 +6,7 @@ use orana_state::{State, Zxid};
 
 use super::stored::VersionRecord;
 use super::{ConfigAttributes, ConfigId, Version};
-use crate::{DamagedRecord, record};
+use crate::{CorruptRecord, record};
 
 /// One change of a configuration.
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ pub struct RecordedWrite {
 ///
 /// # Errors
 /// If a version cannot be read.
-pub fn history(state: &State, id: &ConfigId) -> Result<Vec<HistoryEntry>, DamagedRecord> {
+pub fn history(state: &State, id: &ConfigId) -> Result<Vec<HistoryEntry>, CorruptRecord> {
     let path = id.history_path(state);
     state
         .versions(&path)
@@ -50,13 +50,13 @@ pub fn history(state: &State, id: &ConfigId) -> Result<Vec<HistoryEntry>, Damage
 ///
 /// # Errors
 /// If the version cannot be read.
-pub fn latest_change(state: &State, id: &ConfigId) -> Result<Option<HistoryEntry>, DamagedRecord> {
+pub fn latest_change(state: &State, id: &ConfigId) -> Result<Option<HistoryEntry>, CorruptRecord> {
     let path = id.history_path(state);
     let newest = state.versions(&path).next();
     newest.map(|stored| read_entry(state, &path, &stored)).transpose()
 }
 
-fn read_entry(state: &State, path: &str, stored: &TextVersion<'_>) -> Result<HistoryEntry, DamagedRecord> {
+fn read_entry(state: &State, path: &str, stored: &TextVersion<'_>) -> Result<HistoryEntry, CorruptRecord> {
     Ok(HistoryEntry {
         number: stored.number,
         zxid: stored.zxid,
@@ -70,7 +70,7 @@ fn read_entry(state: &State, path: &str, stored: &TextVersion<'_>) -> Result<His
 ///
 /// # Errors
 /// If a version cannot be read.
-pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<RecordedWrite>, DamagedRecord> {
+pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<RecordedWrite>, CorruptRecord> {
     let mut writes = Vec::new();
     for path in &entry.texts {
         let mut versions = state.versions(path).skip_while(|version| version.zxid != entry.zxid);
@@ -89,7 +89,7 @@ pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<Recorded
     Ok(writes)
 }
 
-fn decode(path: &str, stored: &TextVersion<'_>) -> Result<Option<Version>, DamagedRecord> {
+fn decode(path: &str, stored: &TextVersion<'_>) -> Result<Option<Version>, CorruptRecord> {
     if stored.data.is_empty() {
         return Ok(None);
     }

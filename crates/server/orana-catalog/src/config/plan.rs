@@ -7,8 +7,8 @@ use orana_access::{AccessDenied, Caller, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::history::ATTRIBUTE_AREA;
 use orana_state::{
-    AclEntry, CommandAction, CommandEffect, NodeLifetime, Permission, RecordWrite, RefusalReason, State, WriteOp, Zxid,
-    path,
+    AclEntry, CommandAction, CommandEffect, NodeLifetime, Permission, RecordWrite, RejectionReason, State, WriteOp,
+    Zxid, path,
 };
 use orana_wire::nacos::content_md5;
 
@@ -86,7 +86,7 @@ pub fn check_permissions(
     }
     if !caller.overrides_acls() && !is_permitted_by_acls(state, id, access) {
         let denial = AccessDenied::Forbidden(CatalogError::Protected(id.shown_key()).to_string());
-        return Err(caller.refuse("access", &id.key, denial).into());
+        return Err(caller.reject("access", &id.key, denial).into());
     }
     Ok(())
 }
@@ -379,17 +379,20 @@ impl Catalog {
             .await
             .and_then(|applied| match applied.effect {
                 CommandEffect::Multi(results) => {
-                    let mut refusals = results.into_iter().filter_map(Result::err);
-                    let cause = refusals.find(|refusal| *refusal != RefusalReason::RolledBack);
-                    cause.map_or(Ok(applied.zxid), |cause| Err(CatalogError::Refused(cause)))
+                    let mut rejections = results.into_iter().filter_map(Result::err);
+                    let cause = rejections.find(|rejection| *rejection != RejectionReason::RolledBack);
+                    cause.map_or(Ok(applied.zxid), |cause| Err(CatalogError::Rejected(cause)))
                 }
                 _ => Ok(applied.zxid),
             });
         match applied {
-            Err(CatalogError::Refused(
-                RefusalReason::BadVersion | RefusalReason::NodeExists | RefusalReason::NoNode | RefusalReason::NotEmpty,
+            Err(CatalogError::Rejected(
+                RejectionReason::BadVersion
+                | RejectionReason::NodeExists
+                | RejectionReason::NoNode
+                | RejectionReason::NotEmpty,
             )) => Err(CatalogError::Replaced(subject)),
-            Err(CatalogError::Refused(RefusalReason::NoAuth)) => Err(CatalogError::Protected(subject)),
+            Err(CatalogError::Rejected(RejectionReason::NoAuth)) => Err(CatalogError::Protected(subject)),
             applied => applied,
         }
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::dubbo::is_metadata_document;
 use super::id::{ConfigLocation, GRAY_AREA};
 use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_permissions, select};
-use crate::{Catalog, CatalogError, DamagedRecord, record};
+use crate::{Catalog, CatalogError, CorruptRecord, record};
 
 const BY_ADDRESS: &str = "beta";
 const BY_LABEL: &str = "label";
@@ -119,7 +119,7 @@ impl Config {
     ///
     /// # Errors
     /// If one of its records cannot be read.
-    pub fn read(state: &State, id: &ConfigId) -> Result<Config, DamagedRecord> {
+    pub fn read(state: &State, id: &ConfigId) -> Result<Config, CorruptRecord> {
         let mut config = Config {
             id: id.clone(),
             current: None,
@@ -164,7 +164,7 @@ impl Config {
         Ok(config)
     }
 
-    fn read_node(&mut self, state: &State, path: &str) -> Result<(), DamagedRecord> {
+    fn read_node(&mut self, state: &State, path: &str) -> Result<(), CorruptRecord> {
         let Some(node) = state.node(path) else {
             return Ok(());
         };
@@ -239,7 +239,7 @@ fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
     }
 }
 
-fn read_gray(state: &State, id: &ConfigId) -> Result<Vec<GrayRelease>, DamagedRecord> {
+fn read_gray(state: &State, id: &ConfigId) -> Result<Vec<GrayRelease>, CorruptRecord> {
     let mut releases = Vec::new();
     for name in state.record_names(&[GRAY_AREA, &id.namespace, &id.group, &id.key]) {
         let names = [GRAY_AREA, &id.namespace, &id.group, &id.key, name];

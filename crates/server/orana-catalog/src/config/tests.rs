@@ -156,7 +156,7 @@ fn a_publication_writes_only_a_change_of_the_expected_text() {
 }
 
 #[test]
-fn a_damaged_record_is_an_error_and_no_missing_configuration() {
+fn a_corrupt_record_is_an_error_and_no_missing_configuration() {
     let mut fixture = Fixture::default();
     let id = id("dev", "G", "k");
     fixture.apply(CommandAction::WriteRecord(RecordWrite::new(

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::reach::CheckReach;
+use super::reach::AllowedTargets;
 
 /// Time for a connection, and then for an answer.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ pub(super) fn describe(check: &HealthCheck, address: &InstanceAddress<'_>) -> St
 }
 
 /// Follows no redirect, so the only connection is the one to the instance.
-pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reach: &CheckReach) -> CheckResult {
+pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reach: &AllowedTargets) -> CheckResult {
     let target = InstanceAddress {
         host: address.host.clone(),
         port: check.port.unwrap_or(address.port),
@@ -68,7 +68,7 @@ pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reac
     }
 }
 
-async fn connect(target: &InstanceAddress<'_>, reach: &CheckReach) -> Result<TcpStream, CheckResult> {
+async fn connect(target: &InstanceAddress<'_>, reach: &AllowedTargets) -> Result<TcpStream, CheckResult> {
     let mut addresses = resolve(target).await?;
     addresses.retain(|address| reach.includes(address.ip()));
     if addresses.is_empty() {
@@ -150,21 +150,27 @@ mod tests {
             path: "/health".into(),
             headers: Vec::new(),
         });
-        assert_eq!(run(&tcp, &address, &CheckReach::Everywhere).await, CheckResult::Healthy);
         assert_eq!(
-            run(&http, &address, &CheckReach::Everywhere).await,
+            run(&tcp, &address, &AllowedTargets::Everywhere).await,
             CheckResult::Healthy
         );
         assert_eq!(
-            run(&http, &address, &CheckReach::Everywhere).await,
+            run(&http, &address, &AllowedTargets::Everywhere).await,
+            CheckResult::Healthy
+        );
+        assert_eq!(
+            run(&http, &address, &AllowedTargets::Everywhere).await,
             CheckResult::Refused
         );
         assert_eq!(
-            run(&http, &address, &CheckReach::Everywhere).await,
+            run(&http, &address, &AllowedTargets::Everywhere).await,
             CheckResult::Unhealthy
         );
         server.await.expect("the server ends");
-        assert_eq!(run(&tcp, &address, &CheckReach::Everywhere).await, CheckResult::Refused);
+        assert_eq!(
+            run(&tcp, &address, &AllowedTargets::Everywhere).await,
+            CheckResult::Refused
+        );
     }
 
     #[tokio::test]
@@ -185,7 +191,7 @@ mod tests {
                 host: host.into(),
                 port: 1,
             };
-            let result = run(&check, &address, &CheckReach::Networks([].into())).await;
+            let result = run(&check, &address, &AllowedTargets::Networks([].into())).await;
             assert_eq!(result, CheckResult::OutOfReach, "{host}");
         }
     }

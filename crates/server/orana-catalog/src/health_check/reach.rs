@@ -8,21 +8,21 @@ use ipnet::IpNet;
 
 /// The targets of one check.
 #[derive(Clone, Debug)]
-pub(super) enum CheckReach {
+pub(super) enum AllowedTargets {
     /// Only local clients have asked for the check.
     Everywhere,
     /// These networks; if there are none, all ordinary addresses.
     Networks(Arc<[IpNet]>),
 }
 
-impl CheckReach {
+impl AllowedTargets {
     /// `address` is the result of the lookup, because any name can lead to loopback.
     pub(super) fn includes(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         match self {
-            CheckReach::Everywhere => true,
-            CheckReach::Networks(networks) if networks.is_empty() => is_ordinary(address),
-            CheckReach::Networks(networks) => networks.iter().any(|network| network.contains(&address)),
+            AllowedTargets::Everywhere => true,
+            AllowedTargets::Networks(networks) if networks.is_empty() => is_ordinary(address),
+            AllowedTargets::Networks(networks) => networks.iter().any(|network| network.contains(&address)),
         }
     }
 }
@@ -42,8 +42,8 @@ mod tests {
 
     #[test]
     fn a_remote_client_reaches_ordinary_addresses_or_the_named_networks() {
-        let default = CheckReach::Networks([].into());
-        let named = CheckReach::Networks(["127.0.0.0/8".parse().unwrap()].into());
+        let default = AllowedTargets::Networks([].into());
+        let named = AllowedTargets::Networks(["127.0.0.0/8".parse().unwrap()].into());
         for (address, by_default, when_named) in [
             ("10.0.0.1", true, false),
             ("fd00::1", true, false),
@@ -62,7 +62,7 @@ mod tests {
                 (by_default, when_named),
                 "{address}"
             );
-            assert!(CheckReach::Everywhere.includes(address));
+            assert!(AllowedTargets::Everywhere.includes(address));
         }
     }
 }

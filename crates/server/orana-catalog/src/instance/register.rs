@@ -9,8 +9,8 @@ use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::{
-    CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RefusalReason, RegistrationKey,
-    RegistrationOwner, ServiceDirectory,
+    CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
+    RejectionReason, ServiceDirectory,
 };
 
 use super::listed::tls_from_metadata;
@@ -116,7 +116,7 @@ impl Catalog {
             .await
         {
             Ok(_) => Ok(true),
-            Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(false),
+            Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(false),
             Err(error) => Err(error),
         }
     }

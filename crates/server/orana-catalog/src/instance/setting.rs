@@ -9,11 +9,11 @@ use orana_state::audit::AuditNote;
 use orana_state::setting::{
     CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, ServingStatus, SettingWrite, StatusOverride,
 };
-use orana_state::{CommandAction, InstanceRecord, RefusalReason, ServiceDirectory, Zxid};
+use orana_state::{CommandAction, InstanceRecord, RejectionReason, ServiceDirectory, Zxid};
 
 use super::DEFAULT_WEIGHT;
 use crate::catalog::MAX_ATTEMPTS;
-use crate::{Author, Catalog, CatalogError, DamagedRecord, Instance, ServiceId};
+use crate::{Author, Catalog, CatalogError, CorruptRecord, Instance, ServiceId};
 
 /// What an operator wants an instance to be like. Only the differences from its registration are kept, so that
 /// everything else follows what its client registers later.
@@ -178,7 +178,7 @@ impl Catalog {
                 action: action(&before, &after).to_owned(),
                 subject: subject.clone(),
                 reason: change.reason.clone(),
-                is_refusal: false,
+                is_rejection: false,
             };
             let write = SettingWrite {
                 directory: directory.clone(),
@@ -188,7 +188,7 @@ impl Catalog {
                 note: Some(note),
             };
             match self.write_setting(Author::Client(caller), write).await {
-                Err(CatalogError::Refused(RefusalReason::BadVersion)) => self.member.catch_up().await?,
+                Err(CatalogError::Rejected(RejectionReason::BadVersion)) => self.member.catch_up().await?,
                 written => return written,
             }
         }
@@ -200,11 +200,11 @@ impl Catalog {
         &self,
         directory: &ServiceDirectory,
         key: &InstanceKey,
-    ) -> Result<(InstanceSetting, Zxid), DamagedRecord> {
+    ) -> Result<(InstanceSetting, Zxid), CorruptRecord> {
         let Some(stored) = self.member.read(|state| state.setting(directory, key)) else {
             return Ok((InstanceSetting::default(), Zxid(0)));
         };
-        let setting = stored.setting.ok_or_else(|| DamagedRecord {
+        let setting = stored.setting.ok_or_else(|| CorruptRecord {
             name: format!("setting of {} in {}", key.address(), directory.path),
             reason: "its format is unknown".to_owned(),
         })?;

@@ -34,7 +34,7 @@ struct CopiedNode {
 
 /// [`InstanceRecord::details`] that Nacos clients had before records had a zone.
 #[derive(Deserialize)]
-struct FormerDetails {
+struct LegacyDetails {
     cluster: String,
 }
 
@@ -214,8 +214,8 @@ pub(super) fn decode_record(protocol: ClientProtocol, name: &str, data: &[u8]) -
     if protocol == ClientProtocol::Nacos
         && let Some(details) = record.details.take()
     {
-        let former = serde_json::from_str::<FormerDetails>(&details);
-        record.zone = former.ok().map(|former| former.cluster);
+        let previous = serde_json::from_str::<LegacyDetails>(&details);
+        record.zone = previous.ok().map(|previous| previous.cluster);
     }
     Some(record)
 }

@@ -67,7 +67,7 @@ pub struct Service {
     /// The applications of its registered consumers.
     pub called_by: BTreeSet<Arc<str>>,
     /// The consumers of all versions and groups of the interface, which follow the same directory.
-    neighbours: Arc<[InstanceGroup]>,
+    neighbors: Arc<[InstanceGroup]>,
 }
 
 /// An instance of an application that provides an interface.
@@ -135,7 +135,7 @@ impl Service {
                 subscriber: by_client.find(instance).next(),
             });
         }
-        let registered = self.neighbours.iter().flat_map(|group| group.instances.iter());
+        let registered = self.neighbors.iter().flat_map(|group| group.instances.iter());
         let registered = registered.flat_map(|instance| by_client.find(instance));
         let registered: BTreeSet<_> = registered.map(Subscriber::client).collect();
         for subscriber in subscribers.filter(|subscriber| !registered.contains(&subscriber.client())) {

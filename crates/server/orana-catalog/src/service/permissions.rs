@@ -34,6 +34,6 @@ impl Catalog {
             return Ok(());
         }
         let denial = AccessDenied::Forbidden(CatalogError::Protected(directory.path.to_string()).to_string());
-        Err(caller.refuse(action, &directory.path, denial).into())
+        Err(caller.reject(action, &directory.path, denial).into())
     }
 }

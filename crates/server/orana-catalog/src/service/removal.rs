@@ -8,7 +8,7 @@ use orana_access::{Caller, Role};
 use orana_core::Category;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::site::SitePolicy;
-use orana_state::{CommandAction, RefusalReason, ServiceDirectory, State};
+use orana_state::{CommandAction, RejectionReason, ServiceDirectory, State};
 
 use super::{ServiceId, ServiceSettings, sibling};
 use crate::{Author, Catalog, CatalogError, Instance};
@@ -97,13 +97,13 @@ impl Catalog {
         let (_, settings_changed) = ServiceSettings::read(&state, service)?;
         let has_settings = ServiceSettings::exist(&state, service);
         let mut directories = own_directories(&state, directory);
-        let refusal = directories
+        let rejection = directories
             .iter()
             .find_map(|one| state.check_directory_removal(one).err());
         drop(state);
-        match refusal {
+        match rejection {
             Some(_) if has_settings => directories.clear(),
-            Some(RefusalReason::NoAuth) => {
+            Some(RejectionReason::NoAuth) => {
                 return Err(CatalogError::Conflict(format!(
                     "ZooKeeper clients have made the directory `{}` and may rely on it; remove it with \
                      a ZooKeeper client",
@@ -129,7 +129,7 @@ impl Catalog {
                 action: "remove service".to_owned(),
                 subject: service.to_string(),
                 reason: reason.to_owned(),
-                is_refusal: false,
+                is_rejection: false,
             },
             records: Vec::from_iter(
                 has_settings.then(|| ServiceSettings::default().to_write(service, settings_changed)),
@@ -146,8 +146,8 @@ impl Catalog {
             .execute(author, &path, CommandAction::RemoveDirectory(directory))
             .await
         {
-            Ok(_) | Err(CatalogError::Refused(RefusalReason::NoNode)) => Ok(()),
-            Err(CatalogError::Refused(RefusalReason::NotEmpty) | CatalogError::Protected(_)) => Err(
+            Ok(_) | Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(()),
+            Err(CatalogError::Rejected(RejectionReason::NotEmpty) | CatalogError::Protected(_)) => Err(
                 CatalogError::Conflict(format!("a client has just registered in `{path}`")),
             ),
             Err(error) => Err(error),

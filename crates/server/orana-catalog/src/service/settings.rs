@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use orana_access::Caller;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
-use orana_state::{CommandAction, RecordWrite, RefusalReason, ServiceDirectory, State, Zxid};
+use orana_state::{CommandAction, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::ServiceId;
 use crate::catalog::MAX_ATTEMPTS;
-use crate::upgrade::FormerInstanceSetting;
-use crate::{Author, Catalog, CatalogError, DamagedRecord, record};
+use crate::upgrade::LegacyInstanceSetting;
+use crate::{Author, Catalog, CatalogError, CorruptRecord, record};
 
 /// The records are `NAMESPACE` / `GROUP@@NAME`.
 const AREA: &str = "nacos-services";
@@ -33,7 +33,7 @@ pub struct ServiceSettings {
     pub clusters: BTreeMap<String, ClusterSettings>,
     /// Empty once `upgrade.rs` has moved them to the instances.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) instances: BTreeMap<String, FormerInstanceSetting>,
+    pub(crate) instances: BTreeMap<String, LegacyInstanceSetting>,
 }
 
 /// The metadata of a service.
@@ -130,7 +130,7 @@ impl ClusterSettings {
 
 impl ServiceSettings {
     /// The settings of a service, and the command that has written them; 0 if there are none.
-    pub(crate) fn read(state: &State, service: &ServiceId) -> Result<(ServiceSettings, Zxid), DamagedRecord> {
+    pub(crate) fn read(state: &State, service: &ServiceId) -> Result<(ServiceSettings, Zxid), CorruptRecord> {
         let stored = record::read(state, &[AREA, &service.namespace, &service.grouped_name()])?;
         Ok(stored.map_or_else(Default::default, |stored| (stored.value, stored.changed)))
     }
@@ -190,7 +190,7 @@ impl Catalog {
     ///
     /// # Errors
     /// If the record cannot be read.
-    pub fn service_settings(&self, service: &ServiceId) -> Result<ServiceSettings, DamagedRecord> {
+    pub fn service_settings(&self, service: &ServiceId) -> Result<ServiceSettings, CorruptRecord> {
         let (settings, _) = self.member.read(|state| ServiceSettings::read(state, service))?;
         Ok(settings)
     }
@@ -235,7 +235,7 @@ impl Catalog {
             };
             let action = CommandAction::Audited(Box::new(audited));
             match self.execute(Author::Client(caller), &directory.path, action).await {
-                Err(CatalogError::Refused(RefusalReason::BadVersion)) => {}
+                Err(CatalogError::Rejected(RejectionReason::BadVersion)) => {}
                 written => return Ok(written.map(drop)?),
             }
         }

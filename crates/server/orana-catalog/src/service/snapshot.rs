@@ -224,7 +224,7 @@ impl<'l> ServiceSources<'l> {
                 unconfirmed: 0,
                 provided_by: BTreeSet::new(),
                 called_by: applications_of(registered_consumers.iter()),
-                neighbours: consumer_groups.clone(),
+                neighbors: consumer_groups.clone(),
                 id,
                 instances,
                 registered_consumers,

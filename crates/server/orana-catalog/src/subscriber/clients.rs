@@ -12,7 +12,7 @@ use orana_access::ProtocolKind;
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
-use super::{ClientLabel, ListReads, Question, TOPIC};
+use super::{ClientLabel, ListReads, Query, TOPIC};
 use crate::{Catalog, ConfigId};
 
 /// What a report says about the subjects that clients follow.
@@ -213,11 +213,11 @@ impl Catalog {
     /// The clients of all members, this one first.
     pub async fn clients(&self, scope: ClientScope) -> Vec<MemberClients> {
         // Writing to memory cannot fail.
-        let question = postcard::to_allocvec(&Question::Clients(scope)).unwrap_or_default();
-        let answers = self.member.query_members(TOPIC, &question).await.into_iter();
-        let decoded = answers.map(|answer| MemberClients {
-            address: answer.address,
-            report: answer.result.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok()),
+        let query = postcard::to_allocvec(&Query::Clients(scope)).unwrap_or_default();
+        let responses = self.member.query_members(TOPIC, &query).await.into_iter();
+        let decoded = responses.map(|response| MemberClients {
+            address: response.address,
+            report: response.result.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok()),
         });
         decoded.collect()
     }

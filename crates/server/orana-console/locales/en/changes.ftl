@@ -93,8 +93,8 @@ changes-instance = { $address } of { $service }
 
 ## One sentence for each action of the audit log
 
-changes-refused = A request by <b>{ $user }</b> was denied: <code>{ $action } { $subject }</code>
-changes-refused-login = <b>{ $user }</b> failed to log in as { $subject }
+changes-rejected = A request by <b>{ $user }</b> was denied: <code>{ $action } { $subject }</code>
+changes-rejected-login = <b>{ $user }</b> failed to log in as { $subject }
 changes-did-other = <b>{ $user }</b> made the change <code>{ $action } { $subject }</code>
 changes-did-write = <b>{ $user }</b> published { $subject }
 changes-did-delete = <b>{ $user }</b> deleted { $subject }

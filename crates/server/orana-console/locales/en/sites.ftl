@@ -7,7 +7,7 @@ services-via-site = via another site
 message-remote-instance = <code>{ $address }</code> is registered at the site <b>{ $site }</b>. Change it there, or drain its address here.
 sites-registered-at = At the site { $site }
 sites-changed-there = Only that site can change or remove it.
-sites-last-answer = Last response from its site
+sites-last-response = Last response from its site
 
 ## The links on the Cluster page
 
@@ -17,8 +17,8 @@ sites-follows = This site is <b>{ $site }</b>
 sites-no-links = This site follows no other. <code>orana site create</code> adds one.
 sites-link-connecting = Connecting
 sites-link-following = Following
-sites-link-no-answer = Not responding
-sites-link-refused = Rejected
+sites-link-no-response = Not responding
+sites-link-rejected = Rejected
 sites-link-unknown = Unknown
 sites-column-lag = Lag
 sites-column-age = Since last response
@@ -104,8 +104,8 @@ message-site-without-weight = { $count ->
 message-site-excluded = The link to <b>{ $site }</b> is limited to other namespaces or services.
 message-site-has-none = <b>{ $site }</b> has no instance of <code>{ $service }</code>.
 message-site-has-no-usable = The instances of <b>{ $site }</b> are not serving, or have the address of a local instance.
-message-site-no-answer = <b>{ $site }</b> is not responding, so this site does not know whether it has instances.
-message-site-no-answer-with-copies = <b>{ $site }</b> is not responding. The list of its instances is { $count } s old.
+message-site-no-response = <b>{ $site }</b> is not responding, so this site does not know whether it has instances.
+message-site-no-response-with-copies = <b>{ $site }</b> is not responding. The list of its instances is { $count } s old.
 message-site-not-followed = The link to <b>{ $site }</b> is in the state <code>{ $state }</code>, so its instances may be old or missing. The Cluster page says why.
 sites-has-policy = Policy <code>{ $policy }</code>
 sites-remote-instances = { $count ->

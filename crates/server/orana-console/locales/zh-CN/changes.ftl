@@ -75,8 +75,8 @@ changes-instance = { $service } 的 { $address }
 
 ## One sentence for each action of the audit log
 
-changes-refused = <b>{ $user }</b> 的请求被拒绝：<code>{ $action } { $subject }</code>
-changes-refused-login = <b>{ $user }</b> 以 { $subject } 登录失败
+changes-rejected = <b>{ $user }</b> 的请求被拒绝：<code>{ $action } { $subject }</code>
+changes-rejected-login = <b>{ $user }</b> 以 { $subject } 登录失败
 changes-did-other = <b>{ $user }</b> 执行了 <code>{ $action } { $subject }</code>
 changes-did-write = <b>{ $user }</b> 发布了 { $subject }
 changes-did-delete = <b>{ $user }</b> 删除了 { $subject }

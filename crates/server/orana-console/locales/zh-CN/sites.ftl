@@ -7,7 +7,7 @@ services-via-site = 来自其他站点
 message-remote-instance = <code>{ $address }</code> 注册在站点 <b>{ $site }</b>。请到该站点修改，或在本站点对这个地址摘流。
 sites-registered-at = 注册在站点 { $site }
 sites-changed-there = 只能在该站点修改或移除。
-sites-last-answer = 所在站点的最近响应
+sites-last-response = 所在站点的最近响应
 
 ## The links on the Cluster page
 
@@ -17,8 +17,8 @@ sites-follows = 本站点为 <b>{ $site }</b>
 sites-no-links = 本站点尚未跟随其他站点，可用 <code>orana site create</code> 添加。
 sites-link-connecting = 连接中
 sites-link-following = 跟随中
-sites-link-no-answer = 无响应
-sites-link-refused = 被拒绝
+sites-link-no-response = 无响应
+sites-link-rejected = 被拒绝
 sites-link-unknown = 状态未知
 sites-column-lag = 延迟
 sites-column-age = 距最近响应
@@ -77,8 +77,8 @@ message-site-without-weight = { $count } 个本地实例的权重为 0。
 message-site-excluded = 与 <b>{ $site }</b> 的连接只复制其他命名空间或服务。
 message-site-has-none = <b>{ $site }</b> 没有 <code>{ $service }</code> 的实例。
 message-site-has-no-usable = <b>{ $site }</b> 的实例不可用，或与本地实例地址相同。
-message-site-no-answer = <b>{ $site }</b> 无响应，无法得知它是否有实例。
-message-site-no-answer-with-copies = <b>{ $site }</b> 无响应，它的实例列表是 { $count } 秒前的。
+message-site-no-response = <b>{ $site }</b> 无响应，无法得知它是否有实例。
+message-site-no-response-with-copies = <b>{ $site }</b> 无响应，它的实例列表是 { $count } 秒前的。
 message-site-not-followed = 与 <b>{ $site }</b> 的连接处于 <code>{ $state }</code> 状态，它的实例可能过时或缺失。原因见“集群”页面。
 sites-has-policy = 策略 <code>{ $policy }</code>
 sites-remote-instances = 列表中有 { $count } 个来自其他站点的实例

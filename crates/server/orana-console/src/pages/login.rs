@@ -5,7 +5,7 @@ use orana_api::Problem;
 use orana_api::accounts::{LogIn, LogOut, SetUp};
 
 use crate::assets;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 
 #[derive(Template)]
@@ -19,10 +19,10 @@ struct LoginTemplate<'a> {
 
 pub(super) async fn show(request: &PageRequest) -> PageResult {
     if request.session.development_mode {
-        return PageAnswer::redirect(request.value("next"));
+        return PageResponse::redirect(request.value("next"));
     }
     let problem = match act(request).await {
-        Some(Ok(())) => return PageAnswer::redirect(request.value("next")),
+        Some(Ok(())) => return PageResponse::redirect(request.value("next")),
         Some(Err(problem)) => Some(problem),
         None => None,
     };

@@ -26,7 +26,7 @@ use orana_api::{Problem, ProblemCode, message};
 pub(crate) use section::Section;
 
 use crate::form::decode_segment;
-use crate::page::{PageAnswer, PageResult};
+use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 
 fn segments(request: &PageRequest) -> ApiResult<Vec<String>> {
@@ -61,7 +61,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         return Err(Problem::new(ProblemCode::NotFound, cause).into());
     }
     if let Some(target) = bookmarks::current_location(request, &segments) {
-        return PageAnswer::redirect(target);
+        return PageResponse::redirect(target);
     }
     // The futures are boxed, because the largest one would set the size of all.
     match segments.as_slice() {
@@ -84,6 +84,6 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["services", rest @ ..] => Box::pin(services::open(request, rest)).await,
         ["transfer", rest @ ..] => Box::pin(transfer::open(request, rest)).await,
         ["tree", rest @ ..] => Box::pin(tree::open(request, rest)).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }

@@ -9,7 +9,7 @@ use orana_api::services::ServiceState;
 use super::services;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
@@ -59,16 +59,19 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match path {
         [] => {
             if let Some(hit) = obvious_hit(&hits, request.value("q").trim(), &request.namespace) {
-                return PageAnswer::redirect(page_of(request, hit));
+                return PageResponse::redirect(page_of(request, hit));
             }
             let groups = group(request, &hits, usize::MAX);
             Page::new(request.say("search"), &ResultsTemplate { request, groups }).show()
         }
         ["suggestions"] => {
             let groups = group(request, &hits, SUGGESTIONS_OF_A_KIND);
-            Ok(PageAnswer::Fragment(Html::of(&SuggestionsTemplate { request, groups })))
+            Ok(PageResponse::Fragment(Html::of(&SuggestionsTemplate {
+                request,
+                groups,
+            })))
         }
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

@@ -9,16 +9,16 @@ use crate::html::Html;
 use crate::request::PageRequest;
 
 /// Red, amber and green are for states.
-const COLOURS: [&str; 4] = ["violet", "teal", "pink", "blue"];
+const COLORS: [&str; 4] = ["violet", "teal", "pink", "blue"];
 
 #[derive(Template)]
 #[template(
-    source = r#"<span class="namespace" data-colour="{{ colour }}">{{ name }}</span>"#,
+    source = r#"<span class="namespace" data-colour="{{ color }}">{{ name }}</span>"#,
     ext = "html"
 )]
 struct BadgeTemplate {
     name: String,
-    colour: &'static str,
+    color: &'static str,
 }
 
 /// Nacos' API accepts a name that is the id or the name of another namespace. The id then tells them apart.
@@ -39,10 +39,10 @@ impl PageRequest {
     }
 
     /// A single namespace needs no color.
-    pub(crate) fn namespace_colour(&self, id: impl Display) -> &'static str {
+    pub(crate) fn namespace_color(&self, id: impl Display) -> &'static str {
         let id = id.to_string();
         match self.namespaces.iter().position(|namespace| namespace.id == id) {
-            Some(index) if self.namespaces.len() > 1 => COLOURS[index % COLOURS.len()],
+            Some(index) if self.namespaces.len() > 1 => COLORS[index % COLORS.len()],
             _ => "grey",
         }
     }
@@ -50,7 +50,7 @@ impl PageRequest {
     pub(crate) fn namespace_badge(&self, id: impl Display) -> Html {
         Html::of(&BadgeTemplate {
             name: self.namespace_name(&id),
-            colour: self.namespace_colour(&id),
+            color: self.namespace_color(&id),
         })
     }
 

@@ -68,12 +68,12 @@ impl BackupChecker {
         let expected = self.hasher.digest().to_le_bytes();
         match &self.header {
             Some(header) if self.last == expected => Ok(header),
-            Some(_) => Err(BackupError::Damaged(format!(
+            Some(_) => Err(BackupError::Corrupt(format!(
                 "the {} bytes do not end with their checksum, so a part is missing or was changed",
                 self.bytes
             ))),
             None if self.beginning.starts_with(super::FIRST_LINE.as_bytes()) => {
-                Err(BackupError::Damaged("it ends in its first lines".to_owned()))
+                Err(BackupError::Corrupt("it ends in its first lines".to_owned()))
             }
             None => Err(BackupError::Foreign),
         }
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_is_complete_or_refused() {
+    fn a_backup_is_complete_or_rejected() {
         let bytes = super::super::tests::backup();
         for portion in [1, 7, 8, 9, bytes.len()] {
             assert_eq!(check(&bytes, portion).expect("a backup").index, 7);

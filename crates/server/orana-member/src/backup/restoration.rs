@@ -98,7 +98,7 @@ pub fn read_backup(file: &mut (impl Read + Seek)) -> Result<(BackupHeader, State
     if let Some(error) = failure {
         return Err(error.into());
     }
-    let state = state.map_err(|error| BackupError::Damaged(error.to_string()))?;
+    let state = state.map_err(|error| BackupError::Corrupt(error.to_string()))?;
     Ok((header, state))
 }
 
@@ -157,8 +157,8 @@ mod tests {
         let bytes = super::super::tests::backup();
         let parent = tempfile::tempdir().expect("a directory");
         let directory = parent.path().join("data");
-        let damaged = restore_backup(&mut file(&bytes[..bytes.len() - 1]), &directory);
-        assert!(matches!(damaged, Err(BackupError::Damaged(_))));
+        let corrupt = restore_backup(&mut file(&bytes[..bytes.len() - 1]), &directory);
+        assert!(matches!(corrupt, Err(BackupError::Corrupt(_))));
         assert!(!directory.exists());
 
         fs::create_dir_all(directory.join(LOST_FILES)).expect("a directory");

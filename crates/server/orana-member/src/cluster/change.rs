@@ -100,8 +100,8 @@ impl ClusterMember {
     async fn check(&self, change: ChangeRequest) -> Result<(), String> {
         let start = Instant::now();
         loop {
-            let refusal = match (check_change(&self.ask_members().await, change), change) {
-                (Err(refusal), _) => refusal.to_string(),
+            let rejection = match (check_change(&self.ask_members().await, change), change) {
+                (Err(rejection), _) => rejection.to_string(),
                 // The engine rejects entries until a quorum has answered a new leader.
                 (Ok(()), _) if !self.raft.has_quorum() => "the leader has lost quorum; retry the change".to_owned(),
                 // As a voter, it would delay all writes until it has received the data.
@@ -113,7 +113,7 @@ impl ClusterMember {
                 (Ok(()), _) => return Ok(()),
             };
             if start.elapsed() >= LEARNING_TIME {
-                return Err(refusal);
+                return Err(rejection);
             }
             tokio::time::sleep(LEARNING_TIME / 10).await;
         }
@@ -172,7 +172,7 @@ impl ClusterMember {
 
     async fn lacks_space(&self, member: MemberId) -> bool {
         let load = self.ask_load(member).await;
-        load.is_none_or(|load| load.refuses_writes || load.has_disk_failed)
+        load.is_none_or(|load| load.rejects_writes || load.has_disk_failed)
     }
 
     /// Makes another member the leader and waits until it leads.

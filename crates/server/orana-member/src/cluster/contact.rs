@@ -26,7 +26,7 @@ const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
 
 /// The leader's answer to a report of renewals.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct RenewalAnswer {
+pub(super) struct RenewalResponse {
     /// The time since a quorum has last answered the leader; `None` if it has no quorum.
     pub(super) quorum_age: Option<Duration>,
     /// The reported leases that the leader has ended. A member that receives no log learns it only from here.
@@ -73,13 +73,13 @@ enum ReplicationState {
 }
 
 impl ReplicationState {
-    fn after(self, answer: &RenewalAnswer, now: Instant) -> Self {
+    fn after(self, response: &RenewalResponse, now: Instant) -> Self {
         match self {
-            _ if answer.receives_log => Self::Healthy,
+            _ if response.receives_log => Self::Healthy,
             // A failed report is no evidence that the partition has healed.
             Self::Lost => Self::Lost,
             // The grace period starts over once a leader with quorum responds.
-            _ if answer.quorum_age.is_none() => Self::Healthy,
+            _ if response.quorum_age.is_none() => Self::Healthy,
             Self::Healthy => Self::FailingSince(now),
             Self::FailingSince(since) if now - since > MAX_UNREACHED_TIME => Self::Lost,
             Self::FailingSince(_) => self,
@@ -105,10 +105,10 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             _ = timer.tick() => {}
         }
         let now = Instant::now();
-        let answer = match member.raft.leader() {
+        let response = match member.raft.leader() {
             Leadership::Own { .. } => {
                 replication = ReplicationState::Healthy;
-                RenewalAnswer {
+                RenewalResponse {
                     quorum_age: member.raft.quorum_age(),
                     ended: Vec::new(),
                     receives_log: true,
@@ -117,28 +117,28 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             }
             known @ Leadership::Other { leader, .. } => {
                 // A leader that does not answer must not delay the reports to its successor.
-                let answer = tokio::select! {
-                    answer = member.report_to(leader, reported) => answer,
+                let response = tokio::select! {
+                    response = member.report_to(leader, reported) => response,
                     () = member.wait_for_other_leader(known) => continue,
                 };
-                replication = replication.after(&answer, now);
-                let is_isolated = answer.quorum_age.is_none() || replication == ReplicationState::Lost;
+                replication = replication.after(&response, now);
+                let is_isolated = response.quorum_age.is_none() || replication == ReplicationState::Lost;
                 member.is_leader_isolated.store(is_isolated, Ordering::Relaxed);
-                answer
+                response
             }
-            Leadership::Unknown => RenewalAnswer::default(),
+            Leadership::Unknown => RenewalResponse::default(),
         };
-        let has_quorum = answer.quorum_age.is_some() && member.has_quorum();
+        let has_quorum = response.quorum_age.is_some() && member.has_quorum();
         contact = has_quorum.then(|| QuorumContact::confirmed(contact, now));
         *member.quorum_contact.lock() = contact;
         // The next report contains the leases of a failed one again. The same leader can return after a time
         // in which this member knew none.
-        if let Some(age) = answer.quorum_age {
+        if let Some(age) = response.quorum_age {
             reported = now;
             // The others can have elected a successor since the leader has last heard from them.
             let confirmed = now.checked_sub(age).unwrap_or(now);
             let deadlines = &member.replica.lease_deadlines;
-            deadlines.withdraw_confirmations(&answer.ended);
+            deadlines.withdraw_confirmations(&response.ended);
             deadlines.confirm_renewals(confirmed, Instant::now());
         }
         if has_quorum {
@@ -170,19 +170,19 @@ impl ClusterMember {
     }
 
     /// A leader that does not answer counts as one without quorum.
-    pub(super) async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalAnswer {
+    pub(super) async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalResponse {
         let renewed = self.replica.lease_deadlines.renewed_since(since);
-        let answer = self.call_member(leader, method::RENEW, &renewed).await;
-        let answer: RenewalAnswer = answer.unwrap_or_default();
-        if let Some(permit) = answer.permit {
+        let response = self.call_member(leader, method::RENEW, &renewed).await;
+        let response: RenewalResponse = response.unwrap_or_default();
+        if let Some(permit) = response.permit {
             self.proposer.receive_permit(permit, Instant::now());
         }
-        answer
+        response
     }
 
     /// Whether the majority has been missing for longer than an election takes.
     pub(crate) fn has_lost_quorum(&self) -> bool {
-        self.refuses_writes.load(Ordering::Relaxed) && !self.has_quorum()
+        self.rejects_writes.load(Ordering::Relaxed) && !self.has_quorum()
     }
 
     /// The time since this member has started, or since its last outage has ended.
@@ -191,9 +191,9 @@ impl ClusterMember {
     }
 
     fn serve_with_quorum(&self) {
-        let has_refused = self.refuses_writes.swap(false, Ordering::Relaxed);
+        let has_rejected = self.rejects_writes.swap(false, Ordering::Relaxed);
         let clients = self.connections.end_shedding();
-        if has_refused || clients > 0 {
+        if has_rejected || clients > 0 {
             tracing::info!(
                 clients,
                 "quorum restored: writes are accepted, and clients with a rejected write \
@@ -208,7 +208,7 @@ impl ClusterMember {
         let time = now - since;
         if time >= MAX_ELECTION_TIME {
             *self.outage_at.lock() = now;
-            if !self.refuses_writes.swap(true, Ordering::Relaxed) {
+            if !self.rejects_writes.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
                     seconds = time.as_secs(),
                     "quorum lost: writes are rejected until it is restored"
@@ -313,23 +313,23 @@ mod tests {
     #[test]
     fn a_failed_report_does_not_end_a_one_way_partition() {
         let start = Instant::now();
-        let response = |receives_log| RenewalAnswer {
+        let response = |receives_log| RenewalResponse {
             quorum_age: Some(Duration::ZERO),
             ended: Vec::new(),
             receives_log,
             permit: None,
         };
         let mut state = ReplicationState::Healthy;
-        for (seconds, answer, is_lost) in [
+        for (seconds, reply, is_lost) in [
             (0, response(false), false),
-            (1, RenewalAnswer::default(), false),
+            (1, RenewalResponse::default(), false),
             (3, response(false), false),
             (6, response(false), true),
-            (7, RenewalAnswer::default(), true),
+            (7, RenewalResponse::default(), true),
             (8, response(false), true),
             (9, response(true), false),
         ] {
-            state = state.after(&answer, start + Duration::from_secs(seconds));
+            state = state.after(&reply, start + Duration::from_secs(seconds));
             assert_eq!(state == ReplicationState::Lost, is_lost, "after {seconds} s");
         }
     }

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 use super::{CALL_TIMEOUT, ClusterMember, LEADER_RETRY_DELAY, decode, encode, timeout_of};
 use crate::error::StartError;
-use crate::membership::{ExpectedPeer, FormationDecision, MemberAddresses, PeerAnswer, PeerPhase, decide_formation};
-use crate::peer::{CallResult, ClusterId, HandshakeRefusal, MemberId, PeerError, PeerService};
+use crate::membership::{ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, decide_formation};
+use crate::peer::{CallResult, ClusterId, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::{Leadership, method};
 use crate::restore::StartProgress;
 use crate::store::{MemberIdentity, StoreError};
@@ -152,16 +152,16 @@ impl ClusterMember {
     /// Asks all configured addresses at the same time.
     async fn ask_peers(&self, peers: &[String]) -> Vec<ExpectedPeer> {
         let asked = join_all(peers.iter().map(|address| async move {
-            let answer = match self.ask(address).await {
-                Ok((member, status)) => PeerAnswer::Answered(member, status.phase),
-                Err(PeerError::Refused(HandshakeRefusal::Itself)) => PeerAnswer::Itself,
+            let response = match self.ask(address).await {
+                Ok((member, status)) => PeerResponse::Answered(member, status.phase),
+                Err(PeerError::Rejected(HandshakeRejection::Itself)) => PeerResponse::Itself,
                 // The caller names the address.
-                Err(PeerError::Unreachable { reason, .. }) => PeerAnswer::Missing(reason),
-                Err(error) => PeerAnswer::Missing(error.to_string()),
+                Err(PeerError::Unreachable { reason, .. }) => PeerResponse::Missing(reason),
+                Err(error) => PeerResponse::Missing(error.to_string()),
             };
             ExpectedPeer {
                 address: address.clone(),
-                answer,
+                response,
             }
         }));
         let asked = asked.await;
@@ -169,15 +169,15 @@ impl ClusterMember {
         formation.expected = peers.len();
         formation.seen = BTreeSet::new();
         for peer in &asked {
-            match &peer.answer {
-                PeerAnswer::Itself => {
+            match &peer.response {
+                PeerResponse::Itself => {
                     formation.seen.insert(self.member);
                     if formation.addresses.peer.is_empty() {
                         formation.addresses.peer.clone_from(&peer.address);
                     }
                 }
-                PeerAnswer::Answered(member, _) => _ = formation.seen.insert(*member),
-                PeerAnswer::Missing(_) => {}
+                PeerResponse::Answered(member, _) => _ = formation.seen.insert(*member),
+                PeerResponse::Missing(_) => {}
             }
         }
         asked
@@ -202,7 +202,7 @@ impl ClusterMember {
             members: members.clone(),
         };
         for peer in peers {
-            let PeerAnswer::Answered(member, _) = &peer.answer else {
+            let PeerResponse::Answered(member, _) = &peer.response else {
                 continue;
             };
             let agreeing = async {
@@ -322,9 +322,9 @@ impl ClusterMember {
     async fn add_through_others(&self, request: &JoinRequest) -> Result<(), String> {
         let members = self.raft.members().into_iter().map(|(report, _)| report.member);
         let others = members.filter(|other| *other != self.member);
-        let answers = join_all(others.map(|other| self.call_member(other, method::JOIN, request)));
+        let responses = join_all(others.map(|other| self.call_member(other, method::JOIN, request)));
         let no_member = Err("there is no other member".to_owned());
-        answers.await.into_iter().reduce(Result::or).unwrap_or(no_member)
+        responses.await.into_iter().reduce(Result::or).unwrap_or(no_member)
     }
 
     /// The addresses of a member, as the others know them. `None` if there is no such member.
@@ -341,7 +341,7 @@ pub(super) async fn announce_addresses(member: Arc<ClusterMember>, peers: Vec<St
     loop {
         if member.formation.lock().addresses.peer.is_empty() {
             let asked = member.ask_peers(&peers).await;
-            let is_missing = |peer: &ExpectedPeer| matches!(peer.answer, PeerAnswer::Missing(_));
+            let is_missing = |peer: &ExpectedPeer| matches!(peer.response, PeerResponse::Missing(_));
             // The name of this member may not resolve yet.
             if member.formation.lock().addresses.peer.is_empty() && asked.iter().any(is_missing) {
                 tokio::time::sleep(ANNOUNCEMENT_INTERVAL).await;

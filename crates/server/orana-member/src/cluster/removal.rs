@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use super::{ANSWER_TIMEOUT, ClusterMember, decode};
+use super::{ClusterMember, RESPONSE_TIMEOUT, decode};
 use crate::blocking::block_in_place;
 use crate::error::StartError;
-use crate::peer::{ConnectionPurpose, HandshakeRefusal, MemberId, PeerError, PeerService};
+use crate::peer::{ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::method;
 
 /// Interval at which the rejections of other members are counted.
@@ -28,7 +28,7 @@ impl ClusterMember {
         if let (Some(cluster), Some((removed_from, since))) = (hello.cluster, self.raft.store()?.removal()?)
             && cluster.0 == removed_from
         {
-            self.accept_removal(HandshakeRefusal::Removed {
+            self.accept_removal(HandshakeRejection::Removed {
                 cluster,
                 member: self.member,
                 since,
@@ -39,7 +39,7 @@ impl ClusterMember {
     }
 
     /// The message for the operator if this member was removed.
-    pub(crate) fn removal(&self) -> Option<&HandshakeRefusal> {
+    pub(crate) fn removal(&self) -> Option<&HandshakeRejection> {
         self.removal.get()
     }
 
@@ -52,7 +52,7 @@ impl ClusterMember {
     /// The rejection that proves the removal. A single member may lag behind and not know this one yet. It is
     /// right if its list of members is newer than the one of this member, or if this member knows the same
     /// list.
-    fn find_removal(&self) -> Option<HandshakeRefusal> {
+    fn find_removal(&self) -> Option<HandshakeRejection> {
         let (known_since, is_known_member) = self.raft.find_in_members(self.member)?;
         let members = self.raft.members();
         let others = members.iter().map(|(one, _)| one.member);
@@ -68,54 +68,54 @@ impl ClusterMember {
                 }
         };
         let proof = exclusions.into_iter().find(|(since, _)| is_proof(*since));
-        proof.map(|(_, refusal)| refusal)
+        proof.map(|(_, rejection)| rejection)
     }
 
     /// Why `other` has excluded this member, and the position in the log of its list of members.
-    fn find_exclusion(&self, other: MemberId) -> Option<(u64, HandshakeRefusal)> {
-        let Err(PeerError::Refused(refusal)) = self.links.connected(other, ConnectionPurpose::Control) else {
+    fn find_exclusion(&self, other: MemberId) -> Option<(u64, HandshakeRejection)> {
+        let Err(PeerError::Rejected(rejection)) = self.links.connected(other, ConnectionPurpose::Control) else {
             return None;
         };
-        let since = match refusal {
-            HandshakeRefusal::Removed { member, since, .. } if member == self.member => since,
+        let since = match rejection {
+            HandshakeRejection::Removed { member, since, .. } if member == self.member => since,
             // A previous version was started after the upgrade of all members.
-            HandshakeRefusal::LogFormat { readable, .. } if readable == self.links.hello().log_format => 0,
+            HandshakeRejection::LogFormat { readable, .. } if readable == self.links.hello().log_format => 0,
             // The majority was lost for good, and a new cluster was made from the data of `other`. A stranger
             // at a wrong address proves nothing.
-            HandshakeRefusal::Cluster { by, .. } if by == other && !self.has_quorum() => u64::MAX,
+            HandshakeRejection::Cluster { by, .. } if by == other && !self.has_quorum() => u64::MAX,
             _ => return None,
         };
-        Some((since, refusal))
+        Some((since, rejection))
     }
 
     /// Checks that no other cluster accepts writes at the configured addresses, if this member is alone. It
     /// needs no other vote, so nothing else would stop it.
-    pub(crate) async fn check_other_clusters(&self) -> Result<(), HandshakeRefusal> {
+    pub(crate) async fn check_other_clusters(&self) -> Result<(), HandshakeRejection> {
         if self.raft.members().len() > 1 {
             return Ok(());
         }
         for connection in self.links.open_configured().await {
             // The members that a recovery has left behind have no quorum.
-            if let Err(refusal @ HandshakeRefusal::Cluster { .. }) = connection.peer().check(&self.hello())
-                && let Ok(answer) = connection.call(method::HAS_QUORUM, Vec::new(), ANSWER_TIMEOUT).await
-                && decode(&answer) == Ok(true)
+            if let Err(rejection @ HandshakeRejection::Cluster { .. }) = connection.peer().check(&self.hello())
+                && let Ok(response) = connection.call(method::HAS_QUORUM, Vec::new(), RESPONSE_TIMEOUT).await
+                && decode(&response) == Ok(true)
             {
-                return Err(refusal);
+                return Err(rejection);
             }
         }
         Ok(())
     }
 
     /// Stops serving clients.
-    pub(super) fn accept_removal(&self, refusal: HandshakeRefusal) {
-        tracing::error!("this member no longer serves clients: {refusal}");
-        if let HandshakeRefusal::Removed { cluster, since, .. } = refusal
+    pub(super) fn accept_removal(&self, rejection: HandshakeRejection) {
+        tracing::error!("this member no longer serves clients: {rejection}");
+        if let HandshakeRejection::Removed { cluster, since, .. } = rejection
             && let Err(error) = block_in_place(|| self.raft.store()?.save_removal(cluster.0, since))
         {
             tracing::warn!(%error, "cannot save that this member was removed; it will ask the others after a restart");
         }
         // The first reason stays.
-        let _ = self.removal.set(refusal);
+        let _ = self.removal.set(rejection);
         self.replica.lease_deadlines.disconnect_all();
         self.links.set_members(&BTreeMap::new());
         self.raft.stop_clock();
@@ -130,7 +130,7 @@ pub(super) async fn watch_removal(member: Arc<ClusterMember>) {
         match member.find_removal() {
             None => checks = 0,
             Some(_) if checks + 1 < REQUIRED_CHECKS => checks += 1,
-            Some(refusal) => member.accept_removal(refusal),
+            Some(rejection) => member.accept_removal(rejection),
         }
     }
 }
@@ -143,7 +143,7 @@ pub(super) async fn watch_other_clusters(member: Arc<ClusterMember>) {
         match member.check_other_clusters().await {
             Ok(()) => failing_since = None,
             Err(_) if failing_since.get_or_insert_with(Instant::now).elapsed() < OTHER_CLUSTER_GRACE => {}
-            Err(refusal) => member.accept_removal(refusal),
+            Err(rejection) => member.accept_removal(rejection),
         }
     }
 }

@@ -54,14 +54,14 @@ pub struct MemberLoad {
     /// Free bytes on the file system of its data.
     pub free_bytes: Option<u64>,
     /// Whether it rejects writes, because free space is below the reserve.
-    pub refuses_writes: bool,
+    pub rejects_writes: bool,
     /// Whether its disk has failed, so that it only answers reads.
     pub has_disk_failed: bool,
 }
 
 /// The answer of one member to a question for all.
 #[derive(Clone, Debug)]
-pub struct MemberAnswer {
+pub struct MemberResponse {
     /// The address under which the other members reach it; empty in a cluster of one.
     pub address: String,
     /// The encoded answer, or the reason why there is none.
@@ -71,14 +71,14 @@ pub struct MemberAnswer {
 /// Answers questions about data that each member keeps for itself, such as its connections.
 pub trait MemberQueryHandler: Send + Sync {
     /// Returns the encoded answer, or the reason why there is none. May block.
-    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String>;
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String>;
 }
 
 impl ClusterMember {
-    /// `question` begins with its topic and a space.
-    pub(super) async fn answer_query(&self, mut question: Vec<u8>) -> Result<Vec<u8>, String> {
-        let topic_bytes = question.iter().position(|byte| *byte == b' ');
-        let topic: Vec<u8> = question
+    /// `query` begins with its topic and a space.
+    pub(super) async fn handle_query(&self, mut query: Vec<u8>) -> Result<Vec<u8>, String> {
+        let topic_bytes = query.iter().position(|byte| *byte == b' ');
+        let topic: Vec<u8> = query
             .drain(..=topic_bytes.ok_or("the question has no topic")?)
             .collect();
         let topic = String::from_utf8_lossy(&topic);
@@ -88,22 +88,22 @@ impl ClusterMember {
             .get(topic.trim_end())
             .and_then(std::sync::Weak::upgrade);
         let handler = handler.ok_or("the member is starting")?;
-        let answer = crate::blocking::spawn_blocking(move || handler.answer(&question)).await;
-        answer.map_err(|error| error.to_string())?
+        let response = crate::blocking::spawn_blocking(move || handler.respond(&query)).await;
+        response.map_err(|error| error.to_string())?
     }
 
-    pub(crate) async fn query_members(&self, question: &[u8]) -> Vec<MemberAnswer> {
+    pub(crate) async fn query_members(&self, query: &[u8]) -> Vec<MemberResponse> {
         let mut own_address = String::new();
         let mut calls = Vec::new();
         for (report, addresses) in self.raft.members() {
             if report.member == self.member {
                 own_address = addresses.peer;
             } else {
-                calls.push(self.query_member(report.member, addresses.peer, question));
+                calls.push(self.query_member(report.member, addresses.peer, query));
             }
         }
-        let (result, others) = tokio::join!(self.answer_query(question.to_vec()), join_all(calls));
-        let own = MemberAnswer {
+        let (result, others) = tokio::join!(self.handle_query(query.to_vec()), join_all(calls));
+        let own = MemberResponse {
             address: own_address,
             result,
         };
@@ -111,8 +111,8 @@ impl ClusterMember {
     }
 
     /// Asks one other member. Fails at once if it is not connected.
-    pub(crate) async fn query(&self, member: MemberId, topic: &str, question: &[u8]) -> Result<Vec<u8>, String> {
-        let message = [topic.as_bytes(), b" ", question].concat();
+    pub(crate) async fn query(&self, member: MemberId, topic: &str, query: &[u8]) -> Result<Vec<u8>, String> {
+        let message = [topic.as_bytes(), b" ", query].concat();
         self.query_member(member, String::new(), &message).await.result
     }
 
@@ -121,13 +121,13 @@ impl ClusterMember {
         members.filter(|member| *member != self.member).collect()
     }
 
-    async fn query_member(&self, member: MemberId, address: String, question: &[u8]) -> MemberAnswer {
+    async fn query_member(&self, member: MemberId, address: String, query: &[u8]) -> MemberResponse {
         let purpose = ConnectionPurpose::Control;
         let call = self
             .links
-            .call(member, purpose, method::QUERY, question.to_vec(), super::CALL_TIMEOUT);
+            .call(member, purpose, method::QUERY, query.to_vec(), super::CALL_TIMEOUT);
         let result = call.await.map_err(|error| error.to_string());
-        MemberAnswer { address, result }
+        MemberResponse { address, result }
     }
 
     /// Lists the members, as the leader sees them if it answers.
@@ -152,8 +152,8 @@ impl ClusterMember {
     }
 
     async fn ask_leader(&self, leader: MemberId) -> Option<Vec<MemberSummary>> {
-        let answer = self.call_member(leader, method::MEMBERS, &()).await;
-        answer
+        let response = self.call_member(leader, method::MEMBERS, &()).await;
+        response
             .inspect_err(|reason| tracing::debug!(%leader, reason, "the leader does not list the members"))
             .ok()
     }
@@ -172,7 +172,7 @@ impl ClusterMember {
         MemberLoad {
             connections: self.connection_counter.get().map_or(0, |count| count() as u64),
             free_bytes: self.raft.store().and_then(|store| store.free_bytes()).ok(),
-            refuses_writes: self.proposer.disk().is_low(),
+            rejects_writes: self.proposer.disk().is_low(),
             has_disk_failed: self.proposer.disk().has_failed(),
         }
     }
@@ -192,7 +192,7 @@ impl ClusterMember {
             let link = self.links.connected(report.member, ConnectionPurpose::Control).ok();
             // An ended connection is known before a heartbeat is missing.
             let is_reachable = report.is_reachable && (is_own || link.is_some());
-            let version = link.map(|link| link.peer().program_version.clone());
+            let version = link.map(|link| link.peer().binary_version.clone());
             MemberSummary {
                 member: report.member,
                 role: report.role,
@@ -200,7 +200,7 @@ impl ClusterMember {
                 is_reachable: (is_leader || is_own).then_some(is_reachable),
                 lag: is_leader.then_some(report.lag),
                 version: if is_own {
-                    Some(self.links.hello().program_version)
+                    Some(self.links.hello().binary_version)
                 } else {
                     version
                 },

@@ -45,7 +45,7 @@ pub enum ChangeRequest {
 
 /// Why a change is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum ChangeRefusal {
+pub enum ChangeRejection {
     /// The cluster has no such member.
     #[error("the cluster has no member {0}; `orana cluster` lists the members")]
     Unknown(MemberId),
@@ -101,15 +101,15 @@ const MAX_PROMOTION_LAG: u64 = 1000;
 ///
 /// # Errors
 /// The reason to reject the change.
-pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(), ChangeRefusal> {
+pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(), ChangeRejection> {
     let find = |id: MemberId| {
         let found = members.iter().find(|member| member.member == id);
-        found.ok_or(ChangeRefusal::Unknown(id))
+        found.ok_or(ChangeRejection::Unknown(id))
     };
     let caught_up = |id: MemberId| {
         let member = find(id)?;
         if member.lag > MAX_PROMOTION_LAG {
-            return Err(ChangeRefusal::Behind {
+            return Err(ChangeRejection::Behind {
                 member: id,
                 lag: member.lag,
             });
@@ -120,13 +120,13 @@ pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(
         ChangeRequest::Promote(added) => (None, Some(added)),
         ChangeRequest::Remove(removed) => (Some(removed), None),
         ChangeRequest::Replace(_, added) if !find(added)?.is_reachable => {
-            return Err(ChangeRefusal::UnreachableReplacement(added));
+            return Err(ChangeRejection::UnreachableReplacement(added));
         }
         ChangeRequest::Replace(removed, added) => (Some(removed), Some(added)),
         ChangeRequest::Transfer(next) => {
             let member = find(next)?;
             return if member.role == MemberRole::Learner || !member.is_reachable {
-                Err(ChangeRefusal::CannotLead(next))
+                Err(ChangeRejection::CannotLead(next))
             } else {
                 caught_up(next)
             };
@@ -147,7 +147,7 @@ pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(
     };
     let (voters, reachable, quorum) = count(&|member| member.role != MemberRole::Learner);
     if reachable < quorum {
-        return Err(ChangeRefusal::NoQuorum {
+        return Err(ChangeRejection::NoQuorum {
             reachable,
             voters,
             quorum,
@@ -157,8 +157,8 @@ pub fn check_change(members: &[MemberReport], change: ChangeRequest) -> Result<(
         Some(member.member) != removed && (member.role != MemberRole::Learner || Some(member.member) == added)
     });
     match removed {
-        Some(removed) if voters == 0 => Err(ChangeRefusal::LastVoter(removed)),
-        _ if reachable < quorum => Err(ChangeRefusal::QuorumLost {
+        Some(removed) if voters == 0 => Err(ChangeRejection::LastVoter(removed)),
+        _ if reachable < quorum => Err(ChangeRejection::QuorumLost {
             reachable,
             voters,
             quorum,
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_would_cost_the_quorum_is_refused() {
+    fn a_change_that_would_cost_the_quorum_is_rejected() {
         use ChangeRequest::{Promote, Remove, Replace};
         use MemberRole::{Follower, Leader, Learner};
         let members = [
@@ -195,15 +195,15 @@ mod tests {
         assert_eq!(check(Remove(MemberId(3))), Ok(()));
         assert_eq!(check(Replace(MemberId(3), MemberId(4))), Ok(()));
         assert_eq!(check(Remove(MemberId(5))), Ok(()));
-        let refused = check(Remove(MemberId(2))).unwrap_err().to_string();
-        assert!(refused.contains("only 1 of 2 voters"), "{refused}");
+        let rejected = check(Remove(MemberId(2))).unwrap_err().to_string();
+        assert!(rejected.contains("only 1 of 2 voters"), "{rejected}");
         // Three of four voters remain reachable with 4, but only two of four with 5.
         assert_eq!(check(Promote(MemberId(4))), Ok(()));
         assert!(matches!(
             check(Promote(MemberId(5))),
-            Err(ChangeRefusal::QuorumLost { .. })
+            Err(ChangeRejection::QuorumLost { .. })
         ));
-        assert_eq!(check(Remove(MemberId(9))), Err(ChangeRefusal::Unknown(MemberId(9))));
+        assert_eq!(check(Remove(MemberId(9))), Err(ChangeRejection::Unknown(MemberId(9))));
     }
 
     #[test]
@@ -214,18 +214,18 @@ mod tests {
         ];
         assert_eq!(
             check_change(&members, ChangeRequest::Remove(MemberId(1))),
-            Err(ChangeRefusal::LastVoter(MemberId(1)))
+            Err(ChangeRejection::LastVoter(MemberId(1)))
         );
         members[1].lag = MAX_PROMOTION_LAG + 1;
         let check = |members: &[MemberReport], change| check_change(members, change).unwrap_err();
-        let behind = |refusal| matches!(refusal, ChangeRefusal::Behind { .. });
+        let behind = |rejection| matches!(rejection, ChangeRejection::Behind { .. });
         assert!(behind(check(&members, ChangeRequest::Promote(MemberId(2)))));
         let transfer = ChangeRequest::Transfer(MemberId(2));
-        assert_eq!(check(&members, transfer), ChangeRefusal::CannotLead(MemberId(2)));
+        assert_eq!(check(&members, transfer), ChangeRejection::CannotLead(MemberId(2)));
         members[1].role = MemberRole::Follower;
         assert!(behind(check(&members, transfer)));
         members[1].is_reachable = false;
-        assert_eq!(check(&members, transfer), ChangeRefusal::CannotLead(MemberId(2)));
+        assert_eq!(check(&members, transfer), ChangeRejection::CannotLead(MemberId(2)));
     }
 
     #[test]
@@ -234,10 +234,10 @@ mod tests {
             member(1, MemberRole::Leader, true),
             member(2, MemberRole::Follower, false),
         ];
-        let refused = check_change(&members, ChangeRequest::Remove(MemberId(2))).unwrap_err();
+        let rejected = check_change(&members, ChangeRequest::Remove(MemberId(2))).unwrap_err();
         assert!(
-            refused.to_string().contains("only 1 of 2 voters are reachable"),
-            "{refused}"
+            rejected.to_string().contains("only 1 of 2 voters are reachable"),
+            "{rejected}"
         );
     }
 }

@@ -28,7 +28,7 @@ pub enum PeerPhase {
 
 /// The latest answer from an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PeerAnswer {
+pub enum PeerResponse {
     /// The address leads back to this member.
     Itself,
     /// Another member has answered.
@@ -43,7 +43,7 @@ pub struct ExpectedPeer {
     /// The address as configured.
     pub address: String,
     /// The latest answer.
-    pub answer: PeerAnswer,
+    pub response: PeerResponse,
 }
 
 /// The next step of an empty member.
@@ -102,8 +102,8 @@ pub fn decide_formation(own: MemberId, peers: &[ExpectedPeer]) -> FormationDecis
     }
     let missing: Vec<_> = peers
         .iter()
-        .filter_map(|peer| match &peer.answer {
-            PeerAnswer::Missing(reason) => Some((peer.address.clone(), reason.clone())),
+        .filter_map(|peer| match &peer.response {
+            PeerResponse::Missing(reason) => Some((peer.address.clone(), reason.clone())),
             _ => None,
         })
         .collect();
@@ -112,8 +112,8 @@ pub fn decide_formation(own: MemberId, peers: &[ExpectedPeer]) -> FormationDecis
     }
     let mut members: Vec<(MemberId, &str)> = Vec::new();
     for peer in peers {
-        let member = match &peer.answer {
-            PeerAnswer::Answered(member, _) => *member,
+        let member = match &peer.response {
+            PeerResponse::Answered(member, _) => *member,
             _ => own,
         };
         if let Some((_, first)) = members.iter().find(|(known, _)| *known == member) {
@@ -125,8 +125,8 @@ pub fn decide_formation(own: MemberId, peers: &[ExpectedPeer]) -> FormationDecis
     if !members.contains(&own) {
         return wait(WaitReason::NotListed);
     }
-    let differing = peers.iter().find_map(|peer| match &peer.answer {
-        PeerAnswer::Answered(_, PeerPhase::Empty { seen, expected })
+    let differing = peers.iter().find_map(|peer| match &peer.response {
+        PeerResponse::Answered(_, PeerPhase::Empty { seen, expected })
             if *seen != members || *expected != members.len() =>
         {
             Some(WaitReason::ListsDiffer {
@@ -146,8 +146,8 @@ pub fn decide_formation(own: MemberId, peers: &[ExpectedPeer]) -> FormationDecis
 }
 
 fn clusters(peers: &[ExpectedPeer]) -> impl Iterator<Item = (&ExpectedPeer, ClusterId)> {
-    peers.iter().filter_map(|peer| match &peer.answer {
-        PeerAnswer::Answered(_, PeerPhase::Member(cluster)) => Some((peer, *cluster)),
+    peers.iter().filter_map(|peer| match &peer.response {
+        PeerResponse::Answered(_, PeerPhase::Member(cluster)) => Some((peer, *cluster)),
         _ => None,
     })
 }
@@ -214,16 +214,16 @@ mod tests {
         members.iter().copied().map(MemberId).collect()
     }
 
-    fn peer(address: &str, answer: PeerAnswer) -> ExpectedPeer {
+    fn peer(address: &str, response: PeerResponse) -> ExpectedPeer {
         ExpectedPeer {
             address: address.to_owned(),
-            answer,
+            response,
         }
     }
 
-    fn empty(member: u64, seen: &[u64], expected: usize) -> PeerAnswer {
+    fn empty(member: u64, seen: &[u64], expected: usize) -> PeerResponse {
         let seen = set(seen);
-        PeerAnswer::Answered(MemberId(member), PeerPhase::Empty { seen, expected })
+        PeerResponse::Answered(MemberId(member), PeerPhase::Empty { seen, expected })
     }
 
     fn reason(own: u64, peers: &[ExpectedPeer]) -> String {
@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn one_member_forms_the_cluster_once_all_see_the_same_members() {
         let peers = [
-            peer("a:1", PeerAnswer::Itself),
+            peer("a:1", PeerResponse::Itself),
             peer("b:1", empty(2, &[1, 2, 3], 3)),
             peer("c:1", empty(3, &[1, 2, 3], 3)),
         ];
@@ -246,7 +246,7 @@ mod tests {
         );
         let peers = [
             peer("a:1", empty(1, &[1, 2, 3], 3)),
-            peer("b:1", PeerAnswer::Itself),
+            peer("b:1", PeerResponse::Itself),
             peer("c:1", empty(3, &[1, 2, 3], 3)),
         ];
         assert!(reason(2, &peers).contains("member 1 forms the cluster"));
@@ -255,15 +255,15 @@ mod tests {
     #[test]
     fn no_cluster_forms_while_a_member_is_missing_or_sees_others() {
         let missing = [
-            peer("a:1", PeerAnswer::Itself),
+            peer("a:1", PeerResponse::Itself),
             peer("b:1", empty(2, &[1, 2], 3)),
-            peer("c:1", PeerAnswer::Missing("unknown host".into())),
+            peer("c:1", PeerResponse::Missing("unknown host".into())),
         ];
         let text = reason(1, &missing);
         assert!(text.ends_with("missing: c:1 (unknown host)"), "{text}");
         for (seen, expected) in [(&[1, 2][..], 3), (&[1, 2][..], 2), (&[1, 2, 4][..], 3)] {
             let differing = [
-                peer("a:1", PeerAnswer::Itself),
+                peer("a:1", PeerResponse::Itself),
                 peer("b:1", empty(2, seen, expected)),
                 peer("c:1", empty(3, &[1, 2, 3], 3)),
             ];
@@ -274,7 +274,7 @@ mod tests {
     #[test]
     fn errors_in_the_list_are_named() {
         let twice = [
-            peer("a:1", PeerAnswer::Itself),
+            peer("a:1", PeerResponse::Itself),
             peer("b:1", empty(2, &[], 3)),
             peer("alias:1", empty(2, &[], 3)),
         ];
@@ -285,10 +285,10 @@ mod tests {
 
     #[test]
     fn an_empty_member_joins_the_cluster_of_the_others() {
-        let member = |member, cluster| PeerAnswer::Answered(MemberId(member), PeerPhase::Member(ClusterId(cluster)));
+        let member = |member, cluster| PeerResponse::Answered(MemberId(member), PeerPhase::Member(ClusterId(cluster)));
         let peers = [
-            peer("a:1", PeerAnswer::Itself),
-            peer("b:1", PeerAnswer::Missing("refused".into())),
+            peer("a:1", PeerResponse::Itself),
+            peer("b:1", PeerResponse::Missing("refused".into())),
             peer("c:1", member(3, 9)),
             peer("d:1", member(4, 9)),
         ];

@@ -6,5 +6,5 @@ mod change;
 mod formation;
 
 pub use addresses::MemberAddresses;
-pub use change::{ChangeRefusal, ChangeRequest, MemberReport, MemberRole, check_change};
-pub use formation::{ExpectedPeer, FormationDecision, PeerAnswer, PeerPhase, WaitReason, decide_formation};
+pub use change::{ChangeRejection, ChangeRequest, MemberReport, MemberRole, check_change};
+pub use formation::{ExpectedPeer, FormationDecision, PeerPhase, PeerResponse, WaitReason, decide_formation};

@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
 use super::frame::{Frame, FrameKind};
-use super::handshake::{HandshakeRefusal, PeerHello};
+use super::handshake::{HandshakeRejection, PeerHello};
 use super::transport::{PeerStream, PeerTransport};
 
 /// Maximum number of calls without a response. Further calls wait.
@@ -36,11 +36,11 @@ pub enum PeerError {
         /// The error of the system.
         reason: String,
         /// Whether the host answered that nothing listens at the address.
-        is_refused: bool,
+        is_rejected: bool,
     },
     /// One of the members rejects the other.
     #[error("rejected: {0}")]
-    Refused(#[from] HandshakeRefusal),
+    Rejected(#[from] HandshakeRejection),
     /// The connection ended before the response.
     #[error("the connection closed before the response")]
     Disconnected,
@@ -55,7 +55,7 @@ pub enum PeerError {
 impl PeerError {
     /// Whether the host has answered that nothing listens at the address.
     pub fn is_refused_by_system(&self) -> bool {
-        matches!(self, PeerError::Unreachable { is_refused: true, .. })
+        matches!(self, PeerError::Unreachable { is_rejected: true, .. })
     }
 }
 
@@ -107,7 +107,7 @@ impl PeerConnection {
     /// Connects to `address` and exchanges the handshake.
     ///
     /// # Errors
-    /// [`PeerError::Unreachable`], [`PeerError::Refused`], or [`PeerError::TimedOut`] if both together take
+    /// [`PeerError::Unreachable`], [`PeerError::Rejected`], or [`PeerError::TimedOut`] if both together take
     /// longer than `timeout`.
     pub async fn open(
         transport: &dyn PeerTransport,
@@ -119,7 +119,7 @@ impl PeerConnection {
             let unreachable = |error: Error| PeerError::Unreachable {
                 address: address.to_owned(),
                 reason: error.to_string(),
-                is_refused: error.kind() == ErrorKind::ConnectionRefused,
+                is_rejected: error.kind() == ErrorKind::ConnectionRefused,
             };
             let mut stream = transport.dial(address).await.map_err(unreachable)?;
             let peer = exchange_hello(&mut stream, hello).await.map_err(unreachable)??;
@@ -222,7 +222,7 @@ impl Drop for PeerConnection {
 async fn exchange_hello(
     stream: &mut Box<dyn PeerStream>,
     hello: &PeerHello,
-) -> std::io::Result<Result<PeerHello, HandshakeRefusal>> {
+) -> std::io::Result<Result<PeerHello, HandshakeRejection>> {
     let request = Frame {
         kind: FrameKind::Request,
         method: HELLO_METHOD,
@@ -231,14 +231,14 @@ async fn exchange_hello(
     };
     request.write(stream).await?;
     stream.flush().await?;
-    let Some(answer) = Frame::read(stream, MAX_HANDSHAKE_BYTES).await? else {
+    let Some(response) = Frame::read(stream, MAX_HANDSHAKE_BYTES).await? else {
         return Err(ErrorKind::UnexpectedEof.into());
     };
     let invalid = |error| Error::new(ErrorKind::InvalidData, format!("no valid handshake: {error}"));
-    Ok(if answer.kind == FrameKind::Response {
-        Ok(postcard::from_bytes(&answer.body).map_err(invalid)?)
+    Ok(if response.kind == FrameKind::Response {
+        Ok(postcard::from_bytes(&response.body).map_err(invalid)?)
     } else {
-        Err(postcard::from_bytes(&answer.body).map_err(invalid)?)
+        Err(postcard::from_bytes(&response.body).map_err(invalid)?)
     })
 }
 

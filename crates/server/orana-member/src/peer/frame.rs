@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn frames_over_the_limit_are_refused_before_memory_is_allocated() {
+    async fn frames_over_the_limit_are_rejected_before_memory_is_allocated() {
         let zeros = Frame {
             kind: FrameKind::Request,
             method: 0,

@@ -45,14 +45,14 @@ pub struct PeerHello {
     /// A random number, drawn at each start of the member.
     pub incarnation: u64,
     /// Version of the program, for people.
-    pub program_version: String,
+    pub binary_version: String,
     /// `None` in the answer to a hello.
     pub purpose: Option<ConnectionPurpose>,
 }
 
 /// Why a member rejects a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum HandshakeRefusal {
+pub enum HandshakeRejection {
     /// The protocol versions differ.
     #[error("peer protocol {theirs} is not compatible with {ours}; upgrade the older member")]
     Protocol {
@@ -101,11 +101,11 @@ pub enum HandshakeRefusal {
     Itself,
 }
 
-impl HandshakeRefusal {
+impl HandshakeRejection {
     /// The rejected member, if the rejection names it.
     pub(super) fn member(&self) -> Option<MemberId> {
         match self {
-            HandshakeRefusal::Cluster { member, .. } | HandshakeRefusal::Removed { member, .. } => Some(*member),
+            HandshakeRejection::Cluster { member, .. } | HandshakeRejection::Removed { member, .. } => Some(*member),
             _ => None,
         }
     }
@@ -116,26 +116,26 @@ impl PeerHello {
     ///
     /// # Errors
     /// The reason to refuse the connection.
-    pub fn check(&self, other: &PeerHello) -> Result<(), HandshakeRefusal> {
+    pub fn check(&self, other: &PeerHello) -> Result<(), HandshakeRejection> {
         if self.protocol != other.protocol {
-            return Err(HandshakeRefusal::Protocol {
+            return Err(HandshakeRejection::Protocol {
                 ours: self.protocol,
                 theirs: other.protocol,
             });
         }
         if self.member == other.member && self.incarnation == other.incarnation {
-            return Err(HandshakeRefusal::Itself);
+            return Err(HandshakeRejection::Itself);
         }
         for (one, another) in [(self, other), (other, self)] {
             if one.log_format < another.used_log_format {
-                return Err(HandshakeRefusal::LogFormat {
+                return Err(HandshakeRejection::LogFormat {
                     used: another.used_log_format,
                     readable: one.log_format,
                 });
             }
         }
         match (self.cluster, other.cluster) {
-            (Some(ours), Some(theirs)) if ours != theirs => Err(HandshakeRefusal::Cluster {
+            (Some(ours), Some(theirs)) if ours != theirs => Err(HandshakeRejection::Cluster {
                 ours,
                 theirs,
                 member: other.member,

@@ -82,7 +82,7 @@ mod tests {
                 cluster: None,
                 member: MemberId(1),
                 incarnation,
-                program_version: String::new(),
+                binary_version: String::new(),
                 purpose: None,
             })
         };

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::connection::{ConnectionEnd, PeerConnection, PeerError};
-use super::handshake::{ClusterId, ConnectionPurpose, HandshakeRefusal, MemberId, PeerHello};
+use super::handshake::{ClusterId, ConnectionPurpose, HandshakeRejection, MemberId, PeerHello};
 use super::transport::PeerTransport;
 
 /// Maximum time for connecting to one address.
@@ -176,11 +176,11 @@ impl PeerLinks {
         let Some(MemberLinks { links, .. }) = members.get(&member) else {
             return false;
         };
-        let is_refused =
+        let is_rejected =
             |link: &Link| matches!(&*link.state.borrow(), LinkState::Connecting(error) if error.is_refused_by_system());
         // A process that is killed resets each connection with unread data.
         let is_interrupted = |link: &Link| link.was_interrupted.load(Ordering::Relaxed);
-        links.iter().all(is_refused) && !links.iter().all(is_interrupted)
+        links.iter().all(is_rejected) && !links.iter().all(is_interrupted)
     }
 
     /// Calls a method over a permanent connection. Fails at once if the member is not connected.
@@ -216,7 +216,7 @@ fn not_connected(member: MemberId, reason: &str) -> PeerError {
     PeerError::Unreachable {
         address: format!("member {member}"),
         reason: reason.to_owned(),
-        is_refused: false,
+        is_rejected: false,
     }
 }
 
@@ -334,18 +334,18 @@ impl SharedLinks {
         // A rejection tells the operator what to do, above all one by the member itself. Otherwise the reported
         // address has the cause: the first attempt also dials this member and the other ones.
         let priority = |address: &str, error: &PeerError| match error {
-            PeerError::Refused(HandshakeRefusal::Cluster { by, .. }) => 3 + u8::from(*by == member),
-            PeerError::Refused(refusal) if *refusal != HandshakeRefusal::Itself => 2,
+            PeerError::Rejected(HandshakeRejection::Cluster { by, .. }) => 3 + u8::from(*by == member),
+            PeerError::Rejected(rejection) if *rejection != HandshakeRejection::Itself => 2,
             _ => u8::from(address == reported),
         };
         let (mut highest, mut failure) = (0, not_connected(member, "its address is not known"));
         // At the same time, because an address of another member that is down may not answer at all.
-        let mut dialling: FuturesUnordered<_> = configured
+        let mut dialing: FuturesUnordered<_> = configured
             .iter()
             .map(|address| async move { (address, self.dial_member(member, address, purpose).await) })
             .collect();
-        while let Some((address, dialled)) = dialling.next().await {
-            match dialled {
+        while let Some((address, dialed)) = dialing.next().await {
+            match dialed {
                 Ok(connection) => return Ok(connection),
                 Err(error) if priority(address, &error) < highest => {}
                 Err(error) => (highest, failure) = (priority(address, &error), error),
@@ -371,7 +371,7 @@ impl SharedLinks {
         Err(PeerError::Unreachable {
             address: address.to_owned(),
             reason: format!("member {found} is at that address, not {member}"),
-            is_refused: false,
+            is_rejected: false,
         })
     }
 
@@ -380,15 +380,15 @@ impl SharedLinks {
             purpose: Some(purpose),
             ..self.hello.borrow().clone()
         };
-        let dialled = PeerConnection::open(&*self.transport, address, &hello, CONNECT_TIMEOUT).await;
-        let member = match &dialled {
+        let dialed = PeerConnection::open(&*self.transport, address, &hello, CONNECT_TIMEOUT).await;
+        let member = match &dialed {
             Ok(connection) => connection.peer().member,
-            Err(PeerError::Refused(HandshakeRefusal::Itself)) => hello.member,
-            Err(_) => return dialled,
+            Err(PeerError::Rejected(HandshakeRejection::Itself)) => hello.member,
+            Err(_) => return dialed,
         };
         if let Some(last) = self.configured.lock().get_mut(address) {
             *last = Some(member);
         }
-        dialled
+        dialed
     }
 }

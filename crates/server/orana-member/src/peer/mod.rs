@@ -18,7 +18,7 @@ mod transport;
 mod warning_limiter;
 
 pub use connection::{ConnectionEnd, PeerConnection, PeerError};
-pub use handshake::{ClusterId, ConnectionPurpose, HandshakeRefusal, MemberId, PROTOCOL_VERSION, PeerHello};
+pub use handshake::{ClusterId, ConnectionPurpose, HandshakeRejection, MemberId, PROTOCOL_VERSION, PeerHello};
 pub use links::{LinkState, PeerLinks};
 pub use server::{CallResult, PeerService, serve};
 pub use transport::{IncomingStream, PeerListener, PeerStream, PeerTransport, TcpTransport};

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 use super::connection::{BUFFER_BYTES, HELLO_METHOD, MAX_HANDSHAKE_BYTES, MAX_MESSAGE_BYTES};
 use super::frame::{Frame, FrameKind};
-use super::handshake::{HandshakeRefusal, PeerHello};
+use super::handshake::{HandshakeRejection, PeerHello};
 use super::incarnations::{IncarnationTable, PeerIncarnation};
 use super::pending_handshakes::{MAX_PENDING_HANDSHAKES, PendingHandshakes};
 use super::transport::{IncomingStream, PeerListener, PeerStream};
@@ -43,7 +43,7 @@ pub trait PeerService: Send + Sync + 'static {
     ///
     /// # Errors
     /// The reason for a rejection. The other member receives it when it connects.
-    fn admit(&self, other: &PeerHello) -> Result<(), HandshakeRefusal> {
+    fn admit(&self, other: &PeerHello) -> Result<(), HandshakeRejection> {
         self.hello().check(other)
     }
 
@@ -129,9 +129,9 @@ async fn serve_connection(
     };
     let (stream, (peer, incarnation)) = match outcome {
         Some(Ok(Ok(connected))) => connected,
-        Some(Ok(Err(refusal))) => {
-            if refusal != HandshakeRefusal::Itself && admit(refusal.member().map_or(0, |member| member.0)) {
-                tracing::warn!(%address, "rejected the connection of a member: {refusal}");
+        Some(Ok(Err(rejection))) => {
+            if rejection != HandshakeRejection::Itself && admit(rejection.member().map_or(0, |member| member.0)) {
+                tracing::warn!(%address, "rejected the connection of a member: {rejection}");
             }
             return;
         }
@@ -175,7 +175,7 @@ async fn receive_hello(
     stream: &mut Box<dyn PeerStream>,
     service: &dyn PeerService,
     incarnations: &IncarnationTable,
-) -> std::io::Result<Result<(PeerHello, Arc<PeerIncarnation>), HandshakeRefusal>> {
+) -> std::io::Result<Result<(PeerHello, Arc<PeerIncarnation>), HandshakeRejection>> {
     let Some(request) = Frame::read(stream, MAX_HANDSHAKE_BYTES).await? else {
         return Err(ErrorKind::UnexpectedEof.into());
     };
@@ -184,15 +184,15 @@ async fn receive_hello(
     let admitted = service.admit(&peer).map(|()| incarnations.record(&peer));
     let (kind, body) = match &admitted {
         Ok(_) => (FrameKind::Response, postcard::to_allocvec(&service.hello())),
-        Err(refusal) => (FrameKind::Failure, postcard::to_allocvec(refusal)),
+        Err(rejection) => (FrameKind::Failure, postcard::to_allocvec(rejection)),
     };
-    let answer = Frame {
+    let response = Frame {
         kind,
         method: 0,
         number: 0,
         body: body.map_err(Error::other)?,
     };
-    answer.write(stream).await?;
+    response.write(stream).await?;
     stream.flush().await?;
     Ok(admitted.map(|incarnation| (peer, incarnation)))
 }
@@ -210,7 +210,7 @@ async fn execute_calls(
     let executing = async {
         let mut running = FuturesUnordered::new();
         let mut checks = tokio::time::interval(MEMBER_CHECK_INTERVAL);
-        let mut was_refused = false;
+        let mut was_rejected = false;
         loop {
             let (number, result) = tokio::select! {
                 biased;
@@ -231,12 +231,12 @@ async fn execute_calls(
                     continue;
                 }
                 _ = checks.tick() => {
-                    let is_refused = service.admit(&peer).is_err();
+                    let is_rejected = service.admit(&peer).is_err();
                     // A member that has just joined may be known here a moment later.
-                    if is_refused && was_refused {
+                    if is_rejected && was_rejected {
                         return Ok(());
                     }
-                    was_refused = is_refused;
+                    was_rejected = is_rejected;
                     continue;
                 }
                 () = wait_for_stop(&mut stopping) => {

@@ -13,7 +13,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
-use orana_state::{Command, CommandAction, RefusalReason};
+use orana_state::{Command, CommandAction, RejectionReason};
 
 use super::{PendingCommand, ProposalQueue, Proposer};
 use crate::error::MemberError;
@@ -92,7 +92,7 @@ impl Proposer {
             return;
         }
         for position in self.replica.take_withdrawn(batch.origin.number) {
-            let no_op = Command::of_server(CommandAction::Refuse(RefusalReason::NotAttempted));
+            let no_op = Command::of_server(CommandAction::Reject(RejectionReason::NotAttempted));
             Arc::make_mut(&mut batch.commands)[position] = no_op;
         }
     }
@@ -135,7 +135,7 @@ mod tests {
     use crate::watches::{EventWindows, WatchRegistry};
 
     const WRITE: CommandAction = CommandAction::Revoke(LeaseId(1));
-    const NO_OP: CommandAction = CommandAction::Refuse(RefusalReason::NotAttempted);
+    const NO_OP: CommandAction = CommandAction::Reject(RejectionReason::NotAttempted);
 
     /// Records the tags of its failed commands.
     #[derive(Default)]

@@ -34,7 +34,7 @@ const MAX_CLUSTER_VIEW_WAIT: Duration = Duration::from_secs(1);
 const MAX_MERGE_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Serialize, Deserialize)]
-enum Question {
+enum Query {
     /// Answered with an optional [`Update`].
     Changes(Cursor),
     /// Answered with a [`MemberView`].
@@ -181,13 +181,13 @@ impl Overlay {
 }
 
 impl MemberQueryHandler for LocalMember {
-    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
-        let encoded = match postcard::from_bytes(question).map_err(|error| error.to_string())? {
-            Question::Changes(cursor) => {
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String> {
+        let encoded = match postcard::from_bytes(query).map_err(|error| error.to_string())? {
+            Query::Changes(cursor) => {
                 postcard::to_allocvec(&self.provisional.read(|overlay| overlay.update_after(cursor)))
             }
-            Question::Actions { subjects, leases } => postcard::to_allocvec(&self.statement(&subjects, leases)),
-            Question::HasOverlay => postcard::to_allocvec(&self.provisional.has_overlay()),
+            Query::Actions { subjects, leases } => postcard::to_allocvec(&self.statement(&subjects, leases)),
+            Query::HasOverlay => postcard::to_allocvec(&self.provisional.has_overlay()),
         };
         encoded.map_err(|error| error.to_string())
     }
@@ -233,10 +233,10 @@ impl LocalMember {
     }
 
     /// `None` if the member does not answer, or has a version without provisional registrations.
-    async fn ask<A: DeserializeOwned>(&self, other: MemberId, question: &Question) -> Option<A> {
-        let question = postcard::to_allocvec(question).ok()?;
-        let answer = self.cluster.query(other, TOPIC, &question).await.ok()?;
-        postcard::from_bytes(&answer).ok()
+    async fn ask<A: DeserializeOwned>(&self, other: MemberId, query: &Query) -> Option<A> {
+        let query = postcard::to_allocvec(query).ok()?;
+        let response = self.cluster.query(other, TOPIC, &query).await.ok()?;
+        postcard::from_bytes(&response).ok()
     }
 }
 
@@ -259,7 +259,7 @@ async fn follow_member(member: &LocalMember, other: MemberId) {
             restarted_at = Instant::now();
             lacks_subjects = false;
         }
-        let update: Option<Update> = member.ask(other, &Question::Changes(cursor)).await.flatten();
+        let update: Option<Update> = member.ask(other, &Query::Changes(cursor)).await.flatten();
         let mut has_more = false;
         if let Some(update) = update {
             cursor = update.next;
@@ -287,7 +287,7 @@ pub(super) async fn collect_cluster_view(
         let mut questions = FuturesUnordered::new();
         for other in member.cluster.other_members() {
             if !cluster_view.witnesses.contains(&other) {
-                questions.push(async move { (other, question_member(member, other, subjects, leases).await) });
+                questions.push(async move { (other, query_member(member, other, subjects, leases).await) });
             }
         }
         let own = block_in_place(|| member.statement(subjects, leases.to_vec()));
@@ -312,7 +312,7 @@ pub(super) async fn collect_cluster_view(
 }
 
 /// The statements of a member with their subjects. `None` if it has left a question unanswered.
-async fn question_member<'s>(
+async fn query_member<'s>(
     member: &LocalMember,
     other: MemberId,
     subjects: &'s [Subject],
@@ -322,11 +322,11 @@ async fn question_member<'s>(
     let mut leases = leases.to_vec();
     let without_subjects = subjects.is_empty().then_some(subjects);
     for subjects in subjects.chunks(MAX_SUBJECTS).chain(without_subjects) {
-        let question = Question::Actions {
+        let query = Query::Actions {
             subjects: subjects.to_vec(),
             leases: std::mem::take(&mut leases),
         };
-        statements.push((subjects, member.ask(other, &question).await?));
+        statements.push((subjects, member.ask(other, &query).await?));
     }
     Some(statements)
 }
@@ -337,7 +337,7 @@ pub(crate) async fn wait_for_merges(member: &LocalMember) {
     let wait_for = async |other: MemberId| {
         while member.provisional.mode() == WriteMode::Replicated
             && member.cluster.has_quorum()
-            && member.ask(other, &Question::HasOverlay).await == Some(true)
+            && member.ask(other, &Query::HasOverlay).await == Some(true)
         {
             tokio::time::sleep(TICK).await;
         }

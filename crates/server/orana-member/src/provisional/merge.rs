@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RefusalReason, State};
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RejectionReason, State};
 
 use super::exchange::{self, ClusterView};
 use super::overlay::{Overlay, Subject};
@@ -34,7 +34,7 @@ struct Merge<'m> {
     /// Those that need no further attempt, because they were rejected or superseded.
     settled: BTreeSet<Subject>,
     applied: u64,
-    refused: u64,
+    rejected: u64,
 }
 
 /// Returns false if the majority was lost again. The overlay then continues.
@@ -52,7 +52,7 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
         written: BTreeSet::new(),
         settled: BTreeSet::new(),
         applied: 0,
-        refused: 0,
+        rejected: 0,
     };
     // Registrations must not wait for a quorum that has gone again.
     let result = tokio::select! {
@@ -69,7 +69,7 @@ pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
     }
     tracing::info!(
         commands = merge.applied,
-        refused = merge.refused,
+        rejected = merge.rejected,
         ms = started.elapsed().as_millis() as u64,
         "the provisional registrations and deregistrations are now committed"
     );
@@ -107,7 +107,7 @@ impl Merge<'_> {
 
     /// Waits until the state is current. It then has the commands that have waited here since the outage began.
     async fn wait_for_log(&self) -> Result<(), MemberError> {
-        let barrier = Command::of_server(CommandAction::Refuse(RefusalReason::NotAttempted));
+        let barrier = Command::of_server(CommandAction::Reject(RejectionReason::NotAttempted));
         match self.member.propose(barrier).await {
             Ok(_) => Ok(()),
             Err(error) if is_outage(&error) => Err(error),
@@ -216,7 +216,7 @@ impl Merge<'_> {
                 }
                 // The next round grants the lease again.
                 Ok(CommandOutcome {
-                    result: Err(RefusalReason::LeaseGone),
+                    result: Err(RejectionReason::LeaseGone),
                     ..
                 }) => continue,
                 Ok(CommandOutcome {
@@ -224,11 +224,11 @@ impl Merge<'_> {
                 }) => reason.to_string(),
                 Err(error) => error.to_string(),
             };
-            if self.refused == 0 {
+            if self.rejected == 0 {
                 tracing::warn!(subject = ?step.subject, reason, "a provisional registration is rejected: its client \
                                                                  must register again");
             }
-            self.refused += 1;
+            self.rejected += 1;
             if let Subject::Registration(key) = &step.subject {
                 incomplete_leases.extend(key.client);
             }

@@ -77,7 +77,7 @@ impl RaftLog {
         timings: Arc<WriteTimings>,
     ) -> Result<RaftLog, StoreError> {
         let purged = match store.purged()? {
-            Some((index, name)) => Some(decode::<LogId>(&name).map_err(|error| store.damaged_entry(index, error))?),
+            Some((index, name)) => Some(decode::<LogId>(&name).map_err(|error| store.corrupt_entry(index, error))?),
             None => None,
         };
         let present = store.indexes();
@@ -273,8 +273,8 @@ pub(super) fn read_from_store(
         .into_iter()
         .map(|(index, bytes)| match decode::<RaftEntry>(&bytes) {
             Ok(entry) if entry.log_id.index == index => Ok(entry),
-            Ok(entry) => Err(store.damaged_entry(index, format!("entry {}", entry.log_id))),
-            Err(error) => Err(store.damaged_entry(index, error)),
+            Ok(entry) => Err(store.corrupt_entry(index, format!("entry {}", entry.log_id))),
+            Err(error) => Err(store.corrupt_entry(index, error)),
         })
         .collect()
 }

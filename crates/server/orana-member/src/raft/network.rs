@@ -126,8 +126,8 @@ impl PeerClient {
         timeout: Duration,
     ) -> Result<A, Unreachable<TypeConfig>> {
         let body = encode(request).map_err(|error| Unreachable::new(&error))?;
-        let answer = self.links.call(self.member, purpose, method, body, timeout).await;
-        decode(&answer.map_err(|error| Unreachable::new(&error))?).map_err(|error| Unreachable::new(&error))
+        let response = self.links.call(self.member, purpose, method, body, timeout).await;
+        decode(&response.map_err(|error| Unreachable::new(&error))?).map_err(|error| Unreachable::new(&error))
     }
 }
 
@@ -243,8 +243,8 @@ impl PeerClient {
             tokio::time::sleep((3 * start.elapsed()).min(MAX_BLOCK_PAUSE)).await;
         }
         let body = with_transfer(transfer, encode(&vote).map_err(failed)?);
-        let answer = connection.call(method::INSTALL_SNAPSHOT, body, INSTALL_TIMEOUT).await?;
-        decode(&answer).map_err(failed)
+        let response = connection.call(method::INSTALL_SNAPSHOT, body, INSTALL_TIMEOUT).await?;
+        decode(&response).map_err(failed)
     }
 }
 
@@ -270,10 +270,10 @@ impl RaftService {
     /// The reason for which it failed, as a text for the log of the other member.
     pub(super) async fn call(&self, method: u8, body: Vec<u8>) -> CallResult {
         match method {
-            method::APPEND_ENTRIES => answer(self.raft.append_entries(request(&body)?).await),
-            method::VOTE => answer(self.raft.vote(request(&body)?).await),
-            method::PRE_VOTE => answer(self.raft.pre_vote(request(&body)?).await),
-            method::TRANSFER_LEADER => answer(self.raft.handle_transfer_leader(request(&body)?).await),
+            method::APPEND_ENTRIES => respond(self.raft.append_entries(request(&body)?).await),
+            method::VOTE => respond(self.raft.vote(request(&body)?).await),
+            method::PRE_VOTE => respond(self.raft.pre_vote(request(&body)?).await),
+            method::TRANSFER_LEADER => respond(self.raft.handle_transfer_leader(request(&body)?).await),
             method::START_SNAPSHOT => {
                 let (transfer, meta) = split_transfer(body)?;
                 let last_log_id = request::<SnapshotMetaOf<TypeConfig>>(&meta)?.last_log_id;
@@ -312,7 +312,7 @@ impl RaftService {
         // The next start would use a snapshot that the engine refuses, although the log no longer continues
         // it.
         if own_vote > vote || last_log_id <= applied {
-            return answer(Ok::<_, String>(SnapshotResponse::<TypeConfig>::new(own_vote)));
+            return respond(Ok::<_, String>(SnapshotResponse::<TypeConfig>::new(own_vote)));
         }
         let store = self.store.clone();
         let received = blocking(move || {
@@ -323,7 +323,7 @@ impl RaftService {
             .await?
             .filter(|snapshot| snapshot.meta.last_log_id == last_log_id);
         let snapshot = snapshot.ok_or("a snapshot of this member has replaced the received one; send it again")?;
-        answer(self.raft.install_full_snapshot(vote, snapshot).await)
+        respond(self.raft.install_full_snapshot(vote, snapshot).await)
     }
 
     fn take_receiving(&self, transfer: u64) -> Result<IncomingSnapshot, String> {
@@ -359,7 +359,7 @@ fn request<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     decode(body).map_err(|error| format!("invalid request: {error}"))
 }
 
-fn answer<T: Serialize, E: std::fmt::Display>(result: Result<T, E>) -> CallResult {
+fn respond<T: Serialize, E: std::fmt::Display>(result: Result<T, E>) -> CallResult {
     encode(&result.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
 }
 

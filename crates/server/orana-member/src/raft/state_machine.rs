@@ -204,7 +204,7 @@ pub(super) fn current_snapshot(store: &MemberStore) -> Result<Option<RaftSnapsho
 
 /// Decodes the metadata that is stored with a snapshot.
 pub(crate) fn read_meta(snapshot: &SnapshotReader) -> Result<RaftSnapshotMeta, StoreError> {
-    postcard::from_bytes(snapshot.meta()).map_err(|error| snapshot.damaged(error))
+    postcard::from_bytes(snapshot.meta()).map_err(|error| snapshot.corrupt(error))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_state::{
-    AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, RefusalReason, State,
+    AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, RejectionReason, State,
     WriteOp,
 };
 use parking_lot::Mutex;
@@ -264,9 +264,9 @@ async fn execute(access: Arc<ClientAccess>, handle: MemberHandle, request: Clien
             }
         }
         ClientRequest::Connect(lease, response) => _ = response.send(locks::connect(&handle, lease)),
-        ClientRequest::Ping(ping, response) => _ = response.send(locks::answer(&access, &handle, &ping)),
+        ClientRequest::Ping(ping, response) => _ = response.send(locks::respond(&access, &handle, &ping)),
         ClientRequest::Instance(request, response) => {
-            _ = response.send(instance_port::answer(&access, &handle, request).await);
+            _ = response.send(instance_port::respond(&access, &handle, request).await);
         }
         ClientRequest::Transfer => {
             let members = handle.members().into_iter().map(|(member, _)| member);
@@ -332,12 +332,12 @@ pub(super) async fn write_and_read(access: Arc<ClientAccess>, client: usize) {
         if access.is_ending() {
             return;
         }
-        let has_answered = match random(0..5) {
+        let has_responded = match random(0..5) {
             0 => access.synchronize(member, Duration::from_secs(3)).await.is_some(),
             1 | 2 => write_shared(&access, member, &mut versions).await,
             _ => create_node(&access, member, format!("/{client}-{number}"), Duration::from_secs(3)).await,
         };
-        if !has_answered {
+        if !has_responded {
             member = access.next_member(member);
         }
     }
@@ -377,7 +377,7 @@ async fn create_node(access: &ClientAccess, member: usize, path: String, timeout
             history.fail(format!("{path} was created once, but {zxid} was rejected: {reason}"));
         }
         Some(Err(error)) if !error.is_outcome_unknown() => {
-            history.refuse(path);
+            history.reject(path);
             return false;
         }
         Some(Err(_)) => {
@@ -434,12 +434,12 @@ async fn write_shared(access: &ClientAccess, member: usize, versions: &mut [i32;
         Ok(_) => NodeResponse::Deleted,
         Err(reason) => {
             // The next attempt will match sooner or later.
-            versions[node] = if reason == RefusalReason::BadVersion {
+            versions[node] = if reason == RejectionReason::BadVersion {
                 versions[node] + 1
             } else {
                 0
             };
-            NodeResponse::Refused(reason)
+            NodeResponse::Rejected(reason)
         }
     };
     history.acknowledge(outcome.zxid, before);

@@ -103,7 +103,7 @@ impl History {
     }
 
     /// The client was told that the creation has no effect.
-    pub(super) fn refuse(&mut self, path: String) {
+    pub(super) fn reject(&mut self, path: String) {
         self.observe(&path);
         self.without_effect.insert(path);
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use orana_state::{Command, CommandAction, CommandEffect, LeaseId, RefusalReason, RegistrationKey, State, Zxid};
+use orana_state::{Command, CommandAction, CommandEffect, LeaseId, RegistrationKey, RejectionReason, State, Zxid};
 
 use super::clients::ClientAccess;
 use super::system::random;
@@ -32,7 +32,7 @@ pub(super) enum InstanceResponse {
     /// The request may still take effect.
     Failed,
     /// The request has no effect.
-    Refused,
+    Rejected,
 }
 
 /// What the simulation knows about an answer. A real client knows less.
@@ -69,7 +69,11 @@ impl LeaseHolder for InstanceConnection {
     }
 }
 
-pub(super) async fn answer(access: &ClientAccess, member: &MemberHandle, request: InstanceRequest) -> InstanceResponse {
+pub(super) async fn respond(
+    access: &ClientAccess,
+    member: &MemberHandle,
+    request: InstanceRequest,
+) -> InstanceResponse {
     let grant = |period_ms| member.instance_lease_grant(period_ms, [1; 16], random(0..u64::MAX));
     match request {
         InstanceRequest::Grant(period_ms) => write(access, member, grant(period_ms)).await,
@@ -114,9 +118,9 @@ async fn write(access: &ClientAccess, member: &MemberHandle, action: CommandActi
     let outcome = match member.propose_for_instance(Command::of_server(action.clone())).await {
         Ok(outcome) => outcome,
         Err(error) if error.is_outcome_unknown() => return InstanceResponse::Failed,
-        Err(_) => return InstanceResponse::Refused,
+        Err(_) => return InstanceResponse::Rejected,
     };
-    if is_registration && outcome.result == Err(RefusalReason::LeaseGone) {
+    if is_registration && outcome.result == Err(RejectionReason::LeaseGone) {
         return InstanceResponse::Unknown;
     }
     let is_provisional = outcome.zxid > member.read(State::zxid);
@@ -148,7 +152,7 @@ fn connect(member: &MemberHandle, granted: InstanceResponse) -> InstanceResponse
         return granted;
     };
     let Some((lease, deadline)) = receipt.lease.and_then(|id| Some((id, member.lease_deadline(id)?))) else {
-        return InstanceResponse::Refused;
+        return InstanceResponse::Rejected;
     };
     let connection = Arc::new(InstanceConnection {
         lease,
@@ -162,10 +166,10 @@ fn connect(member: &MemberHandle, granted: InstanceResponse) -> InstanceResponse
 
 async fn renew(member: &MemberHandle, find: impl Fn(&State) -> Option<LeaseId>) -> InstanceResponse {
     if member.check_renewals().is_err() {
-        return InstanceResponse::Refused;
+        return InstanceResponse::Rejected;
     }
     if member.read_instances(&find).is_none() && member.catch_up_with_instances().await.is_err() {
-        return InstanceResponse::Refused;
+        return InstanceResponse::Rejected;
     }
     let Some(lease) = member.read_instances(&find) else {
         return InstanceResponse::Unknown;
@@ -173,6 +177,6 @@ async fn renew(member: &MemberHandle, find: impl Fn(&State) -> Option<LeaseId>) 
     match member.renew_lease(lease, Instant::now()) {
         Ok(true) => InstanceResponse::Done(receipt(member)),
         Ok(false) => InstanceResponse::Unknown,
-        Err(_) => InstanceResponse::Refused,
+        Err(_) => InstanceResponse::Rejected,
     }
 }

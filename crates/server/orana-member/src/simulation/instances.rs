@@ -44,7 +44,7 @@ enum Mobility {
     /// It is on the same side of each cut as its member.
     Never,
     /// Also when it is rejected, or gets no answer.
-    WhenRefused,
+    WhenRejected,
     /// Also without a reason, as behind a load balancer.
     AtRandom,
 }
@@ -69,7 +69,7 @@ pub(super) fn spawn_clients(runtime: &Runtime, access: &Arc<ClientAccess>, membe
             access: access.clone(),
             member,
             kind,
-            mobility: [Mobility::Never, Mobility::WhenRefused, Mobility::AtRandom][random(0..3) as usize],
+            mobility: [Mobility::Never, Mobility::WhenRejected, Mobility::AtRandom][random(0..3) as usize],
             period: random_period(),
             number: LeaseNumber::default(),
             lease: None,
@@ -170,7 +170,7 @@ impl InstanceClient {
                 }
                 InstanceResponse::Unknown if self.lease.is_some() => return Break(false),
                 InstanceResponse::Unknown => return self.register(0).await,
-                InstanceResponse::Failed | InstanceResponse::Refused => {}
+                InstanceResponse::Failed | InstanceResponse::Rejected => {}
             }
         }
     }
@@ -256,7 +256,7 @@ impl InstanceClient {
                 listings.note_unanswered_write(self.number);
                 Continue(false)
             }
-            InstanceResponse::Refused => Continue(false),
+            InstanceResponse::Rejected => Continue(false),
         }
     }
 
@@ -277,14 +277,14 @@ impl InstanceClient {
             let response = access.call(member, max_wait, |response| ClientRequest::Instance(request, response));
             response.await.unwrap_or(InstanceResponse::Failed)
         } else {
-            InstanceResponse::Refused
+            InstanceResponse::Rejected
         };
         let outcome = match &response {
             InstanceResponse::Done(Receipt { fork_base: None, .. }) => "done",
             InstanceResponse::Done(_) => "done provisionally",
             InstanceResponse::Unknown => "unknown",
             InstanceResponse::Failed => "failed",
-            InstanceResponse::Refused => "refused",
+            InstanceResponse::Rejected => "refused",
         };
         log(format_args!(
             "{:?} ({:?}) at member {member}: {outcome}",
@@ -298,7 +298,7 @@ impl InstanceClient {
             );
             access.history.lock().fail(promise);
         }
-        if matches!(response, InstanceResponse::Failed | InstanceResponse::Refused) {
+        if matches!(response, InstanceResponse::Failed | InstanceResponse::Rejected) {
             if !is_bound || !access.is_serving(member) {
                 self.member = access.next_member(member);
             }

@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use orana_state::RefusalReason;
+use orana_state::RejectionReason;
 
 /// Far more than a history of some hundred operations needs.
 const MAX_SITUATIONS: usize = 500_000;
@@ -28,7 +28,7 @@ pub(super) enum NodeResponse {
     /// With the new version.
     Written(i32),
     Deleted,
-    Refused(RefusalReason),
+    Rejected(RejectionReason),
     Content(NodeContent),
 }
 
@@ -57,16 +57,16 @@ impl NodeAction {
 
     /// What the action does if no other client is there.
     fn perform(self, content: NodeContent) -> (NodeContent, NodeResponse) {
-        let refuse = |reason| (content, NodeResponse::Refused(reason));
+        let reject = |reason| (content, NodeResponse::Rejected(reason));
         match (self, content) {
             (NodeAction::Read, _) => (content, NodeResponse::Content(content)),
             (NodeAction::Create { value }, None) => (Some((0, value)), NodeResponse::Written(0)),
-            (NodeAction::Create { .. }, Some(_)) => refuse(RefusalReason::NodeExists),
-            (_, None) => refuse(RefusalReason::NoNode),
+            (NodeAction::Create { .. }, Some(_)) => reject(RejectionReason::NodeExists),
+            (_, None) => reject(RejectionReason::NoNode),
             (NodeAction::Set { version, .. } | NodeAction::Delete { version }, Some((present, _)))
                 if version != -1 && version != present =>
             {
-                refuse(RefusalReason::BadVersion)
+                reject(RejectionReason::BadVersion)
             }
             (NodeAction::Set { value, .. }, Some((present, _))) => {
                 (Some((present + 1, value)), NodeResponse::Written(present + 1))
@@ -150,7 +150,7 @@ pub(super) fn check_history(operations: &[NodeOperation]) -> Result<(), String> 
 #[cfg(test)]
 mod tests {
     use super::NodeAction::{Create, Delete, Read, Set};
-    use super::NodeResponse::{Content, Deleted, Refused, Written};
+    use super::NodeResponse::{Content, Deleted, Rejected, Written};
     use super::*;
 
     fn operation(start: u64, end: u64, action: NodeAction, response: NodeResponse) -> NodeOperation {
@@ -177,7 +177,7 @@ mod tests {
             operation(4, 8, Set { value: 3, version: 0 }, Written(1)),
             operation(5, 6, Read, Content(Some((0, 1)))),
             operation(10, 11, Read, Content(Some((2, 2)))),
-            operation(12, 13, Delete { version: 1 }, Refused(RefusalReason::BadVersion)),
+            operation(12, 13, Delete { version: 1 }, Rejected(RejectionReason::BadVersion)),
             operation(14, 15, Delete { version: 2 }, Deleted),
         ];
         assert_eq!(check_history(&history), Ok(()));

@@ -70,7 +70,7 @@ pub(super) fn connect(member: &MemberHandle, lease: LeaseId) -> Option<Arc<Sessi
 }
 
 /// What the ZooKeeper protocol adapter does with a ping. Returns whether the connection is open.
-pub(super) fn answer(access: &ClientAccess, member: &MemberHandle, ping: &Ping) -> bool {
+pub(super) fn respond(access: &ClientAccess, member: &MemberHandle, ping: &Ping) -> bool {
     let connection = &ping.connection;
     let Some(deadline) = member.lease_deadline(connection.lease) else {
         return false;
@@ -113,9 +113,9 @@ pub(super) async fn compete(access: Arc<ClientAccess>, client: usize) {
 /// Takes the lock and keeps it, also at other members, until the client crashes or gives up.
 async fn use_session(access: &ClientAccess, member: &mut usize, lease: LeaseId) {
     let crash = Instant::now() + Duration::from_millis(random(1_000..8_000));
-    let mut answered_at = Instant::now();
+    let mut responded_at = Instant::now();
     let mut lock = None;
-    while answered_at.elapsed() < PERIOD * 2 {
+    while responded_at.elapsed() < PERIOD * 2 {
         let request = |response| ClientRequest::Connect(lease, response);
         let connection = access.call(*member, PING_INTERVAL, request).await.flatten();
         sleep(PING_INTERVAL).await;
@@ -127,7 +127,7 @@ async fn use_session(access: &ClientAccess, member: &mut usize, lease: LeaseId) 
             if access.call(*member, PERIOD * 2 / 3, request).await != Some(true) {
                 break;
             }
-            answered_at = Instant::now();
+            responded_at = Instant::now();
             if lock.is_none() {
                 lock = try_lock(access, *member, lease).await;
             }

@@ -118,7 +118,7 @@ impl SmallDatabase {
         for name in ["version", "keyspaces"] {
             let file = path.join(name);
             if !file.try_exists().context("inspect", &file)? {
-                return Err(StoreError::damaged(&file, "a file of the database", "nothing"));
+                return Err(StoreError::corrupt(&file, "a file of the database", "nothing"));
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ use super::reclaimer::SpaceReclaimer;
 const MAX_REMOVALS_PER_BATCH: u64 = 4096;
 
 /// Describes damage in the log.
-pub(super) struct LogDamage {
+pub(super) struct LogCorruption {
     /// The first corrupted or missing entry.
     pub(super) at: u64,
     /// Description of the data found instead.
@@ -68,15 +68,15 @@ impl LogEntries {
 
     /// Checks all entries from `first` on and sets the bounds to the intact, gapless range. Returns the
     /// first damage, if any.
-    pub(super) fn verify_from(&self, first: u64) -> Result<Option<LogDamage>, StoreError> {
+    pub(super) fn verify_from(&self, first: u64) -> Result<Option<LogCorruption>, StoreError> {
         let mut next = first;
-        let mut damage: Option<LogDamage> = None;
+        let mut corruption: Option<LogCorruption> = None;
         for guard in self.keyspace.range(first.to_be_bytes()..) {
             let (key, value) = match guard.into_inner() {
                 Ok(pair) => pair,
                 Err(error) => {
                     let found = format!("a table that cannot be read ({error})");
-                    damage.get_or_insert(LogDamage {
+                    corruption.get_or_insert(LogCorruption {
                         at: next,
                         found,
                         intact_after: true,
@@ -85,23 +85,23 @@ impl LogEntries {
                 }
             };
             let index = index_of(&key);
-            let fault = match index {
+            let defect = match index {
                 None => Some("an invalid key".to_owned()),
                 // If the first entry is not the expected one, that is a gap, too.
-                Some(index) if damage.is_none() && index != next => Some(format!("entry {index}")),
+                Some(index) if corruption.is_none() && index != next => Some(format!("entry {index}")),
                 Some(index) => entry_frame::check(self.directory, index, &value)
                     .err()
-                    .map(|fault| fault.to_string()),
+                    .map(|defect| defect.to_string()),
             };
-            match (fault, &mut damage) {
+            match (defect, &mut corruption) {
                 (None, None) => {
                     self.sizes.lock().add(next, entry_frame::uncompressed_bytes(&value));
                     next += 1;
                 }
-                (None, Some(damage)) => damage.intact_after = true,
+                (None, Some(corruption)) => corruption.intact_after = true,
                 (Some(found), None) => {
                     let whole = index.is_some_and(|index| entry_frame::check(self.directory, index, &value).is_ok());
-                    damage = Some(LogDamage {
+                    corruption = Some(LogCorruption {
                         at: next,
                         found,
                         intact_after: whole,
@@ -111,11 +111,11 @@ impl LogEntries {
             }
         }
         *self.bounds.lock() = (next > 0).then_some(first..next);
-        Ok(damage)
+        Ok(corruption)
     }
 
     /// Removes all entries from `index` on, intact or not. Durable on return.
-    pub(super) fn truncate_damaged_from(&self, index: u64) -> Result<(), StoreError> {
+    pub(super) fn truncate_corrupt_from(&self, index: u64) -> Result<(), StoreError> {
         let path = self.database.path();
         for guard in self.keyspace.range(index.to_be_bytes()..) {
             let key = guard.key().context("read the log in", path)?;
@@ -177,7 +177,7 @@ impl LogEntries {
                 }
                 // The entry was overwritten by a concurrent purge.
                 Err(_) if !self.bounds().contains(&next) => break,
-                Err(fault) => return Err(self.damaged(next, fault.to_string())),
+                Err(error) => return Err(self.corrupt(next, error.to_string())),
             }
             next += 1;
             if bytes > max_bytes {
@@ -187,7 +187,7 @@ impl LogEntries {
         // A concurrent purge may have removed the first entries, which is not an error.
         let missing = next < range.end && self.bounds().contains(&next);
         if missing {
-            Err(self.damaged(next, "nothing".to_owned()))
+            Err(self.corrupt(next, "nothing".to_owned()))
         } else {
             Ok(entries)
         }
@@ -246,8 +246,8 @@ impl LogEntries {
         self.database.path()
     }
 
-    fn damaged(&self, index: u64, found: String) -> StoreError {
-        StoreError::damaged(self.database.path(), format!("log entry {index}"), found)
+    fn corrupt(&self, index: u64, found: String) -> StoreError {
+        StoreError::corrupt(self.database.path(), format!("log entry {index}"), found)
     }
 }
 

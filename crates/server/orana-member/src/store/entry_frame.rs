@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::frame::{self, FrameFault, HEADER_BYTES};
+use super::frame::{self, FrameCorruption, HEADER_BYTES};
 use crate::compression;
 
 /// Set in the stored number of a compressed entry.
@@ -21,22 +21,22 @@ pub(super) fn encode(directory: u64, index: u64, entry: &[u8]) -> Vec<u8> {
 }
 
 /// Checks the entry that was stored as number `index`, and returns it.
-pub(super) fn decode(directory: u64, index: u64, framed: &[u8]) -> Result<Cow<'_, [u8]>, FrameFault> {
+pub(super) fn decode(directory: u64, index: u64, framed: &[u8]) -> Result<Cow<'_, [u8]>, FrameCorruption> {
     let payload = check(directory, index, framed)?;
     if !is_compressed(framed) {
         return Ok(Cow::Borrowed(payload));
     }
     // The checksum was right, so the size is the one that `encode` has written.
     let entry = compression::decompress(payload);
-    entry.map(Cow::Owned).map_err(|_| FrameFault::Checksum)
+    entry.map(Cow::Owned).map_err(|_| FrameCorruption::Checksum)
 }
 
 /// Checks an entry without decompressing it, and returns its payload.
-pub(super) fn check(directory: u64, index: u64, framed: &[u8]) -> Result<&[u8], FrameFault> {
+pub(super) fn check(directory: u64, index: u64, framed: &[u8]) -> Result<&[u8], FrameCorruption> {
     let flag = if is_compressed(framed) { COMPRESSED } else { 0 };
-    frame::decode(directory, index | flag, framed).map_err(|fault| match fault {
-        FrameFault::Number(number) => FrameFault::Number(number & !COMPRESSED),
-        fault => fault,
+    frame::decode(directory, index | flag, framed).map_err(|error| match error {
+        FrameCorruption::Number(number) => FrameCorruption::Number(number & !COMPRESSED),
+        error => error,
     })
 }
 
@@ -66,8 +66,8 @@ mod tests {
         assert!(stored.len() < entry.len() / 10);
         assert_eq!(decode(7, 42, &stored).expect("the entry"), entry);
         assert_eq!(uncompressed_bytes(&stored), (HEADER_BYTES + entry.len()) as u64);
-        assert_eq!(decode(7, 43, &stored), Err(FrameFault::Number(42)));
-        assert_eq!(decode(8, 42, &stored), Err(FrameFault::Checksum));
+        assert_eq!(decode(7, 43, &stored), Err(FrameCorruption::Number(42)));
+        assert_eq!(decode(8, 42, &stored), Err(FrameCorruption::Checksum));
         for earlier in [&entry[..], b"small"] {
             let stored = frame::encode(7, 42, earlier);
             assert_eq!(decode(7, 42, &stored).expect("the entry"), earlier);

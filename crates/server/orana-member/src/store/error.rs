@@ -38,7 +38,7 @@ pub enum StoreError {
     },
     /// A file is missing or its content is not what was written.
     #[error("`{path}` is corrupted: expected {expected}, found {found}; {REMEDY}", path = path.display())]
-    Damaged {
+    Corrupt {
         /// The file or directory.
         path: PathBuf,
         /// The expected content.
@@ -91,19 +91,19 @@ impl StoreError {
     pub fn needs_operator(&self) -> bool {
         matches!(
             self,
-            Self::Damaged { .. } | Self::HalfRestored { .. } | Self::UnknownFormat { .. } | Self::Locked { .. }
+            Self::Corrupt { .. } | Self::HalfRestored { .. } | Self::UnknownFormat { .. } | Self::Locked { .. }
         )
     }
 
     /// Adds a sentence to the description of the actual content.
     pub(crate) fn add_detail(&mut self, detail: std::fmt::Arguments<'_>) {
-        if let Self::Damaged { found, .. } = self {
+        if let Self::Corrupt { found, .. } = self {
             *found = format!("{found}; {detail}");
         }
     }
 
-    pub(super) fn damaged(path: &Path, expected: impl Into<String>, found: impl Into<String>) -> Self {
-        Self::Damaged {
+    pub(super) fn corrupt(path: &Path, expected: impl Into<String>, found: impl Into<String>) -> Self {
+        Self::Corrupt {
             path: path.to_owned(),
             expected: expected.into(),
             found: found.into(),
@@ -139,7 +139,7 @@ impl<T> ErrorContext<T> for fjall::Result<T> {
             fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => match source.kind() {
                 // Files written by fjall are missing or incomplete.
                 InvalidData | InvalidInput | NotFound | UnexpectedEof => {
-                    StoreError::damaged(path, "valid database files", format!("{source} (cannot {action} it)"))
+                    StoreError::corrupt(path, "valid database files", format!("{source} (cannot {action} it)"))
                 }
                 _ => StoreError::Io {
                     action,
@@ -158,7 +158,7 @@ impl<T> ErrorContext<T> for fjall::Result<T> {
                 path: path.to_owned(),
                 source,
             },
-            source => StoreError::damaged(path, "valid database files", format!("{source} (cannot {action} it)")),
+            source => StoreError::corrupt(path, "valid database files", format!("{source} (cannot {action} it)")),
         })
     }
 }

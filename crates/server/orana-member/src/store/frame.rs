@@ -15,7 +15,7 @@ pub(super) fn encode(directory: u64, number: u64, payload: &[u8]) -> Vec<u8> {
 
 /// The reason why a stored value is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FrameFault {
+pub(super) enum FrameCorruption {
     /// The value is shorter than its header.
     Short,
     /// The value was stored under another number.
@@ -24,7 +24,7 @@ pub(super) enum FrameFault {
     Checksum,
 }
 
-impl std::fmt::Display for FrameFault {
+impl std::fmt::Display for FrameCorruption {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Short => f.write_str("an incomplete value"),
@@ -41,15 +41,15 @@ pub(super) fn stored_number(framed: &[u8]) -> Option<u64> {
 }
 
 /// Checks a value that was stored under `number` and returns its payload.
-pub(super) fn decode(directory: u64, number: u64, framed: &[u8]) -> Result<&[u8], FrameFault> {
-    let (expected, rest) = framed.split_first_chunk::<4>().ok_or(FrameFault::Short)?;
-    let (claimed, payload) = rest.split_first_chunk::<8>().ok_or(FrameFault::Short)?;
+pub(super) fn decode(directory: u64, number: u64, framed: &[u8]) -> Result<&[u8], FrameCorruption> {
+    let (expected, rest) = framed.split_first_chunk::<4>().ok_or(FrameCorruption::Short)?;
+    let (claimed, payload) = rest.split_first_chunk::<8>().ok_or(FrameCorruption::Short)?;
     let claimed = u64::from_le_bytes(*claimed);
     if checksum(directory, claimed, payload) != u32::from_le_bytes(*expected) {
-        return Err(FrameFault::Checksum);
+        return Err(FrameCorruption::Checksum);
     }
     if claimed != number {
-        return Err(FrameFault::Number(claimed));
+        return Err(FrameCorruption::Number(claimed));
     }
     Ok(payload)
 }

@@ -33,7 +33,7 @@ impl DirectoryIdentity {
             Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) if error.kind() == ErrorKind::InvalidData => {
-                return Err(StoreError::damaged(&path, "text", "binary data"));
+                return Err(StoreError::corrupt(&path, "text", "binary data"));
             }
             Err(error) => return Err(error).context("read", &path),
         };
@@ -53,7 +53,7 @@ impl DirectoryIdentity {
             }
             Some(format) if text.lines().next() == Some(FIRST_LINE) => format,
             _ => {
-                return Err(StoreError::damaged(
+                return Err(StoreError::corrupt(
                     &path,
                     format!("`{FIRST_LINE}` and a format number"),
                     excerpt(&text),
@@ -61,7 +61,7 @@ impl DirectoryIdentity {
             }
         };
         let (Some(number), Some(check)) = (field("number"), field("check")) else {
-            return Err(StoreError::damaged(
+            return Err(StoreError::corrupt(
                 &path,
                 "the lines `number` and `check`",
                 excerpt(&text),
@@ -73,7 +73,7 @@ impl DirectoryIdentity {
             Some(value) if checked == Some(crc32fast::hash(number.as_bytes())) => {
                 Ok(Some(Self { number: value, format }))
             }
-            _ => Err(StoreError::damaged(
+            _ => Err(StoreError::corrupt(
                 &path,
                 "a number that matches its checksum",
                 excerpt(&text),

@@ -61,7 +61,7 @@ pub(super) fn journals(database: &Path) -> Result<Vec<PathBuf>, StoreError> {
         match number {
             Some(number) => found.push((number, path)),
             None => {
-                return Err(StoreError::damaged(
+                return Err(StoreError::corrupt(
                     &path,
                     "a journal with a number as name",
                     "another name",

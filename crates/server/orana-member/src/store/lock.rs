@@ -68,9 +68,9 @@ mod tests {
     fn a_start_waits_for_the_lock_of_a_process_that_is_ending() -> Result<(), StoreError> {
         let directory = tempfile::tempdir().expect("a directory");
         let ending = DirectoryLock::acquire(directory.path(), Duration::ZERO)?;
-        let refused = DirectoryLock::acquire(directory.path(), Duration::from_millis(50));
+        let rejected = DirectoryLock::acquire(directory.path(), Duration::from_millis(50));
         let owner = std::process::id().to_string();
-        assert!(matches!(refused, Err(StoreError::Locked { owner: found, .. }) if found == owner));
+        assert!(matches!(rejected, Err(StoreError::Locked { owner: found, .. }) if found == owner));
         std::thread::scope(|scope| {
             scope.spawn(move || {
                 std::thread::sleep(Duration::from_millis(100));

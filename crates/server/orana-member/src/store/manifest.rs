@@ -21,7 +21,7 @@ pub(super) fn check(database: &Path, ours: usize) -> Result<(), StoreError> {
     for number in 0..=ours {
         let current = keyspaces.join(number.to_string()).join("current");
         if !current.try_exists().context("inspect", &current)? {
-            return Err(StoreError::damaged(&current, "a file of the database", "nothing"));
+            return Err(StoreError::corrupt(&current, "a file of the database", "nothing"));
         }
     }
     for entry in fs::read_dir(&keyspaces).context("list", &keyspaces)? {
@@ -38,7 +38,7 @@ fn check_keyspace(keyspace: &Path) -> Result<(), StoreError> {
     let path = keyspace.join("current");
     let current = fs::read(&path).context("read", &path)?;
     let Some((number, checksum)) = manifest_of(&current) else {
-        return Err(StoreError::damaged(
+        return Err(StoreError::corrupt(
             &path,
             "the number and the checksum of a manifest",
             format!("{current:02x?}"),
@@ -64,18 +64,18 @@ fn manifest_of(mut current: &[u8]) -> Option<(u64, u128)> {
 
 /// Reads number and checksum of each table from a manifest.
 fn tables_of(manifest: &Path) -> Result<Vec<(u64, u128)>, StoreError> {
-    let damaged = |found: String| StoreError::damaged(manifest, "a list of tables", found);
-    let archive = sfa::Reader::new(manifest).map_err(|error| damaged(format!("{error:?}")))?;
+    let corrupt = |found: String| StoreError::corrupt(manifest, "a list of tables", found);
+    let archive = sfa::Reader::new(manifest).map_err(|error| corrupt(format!("{error:?}")))?;
     let section = archive
         .toc()
         .section(b"tables")
-        .ok_or_else(|| damaged("none".to_owned()))?;
+        .ok_or_else(|| corrupt("none".to_owned()))?;
     let mut bytes = Vec::new();
     section
         .buf_reader(manifest)
         .and_then(|mut reader| reader.read_to_end(&mut bytes))
         .context("read", manifest)?;
-    parse_tables(&mut bytes.as_slice()).ok_or_else(|| damaged(format!("{} bytes that end early", bytes.len())))
+    parse_tables(&mut bytes.as_slice()).ok_or_else(|| corrupt(format!("{} bytes that end early", bytes.len())))
 }
 
 /// Parses levels of runs of tables, with number, type of checksum, checksum and sequence number of each
@@ -108,14 +108,14 @@ fn check_file(path: &Path, expected: u128) -> Result<(), StoreError> {
     let found = match checksum(path) {
         Ok(found) => found,
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            return Err(StoreError::damaged(path, "a file of the database", "nothing"));
+            return Err(StoreError::corrupt(path, "a file of the database", "nothing"));
         }
         Err(error) => return Err(error).context("read", path),
     };
     if found == expected {
         return Ok(());
     }
-    Err(StoreError::damaged(
+    Err(StoreError::corrupt(
         path,
         format!("checksum {expected:032x}"),
         format!("{found:032x}"),

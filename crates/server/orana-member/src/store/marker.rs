@@ -78,7 +78,7 @@ impl MarkerFile {
         let file = match OpenOptions::new().read(true).write(true).open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Err(StoreError::damaged(&path, "the marker file", "no such file"));
+                return Err(StoreError::corrupt(&path, "the marker file", "no such file"));
             }
             Err(error) => return Err(error).context("open", &path),
         };
@@ -95,10 +95,10 @@ impl MarkerFile {
             }
         }
         let Some(content) = newest else {
-            return Err(StoreError::damaged(&path, "one slot with a valid checksum", "none"));
+            return Err(StoreError::corrupt(&path, "one slot with a valid checksum", "none"));
         };
         if content.directory != number {
-            return Err(StoreError::damaged(
+            return Err(StoreError::corrupt(
                 &path,
                 format!("the marker of directory {number:016x}"),
                 format!("the marker of directory {:016x}", content.directory),

@@ -276,7 +276,7 @@ impl MemberStore {
         let identity = postcard::from_bytes(&bytes);
         identity
             .map(Some)
-            .map_err(|error| StoreError::damaged(self.records.path(), "the identity of the member", error.to_string()))
+            .map_err(|error| StoreError::corrupt(self.records.path(), "the identity of the member", error.to_string()))
     }
 
     /// Saves that this member was removed from `cluster`, and the position of the list of members without it.
@@ -338,8 +338,8 @@ impl MemberStore {
     }
 
     /// Creates the error for a log entry with a valid checksum that the caller cannot decode.
-    pub(crate) fn damaged_entry(&self, index: u64, found: impl std::fmt::Display) -> StoreError {
-        StoreError::damaged(self.entries.path(), format!("log entry {index}"), found.to_string())
+    pub(crate) fn corrupt_entry(&self, index: u64, found: impl std::fmt::Display) -> StoreError {
+        StoreError::corrupt(self.entries.path(), format!("log entry {index}"), found.to_string())
     }
 
     /// Size of the log entries after `index`.

@@ -24,7 +24,7 @@ impl PurgePoint {
         };
         match postcard::from_bytes(&bytes) {
             Ok(purge) => Ok(Some(purge)),
-            Err(error) => Err(StoreError::damaged(
+            Err(error) => Err(StoreError::corrupt(
                 records.path(),
                 "the purge point",
                 error.to_string(),

@@ -120,12 +120,12 @@ impl RecordStore {
         };
         let expected = || format!("the record `{kind:?}`");
         let number = frame::stored_number(&value)
-            .ok_or_else(|| StoreError::damaged(path, expected(), frame::FrameFault::Short.to_string()))?;
+            .ok_or_else(|| StoreError::corrupt(path, expected(), frame::FrameCorruption::Short.to_string()))?;
         let marked = frame::decode(self.directory, number, &value)
-            .map_err(|fault| StoreError::damaged(path, expected(), fault.to_string()))?;
+            .map_err(|error| StoreError::corrupt(path, expected(), error.to_string()))?;
         match marked.split_first() {
             Some((mark, payload)) if *mark == kind as u8 => Ok(Some((number, payload.to_vec()))),
-            _ => Err(StoreError::damaged(path, expected(), "another record")),
+            _ => Err(StoreError::corrupt(path, expected(), "another record")),
         }
     }
 }

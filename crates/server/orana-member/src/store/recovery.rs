@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::database::SmallDatabase;
-use super::entries::{LogDamage, LogEntries};
+use super::entries::{LogCorruption, LogEntries};
 use super::error::{ErrorContext, StoreError};
 use super::identity::{DirectoryIdentity, FORMAT, sync_directory};
 use super::journal::{self, JournalOp};
@@ -133,7 +133,7 @@ pub(super) fn open(
         options,
     )?);
     if records.newest() < marked.records {
-        return Err(StoreError::damaged(
+        return Err(StoreError::corrupt(
             records.path(),
             format!("record {}", marked.records),
             format!("only records up to {}", records.newest()),
@@ -151,8 +151,8 @@ pub(super) fn open(
     }
 
     let entries = LogEntries::open(&directory.join(LOG), identity.number, options)?;
-    let damage = entries.verify_from(purge.map_or(0, |purge| purge.through + 1))?;
-    check_flushed_entries(&entries, damage, &marked, &mut cut)?;
+    let corruption = entries.verify_from(purge.map_or(0, |purge| purge.through + 1))?;
+    check_flushed_entries(&entries, corruption, &marked, &mut cut)?;
 
     let present = entries.bounds();
     let opened = RecoveryReport {
@@ -188,7 +188,7 @@ fn create(directory: &Path, options: &StoreOptions) -> Result<DirectoryIdentity,
         }
         if !half_made {
             let expected = format!("the identity file that belongs to `{}`", part.display());
-            return Err(StoreError::damaged(
+            return Err(StoreError::corrupt(
                 &DirectoryIdentity::path(directory),
                 expected,
                 "no such file",
@@ -221,7 +221,7 @@ fn check_files_exist(directory: &Path) -> Result<(), StoreError> {
     for (name, keyspaces) in DATABASES {
         let database = directory.join(name);
         if !database.is_dir() {
-            return Err(StoreError::damaged(
+            return Err(StoreError::corrupt(
                 &database,
                 "the database of a used data directory",
                 "nothing",
@@ -229,7 +229,7 @@ fn check_files_exist(directory: &Path) -> Result<(), StoreError> {
         }
         SmallDatabase::check_present(&database)?;
         if journal::journals(&database)?.is_empty() {
-            return Err(StoreError::damaged(&database, "at least one journal (*.jnl)", "none"));
+            return Err(StoreError::corrupt(&database, "at least one journal (*.jnl)", "none"));
         }
         manifest::check(&database, keyspaces)?;
     }
@@ -254,7 +254,7 @@ fn check_journals(
         }
         let found = format!("invalid data after offset {}", scan.intact_bytes);
         if place + 1 < journals.len() {
-            return Err(StoreError::damaged(
+            return Err(StoreError::corrupt(
                 path,
                 "an intact journal, because a later journal exists",
                 found,
@@ -264,7 +264,7 @@ fn check_journals(
             && newest < flushed
         {
             let found = format!("{found}; the last valid {what} is {newest}");
-            return Err(StoreError::damaged(
+            return Err(StoreError::corrupt(
                 path,
                 format!("{what} {flushed}, which was flushed before"),
                 found,
@@ -293,48 +293,48 @@ fn check_purge_is_covered(
         "snapshot {}, because the log was purged up to entry {}",
         purge.snapshot, purge.through
     );
-    Err(StoreError::damaged(path, expected, format!("snapshot {number}")))
+    Err(StoreError::corrupt(path, expected, format!("snapshot {number}")))
 }
 
 /// Checks that all flushed entries exist. An incomplete tail after them is removed.
 fn check_flushed_entries(
     entries: &LogEntries,
-    damage: Option<LogDamage>,
+    corruption: Option<LogCorruption>,
     marked: &MarkerContent,
     cut: &mut Vec<TruncatedTail>,
 ) -> Result<(), StoreError> {
     let present = entries.bounds();
     let Some(flushed) = marked.flushed else {
-        return truncate_torn_tail(entries, damage, cut);
+        return truncate_torn_tail(entries, corruption, cut);
     };
     if present.end <= flushed {
         let expected = format!("log entries up to {flushed}, which were flushed before");
-        let found = match damage {
-            Some(damage) => format!("{} instead of entry {}", damage.found, damage.at),
+        let found = match corruption {
+            Some(corruption) => format!("{} instead of entry {}", corruption.found, corruption.at),
             None if present.is_empty() => format!("no entry from {} on", present.start),
             None => format!("entries {} to {}", present.start, present.end - 1),
         };
-        return Err(StoreError::damaged(entries.path(), expected, found));
+        return Err(StoreError::corrupt(entries.path(), expected, found));
     }
-    truncate_torn_tail(entries, damage, cut)
+    truncate_torn_tail(entries, corruption, cut)
 }
 
 fn truncate_torn_tail(
     entries: &LogEntries,
-    damage: Option<LogDamage>,
+    corruption: Option<LogCorruption>,
     cut: &mut Vec<TruncatedTail>,
 ) -> Result<(), StoreError> {
-    let Some(damage) = damage else { return Ok(()) };
-    let what = format!("{} instead of log entry {}", damage.found, damage.at);
-    if damage.intact_after {
+    let Some(corruption) = corruption else { return Ok(()) };
+    let what = format!("{} instead of log entry {}", corruption.found, corruption.at);
+    if corruption.intact_after {
         // A power failure leaves an incomplete tail, not a hole.
-        return Err(StoreError::damaged(
+        return Err(StoreError::corrupt(
             entries.path(),
-            format!("log entry {}", damage.at),
-            damage.found,
+            format!("log entry {}", corruption.at),
+            corruption.found,
         ));
     }
-    entries.truncate_damaged_from(damage.at)?;
+    entries.truncate_corrupt_from(corruption.at)?;
     cut.push(TruncatedTail {
         path: entries.path().to_owned(),
         what,

@@ -50,7 +50,7 @@ pub(super) fn check_identity(directory: &Path, durable: &DurableContent) -> Resu
     let number = durable.0.directory;
     match found {
         Some(identity) if identity.number == number => Ok(identity),
-        _ => Err(StoreError::damaged(
+        _ => Err(StoreError::corrupt(
             &DirectoryIdentity::path(directory),
             format!("the data directory {number:016x} of this member"),
             found.map_or_else(

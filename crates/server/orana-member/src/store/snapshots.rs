@@ -71,7 +71,7 @@ impl SnapshotStore {
         let headers = match records.get(RecordKind::Snapshot)? {
             None => Vec::new(),
             Some(bytes) => decode_headers(&bytes)
-                .map_err(|error| StoreError::damaged(records.path(), "valid snapshot metadata", error.to_string()))?,
+                .map_err(|error| StoreError::corrupt(records.path(), "valid snapshot metadata", error.to_string()))?,
         };
         let kept = headers.into_iter().map(|header| {
             let file = SnapshotFile::new(&directory, header.number, true);
@@ -152,10 +152,10 @@ impl SnapshotStore {
     pub(super) fn remove_newest(&self, count: usize) -> Result<(), StoreError> {
         let mut kept = self.kept.lock();
         let newest = count.min(kept.len());
-        let damaged = kept.drain(..newest).collect();
+        let corrupt = kept.drain(..newest).collect();
         self.write_record(&kept)?;
         drop(kept);
-        release(damaged);
+        release(corrupt);
         Ok(())
     }
 

@@ -1,5 +1,5 @@
-//! Tests the public interface of the store. Tests with corrupted files are in `damage.rs`.
-mod damage;
+//! Tests the public interface of the store. Tests with corrupted files are in `corruption.rs`.
+mod corruption;
 mod reopening;
 mod snapshot;
 
@@ -71,14 +71,14 @@ fn flushed_data_survives_reopening() -> TestResult {
 }
 
 #[test]
-fn an_entry_out_of_order_is_refused() -> TestResult {
+fn an_entry_out_of_order_is_rejected() -> TestResult {
     let directory = TempDir::new()?;
     let (store, _) = open(directory.path())?;
     append(&store, 0..3)?;
-    let refused = append(&store, 4..5);
+    let rejected = append(&store, 4..5);
     assert!(
-        matches!(refused, Err(StoreError::OutOfOrder { expected: 3, found: 4 })),
-        "{refused:?}"
+        matches!(rejected, Err(StoreError::OutOfOrder { expected: 3, found: 4 })),
+        "{rejected:?}"
     );
     assert_holds(&store, 0..3)
 }
@@ -243,12 +243,12 @@ fn purged_entries_in_memory_are_not_written_into_a_table() -> TestResult {
 }
 
 #[test]
-fn a_second_process_is_refused_with_the_id_of_the_first_one() -> TestResult {
+fn a_second_process_is_rejected_with_the_id_of_the_first_one() -> TestResult {
     let directory = TempDir::new()?;
     let (_store, _) = open(directory.path())?;
-    let refused = open(directory.path()).map(|_| ()).expect_err("the directory is in use");
-    assert!(matches!(refused, StoreError::Locked { .. }), "{refused}");
-    let message = refused.to_string();
+    let rejected = open(directory.path()).map(|_| ()).expect_err("the directory is in use");
+    assert!(matches!(rejected, StoreError::Locked { .. }), "{rejected}");
+    let message = rejected.to_string();
     assert!(message.contains(&directory.path().display().to_string()), "{message}");
     assert!(message.contains(&std::process::id().to_string()), "{message}");
     Ok(())

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use orana_member::peer::{
-    CallResult, ClusterId, ConnectionEnd, ConnectionPurpose, HandshakeRefusal, MemberId, PROTOCOL_VERSION,
+    CallResult, ClusterId, ConnectionEnd, ConnectionPurpose, HandshakeRejection, MemberId, PROTOCOL_VERSION,
     PeerConnection, PeerError, PeerHello, PeerLinks, PeerService, TcpTransport, serve,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -29,7 +29,7 @@ fn hello(member: u64, cluster: Option<u64>) -> PeerHello {
         cluster: cluster.map(ClusterId),
         member: MemberId(member),
         incarnation: member + 100,
-        program_version: "test".into(),
+        binary_version: "test".into(),
         purpose: Some(ConnectionPurpose::Control),
     }
 }
@@ -105,11 +105,11 @@ async fn calls_return_results_failures_and_time_outs() {
 }
 
 #[tokio::test]
-async fn the_address_in_the_own_list_is_dialled_before_the_reported_one() {
+async fn the_address_in_the_own_list_is_dialed_before_the_reported_one() {
     // Two servers stand for two ways to one member.
     let way = |name: &str| {
         start(PeerHello {
-            program_version: name.into(),
+            binary_version: name.into(),
             ..hello(1, Some(7))
         })
     };
@@ -118,7 +118,7 @@ async fn the_address_in_the_own_list_is_dialled_before_the_reported_one() {
     links.set_members(&[(MemberId(1), reported.address.clone())].into());
     let dial = async || {
         let connection = links.open(MemberId(1), ConnectionPurpose::Snapshot).await.unwrap();
-        connection.peer().program_version.clone()
+        connection.peer().binary_version.clone()
     };
     assert_eq!(dial().await, "listed");
     listed.stop.send_replace(true);
@@ -136,8 +136,8 @@ async fn the_error_for_a_stopped_member_names_its_own_address() {
     let listed = [stopped.address.clone(), itself.address.clone(), third.address.clone()];
     let links = PeerLinks::new(Arc::new(TcpTransport), own, &listed);
     links.set_members(&[(MemberId(1), stopped.address.clone())].into());
-    let dialled = links.open(MemberId(1), ConnectionPurpose::Snapshot).await;
-    let error = dialled.map(drop).unwrap_err();
+    let dialed = links.open(MemberId(1), ConnectionPurpose::Snapshot).await;
+    let error = dialed.map(drop).unwrap_err();
     assert!(error.is_refused_by_system(), "{error}");
     assert!(error.to_string().contains(&stopped.address), "{error}");
 }
@@ -156,10 +156,10 @@ async fn calls_arrive_in_order() {
 }
 
 #[tokio::test]
-async fn members_of_other_clusters_and_versions_are_refused_with_the_reason() {
+async fn members_of_other_clusters_and_versions_are_rejected_with_the_reason() {
     let peer = start(hello(1, Some(7))).await;
-    let refusal = connect(&peer, &hello(2, Some(8))).await.map(|_| ()).unwrap_err();
-    let text = refusal.to_string();
+    let rejection = connect(&peer, &hello(2, Some(8))).await.map(|_| ()).unwrap_err();
+    let text = rejection.to_string();
     assert!(
         text.contains("0000000000000007") && text.contains("0000000000000008"),
         "{text}"
@@ -168,27 +168,27 @@ async fn members_of_other_clusters_and_versions_are_refused_with_the_reason() {
         protocol: PROTOCOL_VERSION + 1,
         ..hello(2, None)
     };
-    let refusal = connect(&peer, &newer).await.map(|_| ()).unwrap_err();
+    let rejection = connect(&peer, &newer).await.map(|_| ()).unwrap_err();
     assert!(
-        matches!(refusal, PeerError::Refused(HandshakeRefusal::Protocol { .. })),
-        "{refusal}"
+        matches!(rejection, PeerError::Rejected(HandshakeRejection::Protocol { .. })),
+        "{rejection}"
     );
     let upgraded = PeerHello {
         log_format: 2,
         used_log_format: 2,
         ..hello(2, Some(7))
     };
-    let refusal = connect(&peer, &upgraded).await.map(|_| ()).unwrap_err();
+    let rejection = connect(&peer, &upgraded).await.map(|_| ()).unwrap_err();
     assert!(
         matches!(
-            refusal,
-            PeerError::Refused(HandshakeRefusal::LogFormat { used: 2, readable: 1 })
+            rejection,
+            PeerError::Rejected(HandshakeRejection::LogFormat { used: 2, readable: 1 })
         ),
-        "{refusal}"
+        "{rejection}"
     );
     let itself = connect(&peer, &hello(1, Some(7))).await.map(|_| ()).unwrap_err();
     assert!(
-        matches!(itself, PeerError::Refused(HandshakeRefusal::Itself)),
+        matches!(itself, PeerError::Rejected(HandshakeRejection::Itself)),
         "{itself}"
     );
 }
@@ -221,11 +221,11 @@ async fn an_orderly_stop_differs_from_a_lost_process() {
     assert!(matches!(connection.ended().await, ConnectionEnd::Broken(_)));
     let _ = peer.serving.await;
     let caller = hello(2, None);
-    let refused = PeerConnection::open(&TcpTransport, &peer.address, &caller, TIMEOUT).await;
-    let refused = refused.map(|_| ()).unwrap_err();
+    let rejected = PeerConnection::open(&TcpTransport, &peer.address, &caller, TIMEOUT).await;
+    let rejected = rejected.map(|_| ()).unwrap_err();
     assert!(
-        matches!(refused, PeerError::Unreachable { is_refused: true, .. }),
-        "{refused}"
+        matches!(rejected, PeerError::Unreachable { is_rejected: true, .. }),
+        "{rejected}"
     );
 }
 
@@ -261,7 +261,7 @@ async fn late_calls_of_a_process_are_not_executed_after_its_successor_has_connec
     let late = previous.call(ORDER, Vec::new(), TIMEOUT).await;
     assert!(matches!(late, Err(PeerError::Disconnected)), "{late:?}");
     for (position, connection) in (0_u64..).zip([first, second, other]) {
-        let answer = connection.call(ORDER, Vec::new(), TIMEOUT).await.unwrap();
-        assert_eq!(answer, position.to_be_bytes());
+        let response = connection.call(ORDER, Vec::new(), TIMEOUT).await.unwrap();
+        assert_eq!(response, position.to_be_bytes());
     }
 }

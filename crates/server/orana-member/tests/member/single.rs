@@ -140,7 +140,7 @@ async fn a_snapshot_and_the_later_log_restore_the_same_state() {
 }
 
 /// Overwrites some bytes in the middle of a file.
-fn damage(path: &Path) {
+fn corrupt(path: &Path) {
     let mut bytes = std::fs::read(path).expect("a file");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -156,7 +156,7 @@ fn snapshots(dir: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log() {
+async fn a_corrupt_snapshot_is_replaced_by_the_previous_one_and_the_log() {
     let dir = tempfile::tempdir().expect("dir");
     let config = MemberConfig {
         snapshot_log_entries: 20,
@@ -179,12 +179,12 @@ async fn a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log() {
         let files = snapshots(dir.path());
         assert_eq!(files.len(), round.min(2), "round {round}");
         let newest = files.last().expect("a snapshot");
-        damage(newest);
-        let damaged = std::fs::read(newest).expect("a file");
+        corrupt(newest);
+        let corrupt = std::fs::read(newest).expect("a file");
         member = start().await.expect("start");
         assert_eq!(member.read(State::digest), digest, "round {round}");
         // Compare the content, because the member may already have written a new snapshot under the same name.
-        let is_kept = std::fs::read(newest).is_ok_and(|bytes| bytes == damaged);
+        let is_kept = std::fs::read(newest).is_ok_and(|bytes| bytes == corrupt);
         assert!(!is_kept, "the damaged snapshot of round {round} was not discarded");
         eventually("another snapshot is written", || member.status().last_snapshot > before).await;
     }
@@ -195,13 +195,13 @@ async fn a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log() {
     member.stop(Duration::from_secs(1)).await;
     drop(member);
     for file in snapshots(dir.path()) {
-        damage(&file);
+        corrupt(&file);
     }
     for _ in 0..2 {
-        let refused = start().await.err().expect("refused").to_string();
+        let rejected = start().await.err().expect("refused").to_string();
         assert!(
-            refused.contains("cannot replace it, because log entries 0 to"),
-            "{refused}"
+            rejected.contains("cannot replace it, because log entries 0 to"),
+            "{rejected}"
         );
     }
 }
@@ -325,7 +325,7 @@ async fn there_is_no_capacity_until_outstanding_commands_are_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_are_refused_below_the_disk_reserve_while_reads_work() {
+async fn writes_are_rejected_below_the_disk_reserve_while_reads_work() {
     let dir = tempfile::tempdir().expect("dir");
     let member = MemberHandle::start(
         MemberConfig {
@@ -336,9 +336,9 @@ async fn writes_are_refused_below_the_disk_reserve_while_reads_work() {
     )
     .await
     .expect("start");
-    eventually("the disk is measured", || member.status().writes_refused).await;
-    let refused = member.propose(create(None, "/a", NodeLifetime::Persistent)).await;
-    assert!(matches!(refused, Err(MemberError::DiskReserve { .. })), "{refused:?}");
+    eventually("the disk is measured", || member.status().writes_rejected).await;
+    let rejected = member.propose(create(None, "/a", NodeLifetime::Persistent)).await;
+    assert!(matches!(rejected, Err(MemberError::DiskReserve { .. })), "{rejected:?}");
     assert_eq!(member.state_stats().nodes, 4);
     assert!(matches!(member.check_writable(), Err(MemberError::DiskReserve { .. })));
     // Clients need a lease to read.
@@ -369,14 +369,14 @@ async fn only_one_member_can_use_a_data_directory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_member_refuses_commands() {
+async fn a_stopped_member_rejects_commands() {
     let dir = tempfile::tempdir().expect("dir");
     let member = MemberHandle::start(config(dir.path()), Default::default())
         .await
         .expect("start");
     member.stop(Duration::from_secs(1)).await;
-    let refused = member.propose(create(None, "/a", NodeLifetime::Persistent)).await;
-    assert!(matches!(refused, Err(MemberError::Stopping)), "{refused:?}");
+    let rejected = member.propose(create(None, "/a", NodeLifetime::Persistent)).await;
+    assert!(matches!(rejected, Err(MemberError::Stopping)), "{rejected:?}");
 }
 
 /// Blocks the command that it observes, until a task on the same runtime has run.

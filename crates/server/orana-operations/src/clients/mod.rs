@@ -108,12 +108,12 @@ impl Operations {
     ) -> OperationResult<T> {
         // The snapshot is older than the reports, so a client that was current counts as current.
         let snapshot = self.catalog.snapshot().await?;
-        let mut answers = self.catalog.clients(scope).await;
-        for answer in &mut answers {
-            answer.address = self.member_name(&answer.address);
+        let mut responses = self.catalog.clients(scope).await;
+        for response in &mut responses {
+            response.address = self.member_name(&response.address);
         }
         let caller = caller.clone();
-        self.blocking(move |_| work(ClientTable::new(answers, &snapshot, &caller), &snapshot, &caller))
+        self.blocking(move |_| work(ClientTable::new(responses, &snapshot, &caller), &snapshot, &caller))
             .await
     }
 }

@@ -87,14 +87,14 @@ fn unconnected_client(registration: &Registration) -> Option<(Protocol, ClientKi
 }
 
 impl ClientTable {
-    pub(super) fn new(answers: Vec<MemberClients>, snapshot: &Snapshot, caller: &Caller) -> ClientTable {
+    pub(super) fn new(responses: Vec<MemberClients>, snapshot: &Snapshot, caller: &Caller) -> ClientTable {
         let resolver = SubjectResolver::new(snapshot, caller);
         let mut builder = TableBuilder::default();
         let mut unresponsive_members = Vec::new();
-        for answer in answers {
-            match answer.report {
-                Some(report) => builder.add_report(&answer.address, report, &resolver),
-                None => unresponsive_members.push(answer.address),
+        for response in responses {
+            match response.report {
+                Some(report) => builder.add_report(&response.address, report, &resolver),
+                None => unresponsive_members.push(response.address),
             }
         }
         let readable = |service: &&Arc<Service>| service.is_visible(caller) && may_read_details(service, caller);

@@ -31,14 +31,14 @@ use orana_catalog::Snapshot;
 use orana_member::unix_ms;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::DrainScope;
-use orana_state::{InstanceAddress, RecordWrite, RefusalReason, State, Zxid, drain, site};
+use orana_state::{InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain, site};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::{audit_note, record_change};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 use forecast::DrainForecast;
-use plan::{DrainContext, DrainRefusal, plan_drain};
+use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
 
@@ -78,13 +78,13 @@ pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWri
 }
 
 /// Audits a rejection, except that of an unknown address, and returns it.
-fn refuse(caller: &Caller, address: &str, refusal: DrainRefusal) -> OperationError {
-    let detail = refusal.explain(address);
-    let audit = || caller.refuse("drain", address, AccessDenied::Forbidden(detail.text.clone()));
-    match refusal {
-        DrainRefusal::NoInstance => OperationError::not_found(detail),
-        DrainRefusal::BeyondScopes | DrainRefusal::OutlivesProcess => audit().into(),
-        DrainRefusal::LastInstance(services) => {
+fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> OperationError {
+    let detail = rejection.explain(address);
+    let audit = || caller.reject("drain", address, AccessDenied::Forbidden(detail.text.clone()));
+    match rejection {
+        DrainRejection::NoInstance => OperationError::not_found(detail),
+        DrainRejection::BeyondScopes | DrainRejection::OutlivesProcess => audit().into(),
+        DrainRejection::LastInstance(services) => {
             audit();
             Problem {
                 services,
@@ -141,8 +141,8 @@ impl Operations {
                 .await?
             {
                 Ok(_) => break,
-                Err(RefusalReason::BadVersion) => {}
-                Err(refusal) => return Err(refusal.into()),
+                Err(RejectionReason::BadVersion) => {}
+                Err(rejection) => return Err(rejection.into()),
             }
         }
         // Most subscribers read the new list within this time.
@@ -184,7 +184,7 @@ impl Operations {
         let address = target.find(&snapshot.state, caller)?;
         let may_end = match DrainRecord::read(&snapshot.state, &address) {
             Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
-                return Err(caller.refuse_change(&address).into());
+                return Err(caller.reject_change(&address).into());
             }
             Ok(drain) => drain.is_some_and(|drain| drain.is_writable(caller)),
             // A corrupted record still hides its instances.
@@ -245,7 +245,7 @@ impl Operations {
             .iter()
             .any(|(service, instance)| !is_own_instance(caller, service.id.directory(), instance.application()));
         if is_foreign {
-            return Err(caller.refuse_foreign(&address).into());
+            return Err(caller.reject_foreign(&address).into());
         }
         let existing = DrainRecord::read(&snapshot.state, &address)?;
         let situation = DrainContext {
@@ -261,11 +261,11 @@ impl Operations {
         };
         let forecast = self.drain_forecast(snapshot, vec![target.clone()]).await?;
         let planned = plan_drain(snapshot, target, &forecast, request, situation);
-        let record = planned.map_err(|refusal| refuse(caller, &address, refusal))?;
+        let record = planned.map_err(|rejection| reject(caller, &address, rejection))?;
         if !request.force {
             let stranded = self.stranded_by_rules(snapshot, &forecast).await?;
             if !stranded.is_empty() {
-                return Err(refuse(caller, &address, DrainRefusal::last_instance(stranded)));
+                return Err(reject(caller, &address, DrainRejection::last_instance(stranded)));
             }
         }
         Ok(record)

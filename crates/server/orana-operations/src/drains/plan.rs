@@ -36,7 +36,7 @@ pub(super) struct DrainContext<'a> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum DrainRefusal {
+pub(super) enum DrainRejection {
     NoInstance,
     /// A drain also hides the instances that register later, whichever service they have.
     BeyondScopes,
@@ -46,34 +46,34 @@ pub(super) enum DrainRefusal {
     LastInstance(Vec<String>),
 }
 
-impl DrainRefusal {
-    pub(super) fn last_instance(mut services: Vec<String>) -> DrainRefusal {
+impl DrainRejection {
+    pub(super) fn last_instance(mut services: Vec<String>) -> DrainRejection {
         services.truncate(MAX_LISTED);
-        DrainRefusal::LastInstance(services)
+        DrainRejection::LastInstance(services)
     }
 
     pub(super) fn explain(&self, address: &str) -> Message {
         match self {
-            DrainRefusal::NoInstance => message!(
+            DrainRejection::NoInstance => message!(
                 "drain-no-instance",
                 "no instance is registered at `{address}`; check the address, or use `force` to drain it in advance",
                 address = address
             ),
-            DrainRefusal::BeyondScopes => message!(
+            DrainRejection::BeyondScopes => message!(
                 "drain-beyond-scopes",
                 "an account with scopes can drain only its own instances, as `HOST:PORT`"
             ),
-            DrainRefusal::OutlivesProcess => message!(
+            DrainRejection::OutlivesProcess => message!(
                 "drain-outlives-process",
                 "the drains of the role `drainer` must end when the process exits; add `--until-exit`, or \
                  `until_exit=true` in the API"
             ),
-            DrainRefusal::LastInstance(services) if address == drain::WHOLE_SITE => message!(
+            DrainRejection::LastInstance(services) if address == drain::WHOLE_SITE => message!(
                 "drain-site-last-instance",
                 "no other site can take over {services}; start them at a site that this one follows, or use `--force`",
                 services = services.join(", ")
             ),
-            DrainRefusal::LastInstance(services) => message!(
+            DrainRejection::LastInstance(services) => message!(
                 "drain-last-instance",
                 "`{address}` is the last instance of {services} that consumers can call; start or enable another one, \
                  or use `--force`",
@@ -90,23 +90,23 @@ pub(super) fn plan_drain(
     forecast: &DrainForecast,
     request: &StartDrain,
     situation: DrainContext<'_>,
-) -> Result<DrainRecord, DrainRefusal> {
+) -> Result<DrainRecord, DrainRejection> {
     let instances = target.instances(snapshot);
     let may_drain_in_advance =
         (request.force || target.is_whole_site()) && !request.until_exit && !situation.is_limited;
     if instances.is_empty() && !may_drain_in_advance {
-        return Err(DrainRefusal::NoInstance);
+        return Err(DrainRejection::NoInstance);
     }
     if situation.is_limited && (target.address.port == 0 || situation.is_foreign) {
-        return Err(DrainRefusal::BeyondScopes);
+        return Err(DrainRejection::BeyondScopes);
     }
     if situation.is_drainer && !request.until_exit {
-        return Err(DrainRefusal::OutlivesProcess);
+        return Err(DrainRejection::OutlivesProcess);
     }
     let emptied = forecast.services.iter().filter(|service| forecast.empties(service));
     let emptied: Vec<String> = emptied.map(|service| service.id.to_string()).collect();
     if !emptied.is_empty() && !request.force {
-        return Err(DrainRefusal::last_instance(emptied));
+        return Err(DrainRejection::last_instance(emptied));
     }
 
     // A deployment must not bring back an instance that someone has taken out for longer.
@@ -167,11 +167,11 @@ mod tests {
     use super::*;
     use crate::fixture::snapshot_of;
 
-    fn plan(address: &str, flags: &str) -> Result<DrainRecord, DrainRefusal> {
+    fn plan(address: &str, flags: &str) -> Result<DrainRecord, DrainRejection> {
         plan_after(None, address, flags)
     }
 
-    fn plan_after(existing: Option<DrainRecord>, address: &str, flags: &str) -> Result<DrainRecord, DrainRefusal> {
+    fn plan_after(existing: Option<DrainRecord>, address: &str, flags: &str) -> Result<DrainRecord, DrainRejection> {
         let snapshot = snapshot_of(&[
             "dubbo://one:1/a.B?application=shop&timestamp=7",
             "dubbo://one:2/a.B?application=shop",
@@ -200,31 +200,31 @@ mod tests {
 
     #[test]
     fn a_drain_must_leave_a_provider_and_stay_within_the_scopes() {
-        let last = |id: &str| Some(DrainRefusal::LastInstance(vec![id.to_owned()]));
+        let last = |id: &str| Some(DrainRejection::LastInstance(vec![id.to_owned()]));
         for (address, flags, expected) in [
             ("one:1", "", None),
             ("one", "", last("a.B::")),
             ("one", "force", None),
             ("one@public", "", last("a.B::")),
-            ("one@dev", "", Some(DrainRefusal::NoInstance)),
+            ("one@dev", "", Some(DrainRejection::NoInstance)),
             ("two:1", "", last("a.C::")),
             ("off:1", "", None),
-            ("new:1", "", Some(DrainRefusal::NoInstance)),
+            ("new:1", "", Some(DrainRejection::NoInstance)),
             ("new:1", "force", None),
-            ("new:1", "force exit", Some(DrainRefusal::NoInstance)),
-            ("new:1", "force limited", Some(DrainRefusal::NoInstance)),
+            ("new:1", "force exit", Some(DrainRejection::NoInstance)),
+            ("new:1", "force limited", Some(DrainRejection::NoInstance)),
             (
                 "*",
                 "",
-                Some(DrainRefusal::LastInstance(vec!["a.B::".into(), "a.C::".into()])),
+                Some(DrainRejection::LastInstance(vec!["a.B::".into(), "a.C::".into()])),
             ),
             ("*", "force", None),
-            ("*", "force limited", Some(DrainRefusal::BeyondScopes)),
+            ("*", "force limited", Some(DrainRejection::BeyondScopes)),
             ("one:1", "limited", None),
             ("one:1", "limited drainer exit", None),
-            ("one:1", "limited drainer force", Some(DrainRefusal::OutlivesProcess)),
-            ("one", "force limited", Some(DrainRefusal::BeyondScopes)),
-            ("one:1", "limited foreign", Some(DrainRefusal::BeyondScopes)),
+            ("one:1", "limited drainer force", Some(DrainRejection::OutlivesProcess)),
+            ("one", "force limited", Some(DrainRejection::BeyondScopes)),
+            ("one:1", "limited foreign", Some(DrainRejection::BeyondScopes)),
         ] {
             assert_eq!(plan(address, flags).err(), expected, "{address} {flags}");
         }

@@ -369,7 +369,7 @@ mod tests {
     fn a_drain_waits_for_each_follower_that_may_still_show_the_instance() {
         for (state, expected) in [
             (FollowerDrainState::Notifying, DrainState::Notifying),
-            (FollowerDrainState::NoAnswer, DrainState::Notifying),
+            (FollowerDrainState::NoResponse, DrainState::Notifying),
             (FollowerDrainState::Notified, DrainState::Applying),
             (FollowerDrainState::Expired, DrainState::Applying),
         ] {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use orana_access::Caller;
 use orana_api::drains::Drain;
-use orana_catalog::{DamagedRecord, ServiceId, application_directory};
+use orana_catalog::{CorruptRecord, ServiceId, application_directory};
 use orana_state::system::RecordRef;
 use orana_state::{RecordWrite, ServiceDirectory, State, Zxid, drain};
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ pub(crate) struct DrainRecord {
 #[derive(Default)]
 pub(crate) struct StoredDrains {
     pub(crate) drains: Vec<DrainRecord>,
-    pub(crate) damaged: Vec<DamagedRecord>,
+    pub(crate) corrupt: Vec<CorruptRecord>,
 }
 
 /// Whether the caller may drain an instance of this application in this directory. The other providers of the
@@ -63,8 +63,8 @@ fn application_path(directory: &ServiceDirectory, application: &str) -> String {
 }
 
 impl DrainRecord {
-    fn decode(record: RecordRef<'_>) -> Result<DrainRecord, DamagedRecord> {
-        let stored = serde_json::from_slice(record.data).map_err(|error| DamagedRecord {
+    fn decode(record: RecordRef<'_>) -> Result<DrainRecord, CorruptRecord> {
+        let stored = serde_json::from_slice(record.data).map_err(|error| CorruptRecord {
             name: format!("{}/{}", drain::AREA, record.name),
             reason: error.to_string(),
         })?;
@@ -84,7 +84,7 @@ impl DrainRecord {
         drain::name(&self.address, self.namespace.as_deref())
     }
 
-    pub(super) fn read(state: &State, id: &str) -> Result<Option<DrainRecord>, DamagedRecord> {
+    pub(super) fn read(state: &State, id: &str) -> Result<Option<DrainRecord>, CorruptRecord> {
         state.record(&[drain::AREA, id]).map(DrainRecord::decode).transpose()
     }
 
@@ -93,7 +93,7 @@ impl DrainRecord {
         for record in state.records(&[drain::AREA]) {
             match DrainRecord::decode(record) {
                 Ok(drain) => stored.drains.push(drain),
-                Err(damaged) => stored.damaged.push(damaged),
+                Err(corrupt) => stored.corrupt.push(corrupt),
             }
         }
         stored

@@ -17,7 +17,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 
 use super::DrainRecord;
-use super::followers::{MAX_OPEN_DRAINS, QUESTION_WAIT};
+use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
 use super::progress::DrainTimes;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::{OperationError, OperationResult, Operations, shorten};
@@ -29,7 +29,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(15);
 /// The time in which the other site learns of a new token.
 const HANDOVER_TIME: Duration = Duration::from_secs(4);
 /// Besides the time for which the other site holds back its answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A drain of the other site.
 struct FollowedDrain {
@@ -204,32 +204,32 @@ impl DrainReporter {
         for (revision, drain) in &mut self.drains {
             request.reports.push(drain.report(&self.operations, *revision).await?);
         }
-        let client = client.with_timeout(QUESTION_WAIT + ANSWER_TIMEOUT);
+        let client = client.with_timeout(QUERY_TIMEOUT + RESPONSE_TIMEOUT);
         let contact = SiteContact {
             link: link.clone(),
             client: client.clone(),
         };
         // To the other site, another token is another follower. The new one is known before the old one leaves.
-        let former = self
+        let previous = self
             .contact
             .replace(contact)
-            .filter(|former| former.link.key != link.key);
+            .filter(|previous| previous.link.key != link.key);
         let leaving = async {
-            if former.is_some() {
+            if previous.is_some() {
                 sleep(HANDOVER_TIME).await;
-                self.leave(former.as_ref()).await;
+                self.leave(previous.as_ref()).await;
             }
         };
         let link_ended = async { while channel.changed().await.is_ok() {} };
         let asking = async {
             tokio::select! {
-                answer = client.send(&request) => Some(answer),
+                response = client.send(&request) => Some(response),
                 () = link_ended => None,
             }
         };
-        let (answer, ()) = tokio::join!(asking, leaving);
-        if let Some(answer) = answer {
-            self.follow(answer.map_err(|error| OperationError::internal(shorten(&error)))?);
+        let (response, ()) = tokio::join!(asking, leaving);
+        if let Some(response) = response {
+            self.follow(response.map_err(|error| OperationError::internal(shorten(&error)))?);
         }
         Ok(())
     }
@@ -277,7 +277,7 @@ impl DrainReporter {
             leaves: true,
             ..self.request(link)
         };
-        if let Err(error) = client.clone().with_timeout(ANSWER_TIMEOUT).send(&request).await {
+        if let Err(error) = client.clone().with_timeout(RESPONSE_TIMEOUT).send(&request).await {
             tracing::warn!(
                 site = self.site,
                 error = shorten(&error),

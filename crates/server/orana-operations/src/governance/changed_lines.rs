@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use orana_access::Caller;
 use orana_api::rules::RuleChange;
-use orana_catalog::{ConfigId, DamagedRecord, recorded_writes};
+use orana_catalog::{ConfigId, CorruptRecord, recorded_writes};
 use orana_state::State;
 use orana_state::audit::AuditEntry;
 
@@ -61,7 +61,7 @@ fn changed_clauses(id: &ConfigId, before: &str, after: &str) -> Option<RuleChang
 impl ChangedLines {
     /// Reads the kept versions, without the texts that the client may not see. The entry must be visible to the
     /// client.
-    pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, DamagedRecord> {
+    pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, CorruptRecord> {
         let mut changed = ChangedLines::default();
         for write in recorded_writes(state, entry)? {
             if caller.overrides_acls() || !write.id.is_protected(state) {

@@ -160,7 +160,7 @@ impl RuleTemplateScope {
 fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
     for config in audit::configs_of(entry) {
         if !config.is_visible(&snapshot.services, caller) {
-            return Err(caller.refuse_foreign(&format!("change {}", entry.zxid.0)).into());
+            return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
         }
         check_permissions(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use orana_api::{Written, message};
-use orana_catalog::{Access, ConfigId, DamagedRecord};
+use orana_catalog::{Access, ConfigId, CorruptRecord};
 use orana_member::unix_ms;
 use orana_state::system::RecordRef;
 use orana_state::{Command, CommandAction, RecordWrite, State};
@@ -45,8 +45,8 @@ fn record_name(state: &State, id: &ConfigId, author: &str) -> String {
     format!("{}\n{author}", id.history_path(state))
 }
 
-fn decode(record: RecordRef<'_>) -> Result<Draft, DamagedRecord> {
-    let stored: DraftRecord = serde_json::from_slice(record.data).map_err(|error| DamagedRecord {
+fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
+    let stored: DraftRecord = serde_json::from_slice(record.data).map_err(|error| CorruptRecord {
         name: format!("{AREA}/{}", record.name.escape_debug()),
         reason: error.to_string(),
     })?;

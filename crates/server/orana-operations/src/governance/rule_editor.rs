@@ -14,25 +14,27 @@ const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
 
 /// Why the layout of a document allows no safe edit.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum EditRefusal {
+pub(super) enum EditRejection {
     Syntax { line: u32, reason: String },
     IndentedKeys,
     UnusualLineEndings,
     NoDashes { list: String },
 }
 
-impl fmt::Display for EditRefusal {
+impl fmt::Display for EditRejection {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            EditRefusal::Syntax { line, reason } => write!(formatter, "line {line}: {reason}"),
-            EditRefusal::IndentedKeys => formatter.write_str("its keys do not begin their lines"),
-            EditRefusal::UnusualLineEndings => formatter.write_str("its line endings are unusual"),
-            EditRefusal::NoDashes { list } => write!(formatter, "`{list}` is not written with one dash for each item"),
+            EditRejection::Syntax { line, reason } => write!(formatter, "line {line}: {reason}"),
+            EditRejection::IndentedKeys => formatter.write_str("its keys do not begin their lines"),
+            EditRejection::UnusualLineEndings => formatter.write_str("its line endings are unusual"),
+            EditRejection::NoDashes { list } => {
+                write!(formatter, "`{list}` is not written with one dash for each item")
+            }
         }
     }
 }
 
-impl EditRefusal {
+impl EditRejection {
     pub(super) fn into_error(self, key: &str) -> OperationError {
         OperationError::conflict(message!(
             "rule-layout",
@@ -44,14 +46,14 @@ impl EditRefusal {
 }
 
 /// The top-level entries, each of which begins a line.
-fn entries(text: &str) -> Result<Vec<YamlEntry>, EditRefusal> {
-    let document = yaml::parse(text).map_err(|error| EditRefusal::Syntax {
+fn entries(text: &str) -> Result<Vec<YamlEntry>, EditRejection> {
+    let document = yaml::parse(text).map_err(|error| EditRejection::Syntax {
         line: error.at.line,
         reason: error.reason.to_string(),
     })?;
     match document.root.value {
         YamlValue::Mapping(entries) if entries.iter().all(|entry| entry.at.column == 1) => Ok(entries),
-        _ => Err(EditRefusal::IndentedKeys),
+        _ => Err(EditRejection::IndentedKeys),
     }
 }
 
@@ -73,7 +75,7 @@ fn indent_of(line: &str) -> &str {
 }
 
 /// Sets a top-level key to a scalar.
-pub(super) fn set_field(text: &str, key: &str, value: &str) -> Result<String, EditRefusal> {
+pub(super) fn set_field(text: &str, key: &str, value: &str) -> Result<String, EditRejection> {
     let entries = entries(text)?;
     let new_line = format!("{key}: {value}");
     let mut lines: Vec<&str> = text.lines().collect();
@@ -92,7 +94,7 @@ pub(super) fn replace_items(
     key: &str,
     is_replaced: &dyn Fn(&RuleValue) -> bool,
     added: &[String],
-) -> Result<String, EditRefusal> {
+) -> Result<String, EditRejection> {
     let entries = entries(text)?;
     let mut from_list = entries.iter().skip_while(|entry| !has_key(entry, key));
     let Some(list) = from_list.next() else {
@@ -100,9 +102,9 @@ pub(super) fn replace_items(
     };
     let lines: Vec<&str> = text.lines().collect();
     let end = from_list.next().map_or(lines.len(), line_of);
-    let (up_to_end, after) = lines.split_at_checked(end).ok_or(EditRefusal::UnusualLineEndings)?;
+    let (up_to_end, after) = lines.split_at_checked(end).ok_or(EditRejection::UnusualLineEndings)?;
     let Some((before, [head, body @ ..])) = up_to_end.split_at_checked(line_of(list)) else {
-        return Err(EditRefusal::UnusualLineEndings);
+        return Err(EditRejection::UnusualLineEndings);
     };
 
     let list = RuleValue::of(&list.value);
@@ -113,7 +115,7 @@ pub(super) fn replace_items(
         .map_or("  ", |first| indent_of(first));
     let starts_item = |line: &str| line.strip_prefix(indent).is_some_and(|rest| rest.starts_with('-'));
     if body.iter().filter(|line| starts_item(line)).count() != items.len() {
-        return Err(EditRefusal::NoDashes { list: key.to_owned() });
+        return Err(EditRejection::NoDashes { list: key.to_owned() });
     }
     if added.is_empty() && items.iter().all(is_replaced) {
         return Ok(String::new());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use orana_catalog::{Config, ConfigId, DamagedRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
+use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
 use orana_core::ServiceUrl;
 use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, path};
@@ -23,7 +23,7 @@ pub(crate) struct RuleIndex {
     /// By namespace, and by key as Dubbo spells it.
     rules: BTreeMap<Arc<str>, BTreeMap<String, StoredRule>>,
     /// The rules that cannot be read.
-    pub(crate) damaged: Vec<DamagedRecord>,
+    pub(crate) corrupt: Vec<CorruptRecord>,
 }
 
 pub(super) struct StoredRule {
@@ -55,7 +55,7 @@ impl RuleIndex {
     pub(crate) fn read(state: State) -> RuleIndex {
         let mut book = RuleIndex {
             rules: BTreeMap::new(),
-            damaged: Vec::new(),
+            corrupt: Vec::new(),
             state,
         };
         for id in ConfigId::all(&book.state, None).into_iter().filter(ConfigId::is_rule) {
@@ -72,7 +72,7 @@ impl RuleIndex {
                         },
                     );
                 }
-                Err(damaged) => book.damaged.push(damaged),
+                Err(corrupt) => book.corrupt.push(corrupt),
             }
         }
         book

@@ -42,7 +42,7 @@ impl Operations {
             "enabled",
             &request.enabled.to_string(),
         );
-        let text = text.map_err(|refusal| refusal.into_error(key))?;
+        let text = text.map_err(|rejection| rejection.into_error(key))?;
         let write = PlannedWrite::new(&config, Some(next_version(Some(present), text.into())));
         let action = if request.enabled { "enable rule" } else { "disable rule" };
         let change = PlannedChange::new(action, &id.shown_key(), vec![write]);

@@ -51,9 +51,9 @@ fn override_problems(rule: &OverrideRule) -> Vec<String> {
 
 /// An invalid pattern is no error here, because Java's regular expressions have further forms.
 fn tag_problems(rule: &TagRule) -> Vec<String> {
-    let refusal = TagRouter::problem(rule).map(|problem| format!("{problem}; Rust consumers reject the whole rule"));
+    let rejection = TagRouter::problem(rule).map(|problem| format!("{problem}; Rust consumers reject the whole rule"));
     let unmatched = TagRouter::unmatched_addresses(rule);
-    refusal
+    rejection
         .into_iter()
         .chain(unmatched.iter().map(ToString::to_string))
         .collect()

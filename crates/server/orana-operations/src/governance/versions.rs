@@ -10,7 +10,7 @@ use orana_api::configs::{
     RestoreVersion, VersionDiff, VersionList, VersionSummary,
 };
 use orana_api::{ContentBytes, TextList, message};
-use orana_catalog::{Access, Config, ConfigId, DamagedRecord, HistoryEntry, Version, history, latest_change};
+use orana_catalog::{Access, Config, ConfigId, CorruptRecord, HistoryEntry, Version, history, latest_change};
 use orana_state::{State, Zxid};
 
 use super::configs::Precondition;
@@ -97,7 +97,7 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
 }
 
 /// The present version, with its number and author if the history has them.
-pub(super) fn describe_current(state: &State, config: &Config) -> Result<VersionSummary, DamagedRecord> {
+pub(super) fn describe_current(state: &State, config: &Config) -> Result<VersionSummary, CorruptRecord> {
     let mut summary = latest_change(state, &config.id)?
         .as_ref()
         .map(describe_entry)
@@ -117,7 +117,7 @@ pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) ->
     let gray_since = config.as_ref().ok().and_then(gray::open_since);
     match config.and_then(|config| describe_current(state, &config)) {
         Ok(summary) => current = summary,
-        Err(damaged) => current.attributes.description = damaged.to_string(),
+        Err(corrupt) => current.attributes.description = corrupt.to_string(),
     }
     if id.is_protected(state) && !caller.overrides_acls() {
         current.attributes = ConfigAttributes::default();

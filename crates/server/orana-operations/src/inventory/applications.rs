@@ -8,7 +8,7 @@ use ahash::RandomState;
 use orana_access::Caller;
 use orana_api::applications::{
     Application, ApplicationDetails, ApplicationGraph, ApplicationInstance, ApplicationList, GetApplication,
-    GetApplicationGraph, ListApplications, Neighbour,
+    GetApplicationGraph, ListApplications, Neighbor,
 };
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
@@ -111,7 +111,7 @@ struct GraphEdge {
 }
 
 /// The applications on the other side of the services that `name` provides or calls, the busiest one first.
-fn neighbours(standings: &[ServiceHealth], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbour> {
+fn neighbors(standings: &[ServiceHealth], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbor> {
     let mut edges: BTreeMap<&str, GraphEdge> = BTreeMap::new();
     for service_health in standings {
         let (own, others) = match own_side {
@@ -121,10 +121,10 @@ fn neighbours(standings: &[ServiceHealth], name: &str, own_side: Side, rates: &C
         if !own.contains(name) {
             continue;
         }
-        for neighbour in others {
-            let edge = edges.entry(neighbour).or_default();
+        for neighbor in others {
+            let edge = edges.entry(neighbor).or_default();
             edge.services += 1;
-            let calling = if own_side == Side::Provider { &**neighbour } else { name };
+            let calling = if own_side == Side::Provider { &**neighbor } else { name };
             if let Some(calls) = rates.get(
                 &service_health.service.id.namespace,
                 &format!("{calling} {}", service_health.service.id.short_name()),
@@ -133,14 +133,14 @@ fn neighbours(standings: &[ServiceHealth], name: &str, own_side: Side, rates: &C
             }
         }
     }
-    let describe = |(name, edge): (&str, GraphEdge)| Neighbour {
+    let describe = |(name, edge): (&str, GraphEdge)| Neighbor {
         name: name.to_owned(),
         services: edge.services,
         calls: edge.calls.map(|calls| calls.describe(1)).unwrap_or_default(),
     };
-    let mut neighbours: Vec<Neighbour> = edges.into_iter().map(describe).collect();
-    neighbours.sort_by_key(|neighbour| Reverse((neighbour.calls.calls, neighbour.services)));
-    neighbours
+    let mut neighbors: Vec<Neighbor> = edges.into_iter().map(describe).collect();
+    neighbors.sort_by_key(|neighbor| Reverse((neighbor.calls.calls, neighbor.services)));
+    neighbors
 }
 
 impl Operations {
@@ -254,8 +254,8 @@ impl Operations {
             .await?;
         let rates = CallRates::read(self, GroupBy::CallerAndService).await;
         Ok(ApplicationGraph {
-            callers: neighbours(&standings, &request.name, Side::Provider, &rates),
-            called: neighbours(&standings, &request.name, Side::Consumer, &rates),
+            callers: neighbors(&standings, &request.name, Side::Provider, &rates),
+            called: neighbors(&standings, &request.name, Side::Consumer, &rates),
             revision: self.revision(),
             name: request.name,
         })

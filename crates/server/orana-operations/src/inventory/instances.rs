@@ -59,7 +59,7 @@ pub(super) fn provider_at<'s>(service: &'s Service, address: &InstanceAddress<'_
 }
 
 /// Only its own site can change or remove an instance.
-pub(super) fn refuse_remote(provider: &Instance) -> OperationResult<()> {
+pub(super) fn reject_remote(provider: &Instance) -> OperationResult<()> {
     let Some(site) = provider.site() else {
         return Ok(());
     };
@@ -252,7 +252,7 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
-        refuse_remote(provider)?;
+        reject_remote(provider)?;
         let owner = owner_of(&service, provider);
         let change = setting_change(&request, provider.weight_unit())?;
         let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();

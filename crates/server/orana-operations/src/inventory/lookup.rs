@@ -153,7 +153,7 @@ pub(crate) fn find_service(
         }
         [] => {
             if !wanted.candidates(&snapshot.services).is_empty() {
-                return Err(caller.refuse_foreign(id).into());
+                return Err(caller.reject_foreign(id).into());
             }
             let in_scope = visible_services(snapshot, caller, wanted.namespace);
             let cause = match nearest_service(&in_scope, id) {
@@ -176,7 +176,7 @@ pub(crate) fn find_service(
         )));
     }
     if wanted.is_change && !service.is_writable(caller) {
-        return Err(caller.refuse_change(id).into());
+        return Err(caller.reject_change(id).into());
     }
     if !may_read_details(&service, caller) {
         let reason = format!("a ZooKeeper ACL protects `{id}`; only administrators see its details");

@@ -70,10 +70,10 @@ impl Operations {
                 departures: departures.iter().map(events::describe).collect(),
                 rules: summarize_rules(&book, &services, &caller, namespace),
                 drains: drains.map(DrainRecord::describe).collect(),
-                damaged: Vec::new(),
+                corrupt: Vec::new(),
             };
             if caller.scopes().is_none() && !caller.is_guest() {
-                sources.damaged = [&book.damaged[..], &stored.damaged].concat();
+                sources.corrupt = [&book.corrupt[..], &stored.corrupt].concat();
             }
             let latest = AuditQuery {
                 namespace: request.namespace.clone(),
@@ -82,7 +82,7 @@ impl Operations {
                 ..AuditQuery::default()
             };
             let changes = latest.search(state, &caller, |entry| {
-                !entry.note.is_refusal && !matches!(&*entry.note.action, LOG_IN | BACK_UP)
+                !entry.note.is_rejection && !matches!(&*entry.note.action, LOG_IN | BACK_UP)
             });
             let applications = summarize(&services);
             let ports = operations.config.ports.iter();

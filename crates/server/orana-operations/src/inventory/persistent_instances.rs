@@ -17,7 +17,7 @@ use orana_state::{
     ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid,
 };
 
-use super::instances::{owner_of, provider_at, refuse_remote, setting_change};
+use super::instances::{owner_of, provider_at, reject_remote, setting_change};
 use super::{ServiceRef, find_service, may_read_details, parse_address};
 use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
@@ -165,7 +165,7 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
-        refuse_remote(provider)?;
+        reject_remote(provider)?;
         let owner = owner_of(&service, provider);
         let persistent = provider.registrations.iter().filter(|one| one.lease.is_none());
         let keys: Vec<RegistrationKey> = persistent.filter_map(|one| one.key(owner.directory())).collect();

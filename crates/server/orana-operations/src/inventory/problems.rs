@@ -9,7 +9,7 @@ use orana_api::events::{EventEntry, EventKind, EventOrigin};
 use orana_api::overview::{ErrorShares, OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_api::{Message, Side, message};
-use orana_catalog::{DamagedRecord, Health, Instance, Service, UnhealthyCause};
+use orana_catalog::{CorruptRecord, Health, Instance, Service, UnhealthyCause};
 
 use super::service_health::ServiceHealth;
 use crate::monitor::jumps::ErrorJump;
@@ -35,7 +35,7 @@ pub(super) struct ProblemSources<'a> {
     pub(super) gray_releases: Vec<(ConfigName, i64)>,
     pub(super) rules: Vec<RuleSummary>,
     pub(super) drains: Vec<Drain>,
-    pub(super) damaged: Vec<DamagedRecord>,
+    pub(super) corrupt: Vec<CorruptRecord>,
 }
 
 /// The most urgent kind comes first.
@@ -58,7 +58,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         sources.error_jumps.iter().map(of_error_jump).collect(),
         remote_only,
         degraded,
-        sources.damaged.iter().map(of_damaged_record).collect(),
+        sources.corrupt.iter().map(of_corrupt_record).collect(),
         of_expiries(sources),
         sources.rules.iter().filter_map(of_rule).collect(),
         sources.drains.iter().map(of_drain).collect(),
@@ -291,7 +291,7 @@ fn of_drain(drain: &Drain) -> OpenProblem {
     }
 }
 
-fn of_damaged_record(record: &DamagedRecord) -> OpenProblem {
+fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
     OpenProblem {
         reason: Some(record.reason.clone()),
         ..OpenProblem::new(OpenProblemKind::Undecodable, &record.name)
@@ -352,7 +352,7 @@ mod tests {
                 expiry("h:2", Side::Provider, EventKind::Expired),
                 expiry("c1", Side::Consumer, EventKind::Expired),
             ],
-            damaged: vec![DamagedRecord {
+            corrupt: vec![CorruptRecord {
                 name: "drains/h".to_owned(),
                 reason: String::new(),
             }],

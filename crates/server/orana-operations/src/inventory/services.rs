@@ -108,8 +108,8 @@ pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &
     }
 }
 
-/// `neighbours` is the number of services in its directory.
-fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbours: usize, rates: &CallRates) -> bool {
+/// `neighbors` is the number of services in its directory.
+fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbors: usize, rates: &CallRates) -> bool {
     let service = &service_health.service;
     match filter {
         ServiceFilter::Ok => service_health.state == ServiceState::Ok,
@@ -125,7 +125,7 @@ fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbours: usi
         }
         ServiceFilter::OnlyDrained => service.provider_count() > 0 && service.serving == 0,
         ServiceFilter::UnderRule => !service_health.rule_keys.is_empty(),
-        ServiceFilter::SeveralVersions => neighbours > 1,
+        ServiceFilter::SeveralVersions => neighbors > 1,
     }
 }
 
@@ -135,14 +135,14 @@ fn retain_wanted(standings: &mut Vec<ServiceHealth>, all: &[Arc<Service>], reque
         *by_directory.entry(service.id.directory()).or_default() += 1;
     }
     standings.retain(|service_health| {
-        let neighbours = by_directory
+        let neighbors = by_directory
             .get(service_health.service.id.directory())
             .copied()
             .unwrap_or_default();
         request.app.as_ref().is_none_or(|name| service_health.involves(name))
             && request
                 .state
-                .is_none_or(|filter| passes(service_health, filter, neighbours, rates))
+                .is_none_or(|filter| passes(service_health, filter, neighbors, rates))
             && request
                 .kind
                 .is_none_or(|kind| describe_kind(service_health.service.kind) == kind)

@@ -182,18 +182,18 @@ fn note(service: &str, remote: &RemoteInstances) -> Option<Message> {
             "the instances of {site} are not serving, or have the address of a local instance",
             site = site
         ),
-        LinkState::NoAnswer if remote.instances == 0 => message!(
-            "site-no-answer",
+        LinkState::NoResponse if remote.instances == 0 => message!(
+            "site-no-response",
             "{site} is not responding, so this site does not know whether it has instances",
             site = site
         ),
-        LinkState::NoAnswer => message!(
-            "site-no-answer-with-copies",
+        LinkState::NoResponse => message!(
+            "site-no-response-with-copies",
             "{site} is not responding; the list of its instances is {count} s old",
             site = site,
             count = remote.age_ms.unwrap_or_default() / 1000
         ),
-        LinkState::Connecting | LinkState::Refused | LinkState::Unknown => message!(
+        LinkState::Connecting | LinkState::Rejected | LinkState::Unknown => message!(
             "site-not-followed",
             "the link to {site} is in the state `{state}`, so its instances may be old or missing; see `orana sites`",
             site = site,
@@ -204,7 +204,7 @@ fn note(service: &str, remote: &RemoteInstances) -> Option<Message> {
 
 #[cfg(test)]
 mod tests {
-    use LinkState::{Following, NoAnswer, Refused};
+    use LinkState::{Following, NoResponse, Rejected};
     use LocalAbsence::{Drained, Unhealthy};
     use SitePolicy::{Both, Fallback, Local};
 
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn the_decision_comes_first_and_a_site_without_instances_differs_from_one_without_an_answer() {
+    fn the_decision_comes_first_and_a_site_without_instances_differs_from_one_without_a_response() {
         let excluded = RemoteInstances {
             is_excluded: true,
             ..west(Following, 0, 0)
@@ -246,15 +246,15 @@ mod tests {
             ),
             (Fallback, 0, vec![], west(Following, 0, 0), "stays-alone has-none"),
             (Fallback, 0, vec![], west(Following, 1, 0), "stays-alone has-no-usable"),
-            (Fallback, 0, vec![], west(NoAnswer, 0, 0), "stays-alone no-answer"),
+            (Fallback, 0, vec![], west(NoResponse, 0, 0), "stays-alone no-answer"),
             (
                 Fallback,
                 0,
                 vec![],
-                west(NoAnswer, 1, 1),
+                west(NoResponse, 1, 1),
                 "leaves-absent no-answer-with-copies",
             ),
-            (Both, 1, vec![], west(Refused, 0, 0), "stays-alone not-followed"),
+            (Both, 1, vec![], west(Rejected, 0, 0), "stays-alone not-followed"),
             (Fallback, 0, vec![], excluded, "stays-alone excluded"),
         ];
         for (policy, local_serving, absences, remote, expected) in cases {

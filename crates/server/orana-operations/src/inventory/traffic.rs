@@ -174,8 +174,8 @@ impl Operations {
         let namespace = service.id.namespace.clone();
         let book = self.rule_index(&snapshot).await?;
         // Only their subscribers tell which services an application without Dubbo calls.
-        let neighbours = visible_services(&snapshot, caller, Some(&namespace));
-        let mut standings = self.standings(&book, neighbours).await?;
+        let neighbors = visible_services(&snapshot, caller, Some(&namespace));
+        let mut standings = self.standings(&book, neighbors).await?;
         let position = standings
             .iter()
             .position(|service_health| service_health.service.id == service.id);

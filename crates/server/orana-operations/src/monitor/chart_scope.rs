@@ -34,7 +34,7 @@ impl ChartScope {
     pub(super) fn includes(&self, entry: &AuditEntry) -> bool {
         let query = &self.query;
         let is_drain = is_drain(entry);
-        if entry.note.is_refusal || (!is_drain && entry.texts.is_empty()) {
+        if entry.note.is_rejection || (!is_drain && entry.texts.is_empty()) {
             return false;
         }
         if query.service.is_none() && query.application.is_none() && query.host.is_none() {
@@ -77,7 +77,7 @@ mod tests {
 
     use super::*;
 
-    fn entry(action: &str, subject: &str, is_refusal: bool) -> AuditEntry {
+    fn entry(action: &str, subject: &str, is_rejection: bool) -> AuditEntry {
         AuditEntry {
             zxid: Zxid(1),
             at: 0,
@@ -89,7 +89,7 @@ mod tests {
                 action: action.to_owned(),
                 subject: subject.to_owned(),
                 reason: String::new(),
-                is_refusal,
+                is_rejection,
             },
             texts: Vec::from_iter((action == "write").then(|| format!("/dubbo/config/dubbo/{subject}").into())),
         }

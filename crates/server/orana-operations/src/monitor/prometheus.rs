@@ -43,7 +43,7 @@ const COLUMNS: [MetricColumn; 5] = [
 
 /// The answer to a range query.
 #[derive(Deserialize)]
-struct RangeAnswer {
+struct RangeResponse {
     data: RangeMatrix,
 }
 
@@ -146,10 +146,10 @@ async fn read_column(
         .await
         .map_err(|error| error.to_string())?
         .into_body();
-    let answer: RangeAnswer = serde_json::from_slice(&body).map_err(|_| excerpt(&body))?;
+    let response: RangeResponse = serde_json::from_slice(&body).map_err(|_| excerpt(&body))?;
     let (.., set_value) = column;
     let mut points = Vec::new();
-    for series in &answer.data.result {
+    for series in &response.data.result {
         let label = |name: &str| match series.metric.get(name) {
             Some(text) if text != NO_VERSION => text.as_str(),
             _ => "",

@@ -13,7 +13,7 @@ use orana_tls::{TlsClient, TlsClientFiles};
 use crate::shorten;
 
 /// Time for a page, beyond the time for which the other site may wait.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_CURSOR_BYTES: usize = 256;
 
 /// Why a link does not follow.
@@ -49,8 +49,8 @@ impl LinkFailure {
         }
     }
 
-    pub(super) fn refused(reason: impl ToString) -> LinkFailure {
-        LinkFailure::new(LinkState::Refused, reason)
+    pub(super) fn rejected(reason: impl ToString) -> LinkFailure {
+        LinkFailure::new(LinkState::Rejected, reason)
     }
 
     /// This site cannot write the copies.
@@ -68,33 +68,33 @@ impl LinkFailure {
     }
 
     fn of_request(url: &str, error: &ClientError) -> LinkFailure {
-        let refused = |reason: String| LinkFailure::refused(format!("`{url}` {reason}"));
-        let silent = |reason: String| LinkFailure::new(LinkState::NoAnswer, format!("`{url}` {reason}"));
+        let rejected = |reason: String| LinkFailure::rejected(format!("`{url}` {reason}"));
+        let silent = |reason: String| LinkFailure::new(LinkState::NoResponse, format!("`{url}` {reason}"));
         match &error.failure {
             ClientFailure::Http(HttpError::TooLong(limit)) => {
-                refused(format!("sends a response of more than {limit} bytes"))
+                rejected(format!("sends a response of more than {limit} bytes"))
             }
-            ClientFailure::Http(HttpError::NotConnected(cause)) if cause.contains("peer certificate") => refused(
+            ClientFailure::Http(HttpError::NotConnected(cause)) if cause.contains("peer certificate") => rejected(
                 format!("has a certificate that this site does not accept ({cause}); check `--ca` and `--url`"),
             ),
             ClientFailure::Http(cause) => LinkFailure {
                 is_silence: true,
                 ..silent(format!("is not responding: {cause}"))
             },
-            ClientFailure::Undecodable(cause) => refused(format!("sends something that is not an offer: {cause}")),
-            ClientFailure::Refused(refusal) => match refusal.status {
-                StatusCode::UNAUTHORIZED => refused(
+            ClientFailure::Undecodable(cause) => rejected(format!("sends something that is not an offer: {cause}")),
+            ClientFailure::Rejected(rejection) => match rejection.status {
+                StatusCode::UNAUTHORIZED => rejected(
                     "rejects the token: it is missing, wrong, revoked or expired; create one with the role `viewer` \
                      there, and add the site again"
                         .to_owned(),
                 ),
                 StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => {
-                    refused("has no offer; it must be the HTTP port of a server of this version or later".to_owned())
+                    rejected("has no offer; it must be the HTTP port of a server of this version or later".to_owned())
                 }
                 status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
-                    silent(format!("cannot respond now: {}", refusal.detail()))
+                    silent(format!("cannot respond now: {}", rejection.detail()))
                 }
-                _ => refused(format!("rejects the request: {}", refusal.detail())),
+                _ => rejected(format!("rejects the request: {}", rejection.detail())),
             },
         }
     }
@@ -114,7 +114,7 @@ impl SiteConnection {
             tls: tls
                 .transpose()
                 .map_err(|error| format!("cannot use the CA of the link: {error}"))?,
-            ..HttpSettings::new(ANSWER_TIMEOUT, MAX_OFFER_BYTES)
+            ..HttpSettings::new(RESPONSE_TIMEOUT, MAX_OFFER_BYTES)
         };
         let mut clients = Vec::new();
         for url in &link.urls {
@@ -159,14 +159,14 @@ impl SiteConnection {
             wait_ms: wait.as_millis() as u64,
             ..self.request.clone()
         };
-        let client = client.clone().with_timeout(wait + ANSWER_TIMEOUT);
+        let client = client.clone().with_timeout(wait + RESPONSE_TIMEOUT);
         let page = client.send(&request).await;
         let page = page.map_err(|error| LinkFailure::of_request(url, &error))?;
         let has_usable_cursor = match &page.cursor {
             Some(cursor) => cursor.len() <= MAX_CURSOR_BYTES,
             None => request.cursor.is_some(),
         };
-        let fault = if page.site == self.own_site {
+        let defect = if page.site == self.own_site {
             format!(
                 "calls itself `{}`, which is the name of this site; each site needs its own",
                 page.site
@@ -180,7 +180,7 @@ impl SiteConnection {
         } else {
             return Ok(page);
         };
-        Err(LinkFailure::refused(format!("`{url}` {fault}")))
+        Err(LinkFailure::rejected(format!("`{url}` {defect}")))
     }
 
     /// Tries an address. No member knows the empty cursor, so the answer has no instances.
@@ -194,14 +194,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_tells_more_than_a_silence() {
-        let answer = || LinkFailure::new(LinkState::NoAnswer, "quorum lost");
+    fn a_response_tells_more_than_a_silence() {
+        let response = || LinkFailure::new(LinkState::NoResponse, "quorum lost");
         let silence = || LinkFailure {
             is_silence: true,
-            ..LinkFailure::new(LinkState::NoAnswer, "connection refused")
+            ..LinkFailure::new(LinkState::NoResponse, "connection refused")
         };
-        assert_eq!(silence().or_earlier(Some(answer())).reason, "quorum lost");
-        assert_eq!(answer().or_earlier(Some(silence())).reason, "quorum lost");
+        assert_eq!(silence().or_earlier(Some(response())).reason, "quorum lost");
+        assert_eq!(response().or_earlier(Some(silence())).reason, "quorum lost");
         assert_eq!(silence().or_earlier(None).reason, "connection refused");
     }
 }

@@ -9,7 +9,7 @@ use orana_api::site_offer::OfferedDirectory;
 use orana_catalog::{Author, CatalogError, LinkRecord, ServiceId, SiteDocumentPlan};
 use orana_member::MemberError;
 use orana_state::site::SitePolicy;
-use orana_state::{Command, CommandAction, LeaseId, RefusalReason, State};
+use orana_state::{Command, CommandAction, LeaseId, RejectionReason, State};
 
 use super::connection::LinkFailure;
 use super::copy_plan::{
@@ -47,7 +47,7 @@ impl SiteCopier {
             planner: Arc::new(CopyPlanner {
                 site: link.name.clone(),
                 lease,
-                filter: link_filter(&link.namespaces, &link.services).map_err(LinkFailure::refused)?,
+                filter: link_filter(&link.namespaces, &link.services).map_err(LinkFailure::rejected)?,
                 max_instances: link.max_instances,
                 hasher: RandomState::new(),
             }),
@@ -83,7 +83,7 @@ impl SiteCopier {
             let has_room = !self.operations.member.state_usage().is_nearly_full();
             let plan = self.with_state(move |planner, state| planner.plan_page(state, directories, count, has_room));
             let plan = plan.await?.map_err(|reason| {
-                LinkFailure::refused(format!("`{}` sends an invalid offer: {reason}", self.planner.site))
+                LinkFailure::rejected(format!("`{}` sends an invalid offer: {reason}", self.planner.site))
             })?;
             self.execute(plan).await?;
         }
@@ -137,7 +137,7 @@ impl SiteCopier {
     fn note_outcome(
         &mut self,
         planned: PlannedWrite,
-        outcome: Result<Result<(), RefusalReason>, MemberError>,
+        outcome: Result<Result<(), RejectionReason>, MemberError>,
     ) -> Result<(), LinkFailure> {
         let count = planned.write.copies.len();
         let not_copied = |cause: &str| {
@@ -154,15 +154,15 @@ impl SiteCopier {
                     None => {}
                 }
             }
-            Ok(Err(RefusalReason::NoAuth)) => {
+            Ok(Err(RejectionReason::NoAuth)) => {
                 let reason = not_copied("an ACL of this site protects the directory");
                 self.shortfall.add(SkippedCopies::new(count, reason));
             }
-            Ok(Err(refusal)) if refusal != RefusalReason::LeaseGone && count > 0 => {
+            Ok(Err(rejection)) if rejection != RejectionReason::LeaseGone && count > 0 => {
                 self.shortfall
-                    .add(SkippedCopies::new(count, not_copied(&refusal.to_string())));
+                    .add(SkippedCopies::new(count, not_copied(&rejection.to_string())));
             }
-            Ok(Err(refusal)) => return Err(LinkFailure::local(refusal)),
+            Ok(Err(rejection)) => return Err(LinkFailure::local(rejection)),
             Err(error) if is_full(&error) => {
                 self.shortfall
                     .add(SkippedCopies::over_limit(count, not_copied(&error.to_string())));

@@ -25,7 +25,7 @@ const MIN_ROUND: Duration = Duration::from_millis(10);
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// The other site audits each rejection.
-const MAX_DELAY_AFTER_REFUSAL: Duration = Duration::from_secs(15);
+const MAX_DELAY_AFTER_REJECTION: Duration = Duration::from_secs(15);
 /// Behind a load balancer, the next request may reach the member that knows the cursor.
 const MAX_CURSOR_ATTEMPTS: usize = 6;
 /// Instances that were not copied are tried again in a new pass. The pause doubles between these limits.
@@ -41,7 +41,7 @@ pub(crate) struct LinkStatus {
     pub(super) version: i64,
     pub(super) state: LinkState,
     pub(super) lag_ms: Option<u64>,
-    pub(super) answered_at: Option<i64>,
+    pub(super) responded_at: Option<i64>,
     pub(super) copies_end_at: Option<i64>,
     pub(super) revision: Option<i64>,
     pub(super) skipped: usize,
@@ -120,10 +120,10 @@ impl SiteFollower {
             (self.operations.member).read(|state| LinkRecord::unresponsive_since(state, &self.link.name));
         self.last_contact_at = unresponsive_since.unwrap_or(self.last_contact_at);
         self.progress
-            .send_modify(|progress| progress.status.answered_at = unresponsive_since);
+            .send_modify(|progress| progress.status.responded_at = unresponsive_since);
         let mut failures = 0_usize;
         let mut of_earlier_address = None;
-        let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_DELAY_AFTER_REFUSAL);
+        let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_DELAY_AFTER_REJECTION);
         loop {
             let started = Instant::now();
             let Err(failure) = Box::pin(self.follow_page()).await else {
@@ -141,7 +141,7 @@ impl SiteFollower {
                 continue;
             }
             let max_delay = match failure.state {
-                LinkState::Refused => MAX_DELAY_AFTER_REFUSAL,
+                LinkState::Rejected => MAX_DELAY_AFTER_REJECTION,
                 _ => MAX_RETRY_DELAY,
             };
             Box::pin(self.note_failure(failure)).await;
@@ -249,7 +249,7 @@ impl SiteFollower {
             self.pass_interval = (self.pass_interval * 2).min(MAX_PASS_INTERVAL);
         }
         let state = if shortfall.is_over_limit {
-            LinkState::Refused
+            LinkState::Rejected
         } else {
             LinkState::Following
         };
@@ -265,7 +265,7 @@ impl SiteFollower {
             status.state = state;
             status.error = error;
             status.lag_ms = Some(lag.as_millis() as u64);
-            status.answered_at = Some(self.last_contact_at);
+            status.responded_at = Some(self.last_contact_at);
             status.copies_end_at = None;
             status.revision = Some(page.revision);
             status.skipped = page.skipped.saturating_add(shortfall.count);

@@ -65,7 +65,7 @@ fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: i64
         Some(status) => {
             link.state = status.state;
             link.lag_ms = status.lag_ms;
-            link.answered_at = status.answered_at;
+            link.responded_at = status.responded_at;
             link.copies_end_at = status.copies_end_at.filter(|_| link.instance_count > 0);
             link.revision = status.revision;
             link.skipped_count = status.skipped;
@@ -74,11 +74,11 @@ fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: i64
         None if statuses.is_some() => {}
         None => {
             link.state = LinkState::Unknown;
-            link.answered_at = LinkRecord::unresponsive_since(state, name);
+            link.responded_at = LinkRecord::unresponsive_since(state, name);
             link.error = Some("this site has no leader, so it follows no other site now".to_owned());
         }
     }
-    link.age_ms = link.answered_at.map(|time| u64::try_from(now - time).unwrap_or(0));
+    link.age_ms = link.responded_at.map(|time| u64::try_from(now - time).unwrap_or(0));
     link
 }
 
@@ -120,28 +120,28 @@ fn hide_details(link: &mut SiteLink, caller: &Caller) {
 async fn try_link(own_site: &str, link: &LinkRecord) -> OperationResult<Vec<String>> {
     let connection = SiteConnection::new(own_site, link).map_err(|reason| OperationError::field("ca", reason))?;
     let probes: Vec<_> = (0..link.urls.len()).map(|address| connection.probe(address)).collect();
-    let mut answer = None;
+    let mut response = None;
     let mut warnings = Vec::new();
     for outcome in join_all(probes).await {
         match outcome {
-            Ok(page) => answer = Some(page),
-            Err(failure) if failure.state == LinkState::NoAnswer => warnings.push(failure.reason),
+            Ok(page) => response = Some(page),
+            Err(failure) if failure.state == LinkState::NoResponse => warnings.push(failure.reason),
             Err(failure) => return Err(link_error(link, &failure.reason)),
         }
     }
-    let Some(answer) = answer else {
+    let Some(response) = response else {
         return Err(link_error(link, &warnings.join("; ")));
     };
-    if answer.token_can_write {
+    if response.token_can_write {
         warnings.push(format!(
             "the token can also write at `{}`; the link only reads with it, but the role `viewer` is enough",
             link.name
         ));
     }
-    if answer.members > 1 && BTreeSet::from_iter(&link.urls).len() == 1 {
+    if response.members > 1 && BTreeSet::from_iter(&link.urls).len() == 1 {
         warnings.push(format!(
             "`{}` has {} members; unless the address is that of a load balancer, name each of them in `--url`",
-            link.name, answer.members
+            link.name, response.members
         ));
     }
     Ok(warnings)
@@ -242,12 +242,12 @@ impl Operations {
     pub(crate) async fn link_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
         // The only error is that the server stops.
         let mut links = self.describe_links().await.unwrap_or_default();
-        links.retain(|link| matches!(link.state, LinkState::NoAnswer | LinkState::Refused));
+        links.retain(|link| matches!(link.state, LinkState::NoResponse | LinkState::Rejected));
         let to_problem = |mut link: SiteLink| {
             hide_details(&mut link, caller);
             OpenProblem {
                 count: Some(link.instance_count),
-                at: link.answered_at,
+                at: link.responded_at,
                 until: link.copies_end_at,
                 reason: link.error,
                 ..OpenProblem::new(OpenProblemKind::SiteLinkDown, &link.name)

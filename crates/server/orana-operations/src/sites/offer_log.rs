@@ -140,16 +140,16 @@ impl OfferLog {
     /// Appends what has changed. `listings` are all that exist, and `state` is not older than they are.
     pub(super) fn update(&mut self, state: &State, listings: &[Arc<Listing>]) {
         let has_new_mappings = self.update_mappings(listings);
-        let mut former = std::mem::take(&mut self.directories);
+        let mut previous = std::mem::take(&mut self.directories);
         self.directories.reserve(listings.len());
         for listing in listings {
-            let mut record = former.remove(&listing.directory).unwrap_or_default();
+            let mut record = previous.remove(&listing.directory).unwrap_or_default();
             if record.listing != Some(listing.serial) || (has_new_mappings && record.has_dubbo_application) {
                 self.update_directory(state, &mut record, listing);
             }
             self.directories.insert(listing.directory.clone(), record);
         }
-        for record in former.into_values() {
+        for record in previous.into_values() {
             record
                 .positions
                 .into_values()
@@ -200,13 +200,13 @@ impl OfferLog {
             let known = documented.entry(revision.clone());
             !*known.or_insert_with(|| has_document(state, &listing.directory, revision))
         };
-        let mut former = std::mem::take(&mut record.positions);
+        let mut previous = std::mem::take(&mut record.positions);
         for entry in offer.entries {
             let key = self.hasher.hash_one(entry.name());
             if record.positions.contains_key(&key) {
                 continue;
             }
-            let known = former.remove(&key);
+            let known = previous.remove(&key);
             let offered = known.and_then(|position| self.changes.get(&position));
             let is_current = offered.is_some_and(|change| {
                 change.entry == entry && change.undocumented.as_ref().is_none_or(&mut lacks_document)
@@ -228,7 +228,7 @@ impl OfferLog {
             record.positions.insert(key, position);
         }
         // After the new instances, so that the list of a follower is never empty in between.
-        former.into_values().for_each(|position| self.remove(position));
+        previous.into_values().for_each(|position| self.remove(position));
     }
 
     fn append(&mut self, change: OfferChange) -> u64 {

@@ -116,7 +116,7 @@ impl Operations {
             Err(reason) => {
                 tracing::warn!(site = name, reason, "the link to another site cannot start");
                 sender.send_modify(|progress| {
-                    progress.status.state = LinkState::Refused;
+                    progress.status.state = LinkState::Rejected;
                     progress.status.error = Some(reason);
                 });
                 None

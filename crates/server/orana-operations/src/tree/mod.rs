@@ -67,7 +67,7 @@ fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationRes
             "the ACL of `{path}` denies you read access; ask an administrator",
             path = shown_path()
         );
-        caller.refuse("access", shown, AccessDenied::Forbidden(cause.text.clone()));
+        caller.reject("access", shown, AccessDenied::Forbidden(cause.text.clone()));
         return Err(OperationError::new(ProblemCode::Forbidden, cause));
     }
     Ok(OpenNode { path, node })

@@ -15,7 +15,7 @@ use super::limits::LimitReached;
 use super::{AddressGroup, Admission, ClientRoute, PortKind};
 
 /// Time in which a rejected client must send its request to learn the reason.
-const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection on a client port.
 pub(crate) struct AdmittedClient {
@@ -24,7 +24,7 @@ pub(crate) struct AdmittedClient {
     pub(super) port: PortKind,
     pub(crate) accepted: Instant,
     route: ClientRoute,
-    refusal: Option<LimitReached>,
+    rejection: Option<LimitReached>,
     has_tls: AtomicBool,
     has_sent_request: AtomicBool,
     is_logged_in: AtomicBool,
@@ -41,7 +41,7 @@ impl AdmittedClient {
         admission: Arc<Admission>,
         port: PortKind,
         route: ClientRoute,
-        refusal: Option<LimitReached>,
+        rejection: Option<LimitReached>,
         accepted: Instant,
     ) -> Arc<AdmittedClient> {
         Arc::new(AdmittedClient {
@@ -50,7 +50,7 @@ impl AdmittedClient {
             port,
             accepted,
             route,
-            refusal,
+            rejection,
             has_tls: false.into(),
             has_sent_request: false.into(),
             is_logged_in: false.into(),
@@ -79,8 +79,8 @@ impl AdmittedClient {
     }
 
     /// Set if the connection is beyond a limit. It lives only to learn that, or for a probe.
-    pub(crate) fn refusal(&self) -> Option<LimitReached> {
-        self.refusal
+    pub(crate) fn rejection(&self) -> Option<LimitReached> {
+        self.rejection
     }
 
     pub(super) fn note_tls(&self) {
@@ -94,7 +94,7 @@ impl AdmittedClient {
 
     /// The client has a role. Its connection has no deadline any more, and does not give way to others.
     pub(crate) fn note_login(&self) {
-        if !self.is_logged_in() && self.refusal.is_none() && !self.is_logged_in.swap(true, Relaxed) {
+        if !self.is_logged_in() && self.rejection.is_none() && !self.is_logged_in.swap(true, Relaxed) {
             self.admission.ledger.lock().remove_waiting(self);
         }
     }
@@ -106,15 +106,15 @@ impl AdmittedClient {
     /// Whether the connection should end with its present response, so that its deadline interrupts no request.
     pub(crate) fn is_near_deadline(&self, now: Instant) -> bool {
         let age = now.saturating_duration_since(self.accepted);
-        self.refusal.is_some() || (!self.is_logged_in() && age >= self.admission.limits.login_timeout / 2)
+        self.rejection.is_some() || (!self.is_logged_in() && age >= self.admission.limits.login_timeout / 2)
     }
 
     /// The reason to close the connection, if its time is over.
     pub(super) fn overdue(&self, now: Instant) -> Option<String> {
         let limits = &self.admission.limits;
         let age = now.saturating_duration_since(self.accepted);
-        if let Some(limit) = self.refusal {
-            return (age >= REFUSAL_TIMEOUT).then(|| limit.to_string());
+        if let Some(limit) = self.rejection {
+            return (age >= REJECTION_TIMEOUT).then(|| limit.to_string());
         }
         if self.is_logged_in() || self.deadline_waivers.load(Relaxed) > 0 {
             return None;

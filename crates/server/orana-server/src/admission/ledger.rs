@@ -21,7 +21,7 @@ pub(super) struct ConnectionLedger {
     without_login: HashMap<AddressGroup, ClientsByAge>,
     without_login_count: usize,
     /// Refused connections that are told the reason over HTTP. They are no part of the other fields.
-    refused: ClientsByAge,
+    rejected: ClientsByAge,
 }
 
 /// The place of one connection. Dropping it frees the place.
@@ -34,9 +34,9 @@ impl Admission {
         let is_proxy = self.proxies.contains(route.client.ip());
         let mut ledger = self.ledger.lock();
         let room = ledger.make_room(&self.limits, group, is_proxy);
-        let refusal = room.as_ref().err().copied();
-        let is_served = refusal.is_none_or(|limit| port.speaks_http1() && ledger.can_explain(&self.limits, limit));
-        let client = is_served.then(|| AdmittedClient::new(self.clone(), port, route, refusal, now));
+        let rejection = room.as_ref().err().copied();
+        let is_served = rejection.is_none_or(|limit| port.speaks_http1() && ledger.can_explain(&self.limits, limit));
+        let client = is_served.then(|| AdmittedClient::new(self.clone(), port, route, rejection, now));
         if let Some(client) = &client {
             ledger.insert(client.clone());
         }
@@ -45,7 +45,7 @@ impl Admission {
             Ok(None) => {}
             Ok(Some((displaced, limit))) => displaced.close(format_args!("it has not logged in, and {limit}")),
             Err(limit) => {
-                self.counters(port).refused.fetch_add(1, Relaxed);
+                self.counters(port).rejected.fetch_add(1, Relaxed);
                 self.warn(port, route.client, format_args!("connection refused: {limit}"));
             }
         }
@@ -101,14 +101,14 @@ impl ConnectionLedger {
     /// Probes use these places, too, so addresses at their own limit get only half of them.
     fn can_explain(&self, limits: &AdmissionLimits, limit: LimitReached) -> bool {
         match limit {
-            LimitReached::AddressConnections(_) => self.refused.len() < limits.spare / 2,
-            _ => self.refused.len() < limits.spare,
+            LimitReached::AddressConnections(_) => self.rejected.len() < limits.spare / 2,
+            _ => self.rejected.len() < limits.spare,
         }
     }
 
     fn insert(&mut self, client: Arc<AdmittedClient>) {
-        if client.refusal().is_some() {
-            self.refused.insert(client.id, client);
+        if client.rejection().is_some() {
+            self.rejected.insert(client.id, client);
             return;
         }
         let group = client.group();
@@ -133,7 +133,7 @@ impl ConnectionLedger {
     }
 
     fn remove(&mut self, client: &AdmittedClient) {
-        if self.refused.remove(&client.id).is_some() {
+        if self.rejected.remove(&client.id).is_some() {
             return;
         }
         self.remove_waiting(client);
@@ -144,7 +144,7 @@ impl ConnectionLedger {
 
     /// The connections that have a deadline.
     pub(super) fn without_login(&self) -> Vec<Arc<AdmittedClient>> {
-        let tables = self.without_login.values().chain([&self.refused]);
+        let tables = self.without_login.values().chain([&self.rejected]);
         tables.flat_map(BTreeMap::values).cloned().collect()
     }
 

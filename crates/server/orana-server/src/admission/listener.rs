@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::first_bytes::{SIGNATURE_BYTES, SpokenProtocol};
+use super::first_bytes::{DetectedProtocol, SIGNATURE_BYTES};
 use super::ledger::ConnectionSlot;
 use super::{Admission, AdmittedClient, ClientRoute, PortKind};
 use crate::config::is_loopback;
@@ -60,7 +60,7 @@ pub(crate) struct OpenedConnection {
 enum OpeningError {
     /// The client has gone, or the reason is in the log already.
     Ended,
-    Refused(String),
+    Rejected(String),
 }
 
 impl ClientListener {
@@ -159,7 +159,7 @@ impl ListeningPort {
             slot = self.admission.admit(self.kind, route.follow(header), Instant::now())?;
         }
         let connection = supervise(&slot.0, &stopping, self.handshake(socket, &slot.0)).await?;
-        if slot.0.refusal().is_none() {
+        if slot.0.rejection().is_none() {
             self.admission.counters(self.kind).accepted.fetch_add(1, Relaxed);
         }
         Some((connection, slot))
@@ -199,12 +199,12 @@ impl ListeningPort {
                     socket.read_exact(&mut bytes[..header.length]).await?;
                     return Ok(Some(header));
                 }
-                Err(error) => return Err(OpeningError::Refused(error.to_string())),
+                Err(error) => return Err(OpeningError::Rejected(error.to_string())),
             }
         }
     }
 
-    async fn detect_protocol(&self, socket: &TcpStream) -> Result<Option<SpokenProtocol>, OpeningError> {
+    async fn detect_protocol(&self, socket: &TcpStream) -> Result<Option<DetectedProtocol>, OpeningError> {
         let mut first = [0; SIGNATURE_BYTES];
         if self.kind.speaks_dubbo() && !self.wait_for_input(socket).await? {
             return Ok(None);
@@ -217,7 +217,7 @@ impl ListeningPort {
             // Only here the protocol decides more than a line in the log.
             let may_be_http2 = self.kind == PortKind::Nacos && b"PRI".starts_with(received);
             if !may_be_http2 {
-                return Ok(SpokenProtocol::of(received));
+                return Ok(DetectedProtocol::of(received));
             }
             sleep(PEEK_INTERVAL).await;
         }
@@ -232,7 +232,7 @@ impl ListeningPort {
         if let Some(spoken) = spoken {
             spoken
                 .check(self.kind, self.tls.is_some())
-                .map_err(OpeningError::Refused)?;
+                .map_err(OpeningError::Rejected)?;
         }
         // The first one wins, so clients that know both get HTTP/1.1. Those of gRPC know only HTTP/2.
         let protocols: &[&[u8]] = match self.kind {
@@ -251,7 +251,7 @@ impl ListeningPort {
                         // If the request is left unread, the system resets the connection, and the answer can be lost.
                         let _ = socket.try_read(&mut [0; 4096]);
                     }
-                    return Err(OpeningError::Refused(error.to_string()));
+                    return Err(OpeningError::Rejected(error.to_string()));
                 }
             },
         };
@@ -259,7 +259,7 @@ impl ListeningPort {
             client.note_tls();
         }
         Ok(OpenedConnection {
-            is_http2: spoken == Some(SpokenProtocol::Http2) || stream.application_protocol() == Some(b"h2"),
+            is_http2: spoken == Some(DetectedProtocol::Http2) || stream.application_protocol() == Some(b"h2"),
             stream,
             client: client.clone(),
         })
@@ -278,7 +278,7 @@ async fn supervise<T>(
         outcome = step => outcome,
         () = stopped(stopping.clone()) => return None,
     };
-    if let Err(OpeningError::Refused(reason)) = &outcome {
+    if let Err(OpeningError::Rejected(reason)) = &outcome {
         client.close(reason);
     }
     outcome.ok()

@@ -86,10 +86,10 @@ pub(crate) struct Admission {
 #[derive(Default)]
 pub(crate) struct PortCounters {
     pub(crate) accepted: AtomicU64,
-    pub(crate) refused: AtomicU64,
+    pub(crate) rejected: AtomicU64,
     /// Closed by this module: for a limit, a timeout, a failed handshake or a wrong protocol.
     pub(crate) dropped: AtomicU64,
-    pub(crate) refused_requests: AtomicU64,
+    pub(crate) rejected_requests: AtomicU64,
 }
 
 /// The present use, for the metrics.

@@ -51,7 +51,7 @@ impl AdmittedClient {
         if group != self.group() || (earlier >= UNCOUNTED_REQUESTS && self.is_logged_in()) {
             self.count_request(group).inspect_err(|limit| {
                 let admission = &self.admission;
-                admission.counters(self.port).refused_requests.fetch_add(1, Relaxed);
+                admission.counters(self.port).rejected_requests.fetch_add(1, Relaxed);
                 admission.warn(self.port, route.client, format_args!("request rejected: {limit}"));
             })?;
             permit.charge = RequestCharge::Counted(group);

@@ -90,7 +90,7 @@ impl ConnectionSupervisor for RpcSupervisor {
         match &self.plain {
             Some(serve) => serve(request, respond),
             None => {
-                refuse_plain(respond);
+                reject_plain(respond);
                 Box::pin(std::future::ready(()))
             }
         }
@@ -101,7 +101,7 @@ impl ConnectionSupervisor for RpcSupervisor {
     }
 }
 
-fn refuse_plain(mut respond: SendResponse<Bytes>) {
+fn reject_plain(mut respond: SendResponse<Bytes>) {
     let mut head = axum::http::Response::new(());
     *head.status_mut() = axum::http::StatusCode::UNSUPPORTED_MEDIA_TYPE;
     // Without a body, because a client that reads none would keep it in memory. Fails only if the client has gone.

@@ -210,7 +210,7 @@ impl ConnectedAdapters {
             },
             ProtocolKind::Dubbo => ProtocolTraffic {
                 requests: dubbo.requests.load(Relaxed),
-                errors: dubbo.refused.load(Relaxed),
+                errors: dubbo.rejected.load(Relaxed),
                 pushes: dubbo.pushes.load(Relaxed),
                 push_delays: dubbo.push_delays.counts(),
             },

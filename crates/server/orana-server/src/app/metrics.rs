@@ -2,7 +2,7 @@
 //! No label depends on client input, so the number of series is bounded.
 
 mod families;
-mod labelled;
+mod labeled;
 mod sites;
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -97,7 +97,7 @@ pub(super) fn render(
     page.about("Free bytes on the file system of the data directory")
         .gauge("disk_free_bytes", status.disk.free_bytes.unwrap_or(0));
     page.about("1 if writes are rejected because the disk is nearly full")
-        .gauge("disk_writes_refused", u64::from(status.writes_refused));
+        .gauge("disk_writes_rejected", u64::from(status.writes_rejected));
     page.about("1 while the disk is failing, so that this member only serves reads")
         .gauge("disk_failed", u64::from(status.disk_failure.is_some()));
     page.about("Open connections from ZooKeeper clients")
@@ -105,7 +105,7 @@ pub(super) fn render(
     page.about("ZooKeeper connections that were accepted")
         .counter("zookeeper_connections_accepted", &admitted.accepted);
     page.about("ZooKeeper connections that were rejected at a limit")
-        .counter("zookeeper_connections_refused", &admitted.refused);
+        .counter("zookeeper_connections_rejected", &admitted.rejected);
     page.about("ZooKeeper connections that were closed for an error or a timeout of the client")
         .total(
             "zookeeper_connections_dropped",
@@ -141,7 +141,7 @@ pub(super) fn render(
     page.add_inventory(catalog);
     page.add_sites(links);
     page.add_writes(member);
-    page.add_upkeep(server);
+    page.add_maintenance(server);
     if let Some(bytes) = resident_bytes() {
         page.about("Resident memory of the process in bytes")
             .gauge("process_resident_bytes", bytes);
@@ -210,12 +210,12 @@ impl MetricsPage<'_> {
         self.about("Maximum number of connections on all client ports")
             .gauge("client_connections_limit", usage.max_connections as u64);
         self.about("Connections that were rejected at a limit, on all client ports")
-            .total("client_connections_refused", admission.total(|port| &port.refused));
+            .total("client_connections_rejected", admission.total(|port| &port.rejected));
         self.about("Connections closed for a limit, a missing login, a failed handshake or a wrong protocol")
             .total("client_connections_dropped", admission.total(|port| &port.dropped));
         self.about("Requests rejected because too many were open").total(
-            "client_requests_refused",
-            admission.total(|port| &port.refused_requests),
+            "client_requests_rejected",
+            admission.total(|port| &port.rejected_requests),
         );
         self.about("Bytes of large requests that are incomplete or wait. The limit is `max-received-bytes`")
             .gauge("client_received_bytes", usage.received_bytes as u64);
@@ -232,11 +232,11 @@ impl MetricsPage<'_> {
         self.about("Subscriptions through `dubbo://`")
             .gauge("dubbo_subscriptions", counts.subscriptions.load(Relaxed));
         self.about("Distinct queries of the subscriptions through `dubbo://`")
-            .gauge("dubbo_questions", adapter.publisher.query_count() as u64);
+            .gauge("dubbo_queries", adapter.publisher.query_count() as u64);
         self.about("Requests to the `dubbo://` registry")
             .counter("dubbo_requests", &counts.requests);
         self.about("Requests to the `dubbo://` registry that got an error")
-            .counter("dubbo_requests_refused", &counts.refused);
+            .counter("dubbo_requests_rejected", &counts.rejected);
         self.about("Provider lists that were delivered through `dubbo://`")
             .counter("dubbo_pushes", &counts.pushes);
         self.about("Failed attempts to deliver a provider list through `dubbo://`")

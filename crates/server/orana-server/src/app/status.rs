@@ -56,7 +56,7 @@ pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
             snapshot: status.disk.snapshot_bytes,
             files: status.disk.file_bytes,
             free: status.disk.free_bytes,
-            writes_refused: status.writes_refused,
+            writes_rejected: status.writes_rejected,
             failure: status.disk_failure,
         },
     }

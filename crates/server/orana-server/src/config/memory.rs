@@ -16,7 +16,7 @@ pub(super) fn or_quarter(bytes: usize) -> usize {
 
 /// The lowest of the size of the host and the limits of the control groups of this process, in bytes.
 fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
-    let mut limits = Vec::from_iter(read(Path::new("/proc/meminfo")).and_then(|text| machine_bytes(&text)));
+    let mut limits = Vec::from_iter(read(Path::new("/proc/meminfo")).and_then(|text| host_bytes(&text)));
     for line in read(Path::new("/proc/self/cgroup")).unwrap_or_default().lines() {
         let (root, file, group) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
             [_, "", group] => ("/sys/fs/cgroup", "memory.max", group),
@@ -32,7 +32,7 @@ fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     limits.into_iter().min()
 }
 
-fn machine_bytes(meminfo: &str) -> Option<usize> {
+fn host_bytes(meminfo: &str) -> Option<usize> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kibibytes: usize = line.split_whitespace().next()?.parse().ok()?;
     Some(kibibytes << 10)

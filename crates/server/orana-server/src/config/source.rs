@@ -11,7 +11,7 @@ use super::error::ServerConfigError;
 use super::key::{KEYS, SettingKey, variable};
 
 /// Names that are no longer accepted, and the settings that the error suggests for them.
-const FORMER_NAMES: [(&str, &str); 2] = [("admin", "http"), ("allow-remote", "anonymous")];
+const PREVIOUS_NAMES: [(&str, &str); 2] = [("admin", "http"), ("allow-remote", "anonymous")];
 
 /// All inputs of the configuration.
 #[derive(Clone, Debug, Default)]
@@ -53,7 +53,7 @@ pub enum SettingOrigin {
 }
 
 /// One value from the file, a variable or a flag.
-pub(super) struct GivenSetting {
+pub(super) struct RawSetting {
     pub(super) key: &'static SettingKey,
     pub(super) text: String,
     pub(super) origin: SettingOrigin,
@@ -75,7 +75,7 @@ const OTHER_VARIABLES: &[&str] = &[
 impl ConfigSources {
     /// Returns the given settings, lowest precedence first, and an error for each unknown variable. Unknown
     /// variables are ignored, because images and start scripts set some, such as `ORANA_HOME`.
-    pub(super) fn settings(&self) -> Result<(Vec<GivenSetting>, Vec<ServerConfigError>), ServerConfigError> {
+    pub(super) fn settings(&self) -> Result<(Vec<RawSetting>, Vec<ServerConfigError>), ServerConfigError> {
         let (mut settings, mut unknown_variables) = (Vec::new(), Vec::new());
         if let Some(file) = &self.file {
             read_file(file, &mut settings)?;
@@ -89,7 +89,7 @@ impl ConfigSources {
             }
             let origin = SettingOrigin::Variable(name.clone());
             match find_key(name, &origin, variable) {
-                Ok(key) => settings.push(GivenSetting {
+                Ok(key) => settings.push(RawSetting {
                     key,
                     text: text.clone(),
                     origin,
@@ -100,7 +100,7 @@ impl ConfigSources {
         for (name, text) in &self.flags {
             let origin = SettingOrigin::Flag(name.clone());
             let key = find_key(&format!("--{name}"), &origin, |key| format!("--{key}"))?;
-            settings.push(GivenSetting {
+            settings.push(RawSetting {
                 key,
                 text: text.clone(),
                 origin,
@@ -132,7 +132,7 @@ fn is_kubernetes_service_link(name: &str, text: &str) -> bool {
         || name.split_once("_PORT_").is_some_and(of_port)
 }
 
-fn read_file(file: &ConfigFile, settings: &mut Vec<GivenSetting>) -> Result<(), ServerConfigError> {
+fn read_file(file: &ConfigFile, settings: &mut Vec<RawSetting>) -> Result<(), ServerConfigError> {
     let line_of = |offset: usize| file.text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let table = DeTable::parse(&file.text).map_err(|error| ServerConfigError::Syntax {
         file: file.path.display().to_string(),
@@ -158,7 +158,7 @@ fn read_file(file: &ConfigFile, settings: &mut Vec<GivenSetting>) -> Result<(), 
             given: file.text.get(value.span()).unwrap_or_default().to_owned(),
             expected: "text, a number, `true` or `false`, or an array of words".to_owned(),
         })?;
-        read.push((line, GivenSetting { key, text, origin }));
+        read.push((line, RawSetting { key, text, origin }));
     }
     // In the order of the file, so that the first error in the file is reported.
     read.sort_by_key(|(line, _)| *line);
@@ -192,7 +192,7 @@ fn find_key(
         return Ok(key);
     }
     let known: Vec<String> = KEYS.iter().map(|key| spell(key.name)).collect();
-    let renamed = FORMER_NAMES.iter().find(|(former, _)| spell(former) == name);
+    let renamed = PREVIOUS_NAMES.iter().find(|(previous, _)| spell(previous) == name);
     let renamed = renamed.map(|(_, present)| spell(present));
     let nearest = renamed
         .as_deref()

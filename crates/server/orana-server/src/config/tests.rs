@@ -28,7 +28,7 @@ fn flag(name: &str, text: &str) -> ConfigSources {
     }
 }
 
-fn refusal(sources: &ConfigSources) -> String {
+fn rejection(sources: &ConfigSources) -> String {
     ServerConfig::load(sources)
         .expect_err("an invalid configuration")
         .to_string()
@@ -62,7 +62,7 @@ fn development_mode_excludes_clusters_and_authentication() {
         ("anonymous", "none"),
         ("first-administrator-password-file", "password"),
     ] {
-        let message = refusal(&file(&format!("dev = true\n{key} = '{value}'")));
+        let message = rejection(&file(&format!("dev = true\n{key} = '{value}'")));
         assert!(
             message.contains(&format!("`dev` cannot be combined with `{key}`")),
             "{message}"
@@ -110,15 +110,15 @@ fn an_overridden_value_is_not_validated() {
 #[test]
 fn an_unknown_key_is_rejected_with_its_origin_and_a_suggestion() {
     assert_eq!(
-        refusal(&file("data = \"x\"\n\ntick_tim = \"1s\"")),
+        rejection(&file("data = \"x\"\n\ntick_tim = \"1s\"")),
         "unknown key `tick_tim` (orana.toml:3); did you mean `tick-time`?"
     );
     assert_eq!(
-        refusal(&flag("zokeeper", "off")),
+        rejection(&flag("zokeeper", "off")),
         "unknown flag `--zokeeper`; did you mean `--zookeeper`?"
     );
     assert_eq!(
-        refusal(&flag("admin", "off")),
+        rejection(&flag("admin", "off")),
         "unknown flag `--admin`; did you mean `--http`?"
     );
 }
@@ -198,7 +198,7 @@ fn an_invalid_value_is_rejected_with_the_accepted_values() {
         ("min-session-timeout", "0 ticks", "`2 ticks`"),
         ("data", "", "a directory"),
     ] {
-        let message = refusal(&flag(key, text));
+        let message = rejection(&flag(key, text));
         assert!(
             message.starts_with(&format!("invalid value `{text}` for `{key}` (--{key})")),
             "{message}"
@@ -209,7 +209,7 @@ fn an_invalid_value_is_rejected_with_the_accepted_values() {
 
 #[test]
 fn a_secret_appears_neither_in_output_nor_in_errors() {
-    assert!(!refusal(&flag("super-digest", "verysecret")).contains("verysecret"));
+    assert!(!rejection(&flag("super-digest", "verysecret")).contains("verysecret"));
     let loaded = ServerConfig::load(&flag("super-digest", "super:verysecret=")).expect("valid");
     assert_eq!(loaded.config.super_digest.as_deref(), Some("super:verysecret="));
     assert!(!loaded.to_string().contains("verysecret"));
@@ -232,10 +232,10 @@ fn numbers_booleans_and_arrays_in_the_file_need_no_quotes() {
 
 #[test]
 fn an_invalid_file_is_rejected_with_the_line() {
-    assert!(refusal(&file("data = \"x\"\nhttp = = 3\n")).starts_with("`orana.toml` line 2: "));
-    assert!(refusal(&file("[data]\nx = 1\n")).contains("for `data` (orana.toml:1)"));
-    assert!(refusal(&file("max-connections = 0x10\n")).contains("invalid value `0x10`"));
-    assert!(refusal(&file("tick-time = 1.5\n")).contains("invalid value `1.5`"));
+    assert!(rejection(&file("data = \"x\"\nhttp = = 3\n")).starts_with("`orana.toml` line 2: "));
+    assert!(rejection(&file("[data]\nx = 1\n")).contains("for `data` (orana.toml:1)"));
+    assert!(rejection(&file("max-connections = 0x10\n")).contains("invalid value `0x10`"));
+    assert!(rejection(&file("tick-time = 1.5\n")).contains("invalid value `1.5`"));
 }
 
 #[test]
@@ -269,32 +269,32 @@ fn an_address_other_than_loopback_is_closed_to_anonymous_clients() {
 #[test]
 fn contradictory_values_are_rejected() {
     assert_eq!(
-        refusal(&flag("min-session-timeout", "50s")),
+        rejection(&flag("min-session-timeout", "50s")),
         "`min-session-timeout` (50s) must not exceed `max-session-timeout` (40s)"
     );
-    assert!(refusal(&flag("max-outstanding-bytes", "4096")).contains("could never be accepted"));
+    assert!(rejection(&flag("max-outstanding-bytes", "4096")).contains("could never be accepted"));
     let mut sources = flag("zookeeper", "off");
     sources
         .flags
         .extend(["http", "nacos", "eureka"].map(|port| (port.into(), "off".into())));
     assert_eq!(
-        refusal(&sources),
+        rejection(&sources),
         "`zookeeper`, `dubbo`, `http`, `nacos` and `eureka` are all `off`; enable at least one of them"
     );
 }
 
 #[test]
-fn a_peer_port_that_other_machines_can_reach_needs_certificates() {
+fn a_peer_port_that_other_hosts_can_reach_needs_certificates() {
     for address in ["0.0.0.0:7711", "[::]:7711", "192.0.2.1:7711"] {
-        let refusal = refusal(&flag("peer", address));
-        assert!(refusal.contains("`certificates` is not set"), "{refusal}");
+        let rejection = rejection(&flag("peer", address));
+        assert!(rejection.contains("`certificates` is not set"), "{rejection}");
     }
     assert!(ServerConfig::load(&flag("peer", "127.0.0.1:7711")).is_ok());
 }
 
 #[test]
 fn an_address_for_clients_is_one_that_they_can_reach() {
-    assert!(refusal(&flag("client-address", "a:2181")).contains("needs `peer`"));
+    assert!(rejection(&flag("client-address", "a:2181")).contains("needs `peer`"));
     let member = |client| {
         let mut sources = flag("client-address", client);
         sources.flags.push(("peer".into(), "127.0.0.1:7711".into()));
@@ -302,7 +302,7 @@ fn an_address_for_clients_is_one_that_they_can_reach() {
         sources
     };
     for listening in ["0.0.0.0:2181", "[::]:2181"] {
-        assert!(refusal(&member(listening)).contains("clients need"), "{listening}");
+        assert!(rejection(&member(listening)).contains("clients need"), "{listening}");
     }
     assert!(ServerConfig::load(&member("registry.example.com:2181")).is_ok());
 }
@@ -317,13 +317,13 @@ fn tls_needs_certificates_and_required_client_certificates_need_tls() {
     };
     for key in ["zookeeper-tls", "http-tls"] {
         assert!(
-            refusal(&sources(&[(key, "optional")])).contains("needs `certificates`"),
+            rejection(&sources(&[(key, "optional")])).contains("needs `certificates`"),
             "{key}"
         );
     }
-    assert!(refusal(&sources(&[("zookeeper-tls", "on")])).contains("`off`, `optional`, `required`"));
+    assert!(rejection(&sources(&[("zookeeper-tls", "on")])).contains("`off`, `optional`, `required`"));
     let required = ("client-certificates", "required");
-    assert!(refusal(&sources(&[required])).contains("needs a port with TLS"));
+    assert!(rejection(&sources(&[required])).contains("needs a port with TLS"));
     // The port is off.
     assert!(ServerConfig::load(&sources(&[("dubbo-tls", "required")])).is_ok());
 
@@ -352,8 +352,8 @@ fn the_dubbo_protocol_is_off_by_default() {
     }
     let config = ServerConfig::load(&sources).expect("valid").config;
     assert_eq!(config.dubbo.map(|address| address.port()), Some(9090));
-    assert!(refusal(&flag("dubbo-session-timeout", "10ms")).contains("at least"));
-    assert!(refusal(&flag("dubbo-grace", "2h")).contains("at most"));
+    assert!(rejection(&flag("dubbo-session-timeout", "10ms")).contains("at least"));
+    assert!(rejection(&flag("dubbo-grace", "2h")).contains("at most"));
 }
 
 #[test]

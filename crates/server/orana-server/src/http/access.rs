@@ -104,7 +104,7 @@ pub(super) async fn admit(
     {
         if !is_read(method) && !is_from_own_page(headers) {
             let reason = "a change with a session cookie must come from a page of this server; scripts use a token";
-            return Err(known.refuse(method.as_str(), path, AccessDenied::Forbidden(reason.into())));
+            return Err(known.reject(method.as_str(), path, AccessDenied::Forbidden(reason.into())));
         }
         caller = Some(known);
     }

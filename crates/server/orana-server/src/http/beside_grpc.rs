@@ -20,7 +20,7 @@ pub(super) async fn serve(
     mut respond: SendResponse<Bytes>,
 ) {
     let response = tokio::select! {
-        response = handler.answer(request.map(request_body)) => response,
+        response = handler.respond(request.map(request_body)) => response,
         _ = poll_fn(|context| respond.poll_reset(context)) => return,
     };
     let (head, body) = response.into_parts();

@@ -38,7 +38,7 @@ impl ConsoleAddress {
     }
 
     /// `None` if the request is for no such address. `reached` is the address at which it has arrived.
-    pub(super) fn answer_bookmark(&self, request: &Request, reached: SocketAddr) -> Option<Response> {
+    pub(super) fn handle_bookmark(&self, request: &Request, reached: SocketAddr) -> Option<Response> {
         let path = request.uri().path();
         let is_of_nacos = is_nacos_console(path);
         let is_root = matches!(path, "/" | "/lastn") && !matches!(self, ConsoleAddress::Here);

@@ -12,7 +12,7 @@ use orana_api::instances::InstanceRequestError;
 use orana_catalog::CatalogError;
 use orana_member::MemberError;
 use orana_operations::{OperationError, shorten};
-use orana_state::RefusalReason;
+use orana_state::RejectionReason;
 
 /// The content type of a [`Problem`].
 pub(crate) const PROBLEM_TYPE: &str = "application/problem+json";
@@ -88,8 +88,8 @@ impl From<MemberError> for ApiError {
     }
 }
 
-impl From<RefusalReason> for ApiError {
-    fn from(reason: RefusalReason) -> ApiError {
+impl From<RejectionReason> for ApiError {
+    fn from(reason: RejectionReason) -> ApiError {
         OperationError::from(reason).into()
     }
 }

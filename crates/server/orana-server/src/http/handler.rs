@@ -40,7 +40,7 @@ impl ConnectionHandler {
         }
     }
 
-    pub(super) async fn answer(&self, mut request: Request) -> Response {
+    pub(super) async fn respond(&self, mut request: Request) -> Response {
         if let Some(context_path) = &self.site.nacos_context_path {
             context_path.rewrite(&mut request);
         }
@@ -52,12 +52,12 @@ impl ConnectionHandler {
         let probe = Probe::find(request.method(), request.uri());
         let is_of_monitor = probe.is_some() || path.starts_with("/health/") || path == "/metrics";
         let counted = self.site.protocol_of(path).filter(|_| !is_of_monitor);
-        let mut response = match (self.client.admit_request(route), self.client.refusal()) {
+        let mut response = match (self.client.admit_request(route), self.client.rejection()) {
             (Err(limit), _) => retry_later(StatusCode::TOO_MANY_REQUESTS, limit),
             // A full server is not dead, and its operators need the metrics most now.
             (_, Some(limit)) if !is_of_monitor => retry_later(StatusCode::SERVICE_UNAVAILABLE, limit),
             (Ok(permit), _) => {
-                let response = self.answer_admitted(request, route, probe).await;
+                let response = self.handle_admitted(request, route, probe).await;
                 response.map(|body| Body::new(ResponseBody::new(body, permit)))
             }
         };
@@ -75,14 +75,14 @@ impl ConnectionHandler {
         response
     }
 
-    async fn answer_admitted(&self, mut request: Request, route: ClientRoute, probe: Option<Probe>) -> Response {
+    async fn handle_admitted(&self, mut request: Request, route: ClientRoute, probe: Option<Probe>) -> Response {
         let mut head_claim = self.client.claim_received();
         head_claim.set(head_bytes(&request));
-        if let Err(refusal) = self.site.guard.check_request(&request) {
-            return refusal.into_response();
+        if let Err(rejection) = self.site.guard.check_request(&request) {
+            return rejection.into_response();
         }
         if let Some(probe) = probe {
-            return probe.answer(self.site.reason_not_ready().as_deref());
+            return probe.respond(self.site.reason_not_ready().as_deref());
         }
         // With authentication, a redirect keeps each health check from becoming a rejection in the audit log.
         if let Some(routes) = self.site.routes.get()
@@ -91,7 +91,7 @@ impl ConnectionHandler {
             routes.console.serve_in_place(&mut request);
         }
         if let Some(routes) = self.site.routes.get()
-            && let Some(response) = routes.console.answer_bookmark(&request, route.server)
+            && let Some(response) = routes.console.handle_bookmark(&request, route.server)
         {
             return response;
         }
@@ -109,7 +109,7 @@ impl ConnectionHandler {
         // Without the accounts, no request can be checked.
         let routes = match self.site.running() {
             Ok(routes) => routes,
-            Err(reason) => return (protocol.answer_when_down)(uri.path(), &reason),
+            Err(reason) => return (protocol.respond_when_down)(uri.path(), &reason),
         };
         let origin = route.origin(protocol.kind);
         // Behind a proxy, the browser may use TLS already.
@@ -139,7 +139,7 @@ impl ConnectionHandler {
         let (head, body) = request.into_parts();
         let caller = match access::admit(&routes.access, origin, certificate, required, credentials, &head).await {
             Ok(caller) => caller,
-            Err(denial) => return (protocol.refuse)(denial, &head.uri),
+            Err(denial) => return (protocol.reject)(denial, &head.uri),
         };
         let mut request = Request::from_parts(head, body);
         let has_role = caller.role().is_some();
@@ -219,14 +219,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_becomes_an_answer_only_if_the_request_reads() {
+    async fn a_panic_becomes_a_response_only_if_the_request_reads() {
         async fn faulty() {
             panic!("on purpose");
         }
         let router = Router::new().fallback(any(faulty));
         for only_reads in [true, false] {
-            let answer = dispatch(&router, Request::new(Body::empty()), only_reads);
-            let outcome = std::panic::AssertUnwindSafe(answer).catch_unwind().await;
+            let reply = dispatch(&router, Request::new(Body::empty()), only_reads);
+            let outcome = std::panic::AssertUnwindSafe(reply).catch_unwind().await;
             let status = outcome.ok().map(|response| response.status());
             assert_eq!(status, only_reads.then_some(StatusCode::INTERNAL_SERVER_ERROR));
         }

@@ -53,9 +53,9 @@ pub(crate) struct HttpProtocol {
     /// Whether a request changes no data.
     pub(crate) only_reads: fn(&Method, &str) -> bool,
     /// A rejection in the form that its clients understand.
-    pub(crate) refuse: fn(AccessDenied, &Uri) -> Response,
+    pub(crate) reject: fn(AccessDenied, &Uri) -> Response,
     /// The answer to a path while the server starts or stops, with the reason.
-    pub(crate) answer_when_down: fn(&str, &str) -> Response,
+    pub(crate) respond_when_down: fn(&str, &str) -> Response,
 }
 
 /// The clients that may send a request.

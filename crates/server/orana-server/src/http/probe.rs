@@ -19,12 +19,12 @@ const SERVER_ERROR: u32 = 30000;
 pub(super) struct Probe {
     /// Whether it passes as long as the process runs. The others pass while clients can read.
     is_liveness: bool,
-    form: AnswerForm,
+    form: ResponseFormat,
 }
 
 /// The body that the original gives if the probe passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum AnswerForm {
+enum ResponseFormat {
     /// This text.
     Text(&'static str),
     /// `{"status":"UP"}`
@@ -53,13 +53,13 @@ impl Probe {
             None => form_without_prefix(path)?,
         };
         Some(Probe {
-            is_liveness: path.ends_with("/liveness") || form == AnswerForm::Empty,
+            is_liveness: path.ends_with("/liveness") || form == ResponseFormat::Empty,
             form,
         })
     }
 
     /// `not_ready` is the reason why clients cannot read. A failure has the status 503, also where Nacos has 200 or 500.
-    pub(super) fn answer(self, not_ready: Option<&str>) -> Response {
+    pub(super) fn respond(self, not_ready: Option<&str>) -> Response {
         match not_ready {
             Some(reason) if !self.is_liveness => {
                 (StatusCode::SERVICE_UNAVAILABLE, self.form.failure(reason)).into_response()
@@ -69,25 +69,25 @@ impl Probe {
     }
 }
 
-impl AnswerForm {
+impl ResponseFormat {
     fn success(self) -> Response {
         let body = match self {
-            AnswerForm::Text(text) => return text.into_response(),
-            AnswerForm::Status => json!({"status": "UP"}),
-            AnswerForm::Empty => json!({}),
-            AnswerForm::TextInOldEnvelope(text) => json!({"code": 200, "message": null, "data": text}),
-            AnswerForm::TextInEnvelope(text) => json!({"code": 0, "message": "success", "data": text}),
-            AnswerForm::StatusInEnvelope => json!({"code": 0, "message": "success", "data": {"status": "UP"}}),
+            ResponseFormat::Text(text) => return text.into_response(),
+            ResponseFormat::Status => json!({"status": "UP"}),
+            ResponseFormat::Empty => json!({}),
+            ResponseFormat::TextInOldEnvelope(text) => json!({"code": 200, "message": null, "data": text}),
+            ResponseFormat::TextInEnvelope(text) => json!({"code": 0, "message": "success", "data": text}),
+            ResponseFormat::StatusInEnvelope => json!({"code": 0, "message": "success", "data": {"status": "UP"}}),
         };
         Json(body).into_response()
     }
 
     fn failure(self, reason: &str) -> Response {
         let body = match self {
-            AnswerForm::Text(_) => return format!("DOWN:{reason}").into_response(),
-            AnswerForm::Status | AnswerForm::Empty => json!({"status": "DOWN", "description": reason}),
-            AnswerForm::TextInOldEnvelope(_) => json!({"code": 503, "message": reason, "data": "DOWN"}),
-            AnswerForm::TextInEnvelope(_) | AnswerForm::StatusInEnvelope => {
+            ResponseFormat::Text(_) => return format!("DOWN:{reason}").into_response(),
+            ResponseFormat::Status | ResponseFormat::Empty => json!({"status": "DOWN", "description": reason}),
+            ResponseFormat::TextInOldEnvelope(_) => json!({"code": 503, "message": reason, "data": "DOWN"}),
+            ResponseFormat::TextInEnvelope(_) | ResponseFormat::StatusInEnvelope => {
                 json!({"code": SERVER_ERROR, "message": reason, "data": null})
             }
         };
@@ -96,37 +96,37 @@ impl AnswerForm {
 }
 
 /// The paths that exist with and without `/nacos`. Spring Boot 1 has its actuator at the root.
-fn form_without_prefix(path: &str) -> Option<AnswerForm> {
+fn form_without_prefix(path: &str) -> Option<ResponseFormat> {
     match path {
         "/actuator/health" | "/actuator/health/liveness" | "/actuator/health/readiness" | "/health" => {
-            Some(AnswerForm::Status)
+            Some(ResponseFormat::Status)
         }
-        "/actuator/info" | "/info" => Some(AnswerForm::Empty),
-        "/v3/console/health/liveness" | "/v3/console/health/readiness" => Some(AnswerForm::TextInEnvelope("ok")),
+        "/actuator/info" | "/info" => Some(ResponseFormat::Empty),
+        "/v3/console/health/liveness" | "/v3/console/health/readiness" => Some(ResponseFormat::TextInEnvelope("ok")),
         _ => None,
     }
 }
 
 /// `path` is the part after `/nacos`.
-fn form_of_nacos(path: &str, query: Option<&str>) -> Option<AnswerForm> {
+fn form_of_nacos(path: &str, query: Option<&str>) -> Option<ResponseFormat> {
     let form = match path.strip_prefix('/')? {
-        "v1/cs/health" => AnswerForm::Text("UP"),
-        "v1/console/health/liveness" | "v1/console/health/readiness" => AnswerForm::Text("OK"),
+        "v1/cs/health" => ResponseFormat::Text("UP"),
+        "v1/console/health/liveness" | "v1/console/health/readiness" => ResponseFormat::Text("OK"),
         "v2/console/health/liveness"
         | "v2/console/health/readiness"
         | "v3/admin/core/state/liveness"
         | "v3/admin/core/state/readiness"
         // The maintainer client asks here.
         | "v3/admin/core/ops/liveness"
-        | "v3/admin/core/ops/readiness" => AnswerForm::TextInEnvelope("ok"),
-        "v1/core/cluster/health" | "v1/core/cluster/self/health" => AnswerForm::TextInOldEnvelope("UP"),
+        | "v3/admin/core/ops/readiness" => ResponseFormat::TextInEnvelope("ok"),
+        "v1/core/cluster/health" | "v1/core/cluster/self/health" => ResponseFormat::TextInOldEnvelope("UP"),
         "v2/core/cluster/node/self/health" | "v3/admin/core/cluster/node/self/health" => {
-            AnswerForm::TextInEnvelope("UP")
+            ResponseFormat::TextInEnvelope("UP")
         }
         // Clients of Nacos 1 read this status, and Spring makes it the health of their application.
-        "v1/ns/operator/metrics" | "v1/ns/ops/metrics" if !asks_for_counts(query) => AnswerForm::Status,
+        "v1/ns/operator/metrics" | "v1/ns/ops/metrics" if !asks_for_counts(query) => ResponseFormat::Status,
         "v2/ns/operator/metrics" | "v2/ns/ops/metrics" | "v3/admin/ns/ops/metrics" if !asks_for_counts(query) => {
-            AnswerForm::StatusInEnvelope
+            ResponseFormat::StatusInEnvelope
         }
         _ => return None,
     };

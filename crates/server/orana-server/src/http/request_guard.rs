@@ -50,21 +50,21 @@ impl RequestGuard {
             return Err(AccessDenied::Anonymous(Role::Admin).into());
         };
         let checked = self.check_change(*connection, &request.headers);
-        checked.map_err(|(status, refusal)| ApiError::new(status, refusal.trim_end()))
+        checked.map_err(|(status, rejection)| ApiError::new(status, rejection.trim_end()))
     }
 
     /// Like [`RequestGuard::check`], but a link on another site may open a page of the console. That site
     /// cannot read the page, and opening it changes nothing.
     pub(super) fn check_request<B>(&self, request: &axum::http::Request<B>) -> Result<(), (StatusCode, String)> {
         let headers = request.headers();
-        self.check(headers).or_else(|refusal| {
+        self.check(headers).or_else(|rejection| {
             let is_link = request.method() == "GET" && !headers.contains_key(header::ORIGIN) && is_navigation(headers);
             let path = request.uri().path();
             let is_page = orana_console::is_page(path) || is_nacos_console(path);
-            if is_link && refusal.0 == StatusCode::FORBIDDEN && is_page {
+            if is_link && rejection.0 == StatusCode::FORBIDDEN && is_page {
                 Ok(())
             } else {
-                Err(refusal)
+                Err(rejection)
             }
         })
     }
@@ -78,14 +78,14 @@ impl RequestGuard {
         } = connection;
         // The table of all connections takes time to read, so clients of other hosts must not cause it.
         let is_local = !is_forwarded && (client.ip().to_canonical().is_loopback() || client.ip() == server.ip());
-        let refusal = match is_local.then(|| is_trusted_process(client, server)) {
+        let rejection = match is_local.then(|| is_trusted_process(client, server)) {
             Some(Ok(true)) => return Ok(()),
             Some(Err(error)) => format!("cannot find out the user of this client: {error}\n"),
             _ => "backups and changes are accepted on the server host only, from its user or root; run the \
                   command there, for example with `sudo`, or send the token of an administrator\n"
                 .to_owned(),
         };
-        Err((StatusCode::FORBIDDEN, refusal))
+        Err((StatusCode::FORBIDDEN, rejection))
     }
 
     /// The check of every request.
@@ -114,8 +114,8 @@ impl RequestGuard {
             }
         };
         if is_from_foreign_page || text(header::ORIGIN).is_some_and(|origin| is_foreign(&origin)) {
-            let refusal = "requests from pages of other sites are rejected\n".to_owned();
-            return Err((StatusCode::FORBIDDEN, refusal));
+            let rejection = "requests from pages of other sites are rejected\n".to_owned();
+            return Err((StatusCode::FORBIDDEN, rejection));
         }
         Ok(())
     }
@@ -127,8 +127,8 @@ impl RequestGuard {
             .map(|host| String::from_utf8_lossy(host.as_bytes()));
         match host {
             Some(host) if !self.accepts_host(&host) => {
-                let refusal = format!("unknown host `{}`; add its name to `host-names`\n", host.escape_debug());
-                Err((StatusCode::MISDIRECTED_REQUEST, refusal))
+                let rejection = format!("unknown host `{}`; add its name to `host-names`\n", host.escape_debug());
+                Err((StatusCode::MISDIRECTED_REQUEST, rejection))
             }
             _ => Ok(()),
         }
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn other_clients_may_use_an_alias_of_this_machine() {
+    fn other_clients_may_use_an_alias_of_this_host() {
         let cases: [(&[(&'static str, &str)], u16); 6] = [
             (&[], 200),
             (&[("user-agent", "Nacos-Java-Client:v2.5.1")], 200),
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_from_other_sites_are_refused_on_all_addresses() {
+    fn requests_from_other_sites_are_rejected_on_all_addresses() {
         for is_open in [OPEN, CLOSED] {
             let status = |header, value| status(is_open, &[], &[("host", "localhost:7710"), (header, value)]);
             assert_eq!(status("origin", "http://localhost:7710"), 200);

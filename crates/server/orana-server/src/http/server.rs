@@ -40,7 +40,7 @@ async fn serve_connection(connection: OpenedConnection, site: Arc<HttpSite>) {
     let client = connection.client.clone();
     if let Some(grpc) = site.grpc.get()
         && connection.is_http2
-        && client.refusal().is_none()
+        && client.rejection().is_none()
     {
         let plain: PlainRequestHandler =
             Box::new(move |request, respond| Box::pin(beside_grpc::serve(handler.clone(), request, respond)));
@@ -50,7 +50,7 @@ async fn serve_connection(connection: OpenedConnection, site: Arc<HttpSite>) {
     let service = service_fn(move |request: Request<Incoming>| {
         let handler = handler.clone();
         handler.progress.report();
-        async move { Ok::<_, Infallible>(handler.answer(request.map(Body::new)).await) }
+        async move { Ok::<_, Infallible>(handler.respond(request.map(Body::new)).await) }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder.http1().max_buf_size(MAX_HEAD_BYTES);

@@ -137,7 +137,7 @@ mod tests {
     use crate::admission::AdmittedClient;
 
     #[tokio::test]
-    async fn a_connection_ends_after_the_idle_time_since_its_last_answer() {
+    async fn a_connection_ends_after_the_idle_time_since_its_last_response() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (socket, _) = listener.accept().await.unwrap();

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_can_offer_or_refuse_gzip() {
+    fn a_client_can_offer_or_reject_gzip() {
         let accepts = |value: &str| {
             is_accepted(&HeaderMap::from_iter([(
                 header::ACCEPT_ENCODING,

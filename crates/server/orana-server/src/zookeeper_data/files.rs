@@ -93,12 +93,12 @@ impl ZooKeeperDirectories {
             .logs
             .partition_point(|log| log.zxid <= replay.zxid().saturating_add(1));
         for log in files.logs.iter().skip(earlier_logs.saturating_sub(1)) {
-            let is_incomplete = apply_log(&read(&log.path)?, &mut replay).map_err(damaged(&log.path))?;
+            let is_incomplete = apply_log(&read(&log.path)?, &mut replay).map_err(corrupt(&log.path))?;
             if is_incomplete {
                 warnings.push(MigrationWarning::IncompleteTransaction(log.path.clone()));
             }
         }
-        let (database, digest) = replay.finish().map_err(damaged(&self.logs))?;
+        let (database, digest) = replay.finish().map_err(corrupt(&self.logs))?;
         Ok(LoadedDatabase {
             database,
             digest,
@@ -154,7 +154,7 @@ fn start_replay(files: &DataFiles, warnings: &mut Vec<MigrationWarning>) -> Resu
                 replay = Replay::new(snapshot);
                 break;
             }
-            Err(error) if older_files == 0 && files.logs.is_empty() => return Err(damaged(&file.path)(error)),
+            Err(error) if older_files == 0 && files.logs.is_empty() => return Err(corrupt(&file.path)(error)),
             Err(error) => warnings.push(MigrationWarning::SkippedSnapshot(file.path.clone(), error)),
         }
     }
@@ -215,7 +215,7 @@ fn failure(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Migra
     move |source| MigrationError::Io { action, path, source }
 }
 
-fn damaged(path: &Path) -> impl FnOnce(DataError) -> MigrationError {
+fn corrupt(path: &Path) -> impl FnOnce(DataError) -> MigrationError {
     let path = path.to_owned();
-    move |source| MigrationError::Damaged { path, source }
+    move |source| MigrationError::Corrupt { path, source }
 }

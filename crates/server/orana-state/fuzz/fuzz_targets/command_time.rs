@@ -250,7 +250,7 @@ fn measure(steps: &[Step], scale: usize) -> (Duration, f64) {
     state.apply_command(&Command::of_server(grant), &mut Vec::new());
     let mut last = (Duration::ZERO, 0.0);
     for mut action in steps.iter().flat_map(|step| step.build(scale)) {
-        limits::refuse_oversized_lists(&mut action, &[]);
+        limits::reject_oversized_lists(&mut action, &[]);
         let command = Command {
             issuer: Some(SESSION),
             identities: Arc::default(),

@@ -5,7 +5,7 @@
 
 use crate::acl::{AclEntry, ClientIdentity};
 use crate::command::{CommandAction, WriteOp};
-use crate::outcome::RefusalReason;
+use crate::outcome::RejectionReason;
 
 /// Maximum number of identities that one connection can prove.
 pub const MAX_IDENTITIES: usize = 32;
@@ -49,7 +49,7 @@ pub fn check_identities(identities: &[ClientIdentity]) -> Result<(), AclLimit> {
 
 /// Replaces each write whose ACL exceeds a limit by the rejection "invalid ACL". Returns the first
 /// exceeded limit.
-pub fn refuse_oversized_lists(action: &mut CommandAction, identities: &[ClientIdentity]) -> Option<AclLimit> {
+pub fn reject_oversized_lists(action: &mut CommandAction, identities: &[ClientIdentity]) -> Option<AclLimit> {
     let writes = match action {
         CommandAction::Write(write) => std::slice::from_mut(write),
         CommandAction::Multi(writes) => writes.as_mut_slice(),
@@ -75,7 +75,7 @@ pub fn refuse_oversized_lists(action: &mut CommandAction, identities: &[ClientId
         } else {
             continue;
         };
-        *write = WriteOp::Refuse(RefusalReason::InvalidAcl);
+        *write = WriteOp::Reject(RejectionReason::InvalidAcl);
         first_exceeded.get_or_insert(exceeded);
     }
     first_exceeded
@@ -138,8 +138,8 @@ mod tests {
             (set_acl(257, "auth", 0), 0, Some(AclLimit::Entries)),
         ] {
             let mut action = CommandAction::Write(write.clone());
-            assert_eq!(refuse_oversized_lists(&mut action, &identities(proved, 1)), expected);
-            let proposed = expected.map_or(write, |_| WriteOp::Refuse(RefusalReason::InvalidAcl));
+            assert_eq!(reject_oversized_lists(&mut action, &identities(proved, 1)), expected);
+            let proposed = expected.map_or(write, |_| WriteOp::Reject(RejectionReason::InvalidAcl));
             assert_eq!(action, CommandAction::Write(proposed));
         }
     }
@@ -148,7 +148,7 @@ mod tests {
     fn the_lists_of_a_multi_are_added_up() {
         for (writes, expected) in [(256, None), (257, Some(AclLimit::EntriesOfCommand))] {
             let mut action = CommandAction::Multi(vec![set_acl(8, "auth", 0); writes]);
-            assert_eq!(refuse_oversized_lists(&mut action, &identities(32, 1)), expected);
+            assert_eq!(reject_oversized_lists(&mut action, &identities(32, 1)), expected);
         }
     }
 }

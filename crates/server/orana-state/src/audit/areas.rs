@@ -15,7 +15,7 @@ pub(super) struct AuditArea {
 
 pub(super) const CHANGES: AuditArea = AuditArea::new("audit", 100_000, 32 << 20);
 pub(super) const CLIENT_WRITES: AuditArea = AuditArea::new("client-writes", 100_000, 32 << 20);
-const REFUSALS: AuditArea = AuditArea::new("refusals", 10_000, 4 << 20);
+const REJECTIONS: AuditArea = AuditArea::new("refusals", 10_000, 4 << 20);
 /// Only administrators cause these entries.
 pub(super) const ADMINISTRATION: AuditArea = AuditArea::new("audit-administration", 100_000, 16 << 20);
 const ACLS: AuditArea = AuditArea::new("audit-access-lists", 20_000, 4 << 20);
@@ -25,7 +25,7 @@ const FAILED_LOGINS: AuditArea = AuditArea::new("audit-failed-logins", 10_000, 4
 pub(super) const AREAS: [AuditArea; 7] = [
     CHANGES,
     CLIENT_WRITES,
-    REFUSALS,
+    REJECTIONS,
     ADMINISTRATION,
     ACLS,
     LOGINS,
@@ -46,8 +46,8 @@ impl AuditArea {
 
 pub(super) fn area_of(note: &AuditNote, is_from_operator: bool) -> AuditArea {
     match &*note.action {
-        LOG_IN if note.is_refusal => FAILED_LOGINS,
-        _ if note.is_refusal => REFUSALS,
+        LOG_IN if note.is_rejection => FAILED_LOGINS,
+        _ if note.is_rejection => REJECTIONS,
         LOG_IN | CHANGE_PASSWORD => LOGINS,
         SET_ACL => ACLS,
         BACK_UP | IMPORT_STATS | "set up" | "add user" | "change user" | "remove user" | "add token"
@@ -131,12 +131,12 @@ mod tests {
         outcome.result.expect("the command is accepted");
     }
 
-    fn record(state: &mut State, action: &str, subject: &str, is_refusal: bool) {
+    fn record(state: &mut State, action: &str, subject: &str, is_rejection: bool) {
         let change = AuditedChange {
             note: AuditNote {
                 action: action.to_owned(),
                 subject: subject.to_owned(),
-                is_refusal,
+                is_rejection,
                 ..AuditNote::default()
             },
             ..AuditedChange::default()
@@ -157,7 +157,7 @@ mod tests {
         }
         let (kept, ordinary): (Vec<_>, Vec<_>) = state.audit_log().partition(|entry| entry.note.subject == "kept");
         assert_eq!(kept.len(), events.len() + 1);
-        assert_eq!(ordinary.len() as u32, CHANGES.max_entries + REFUSALS.max_entries);
+        assert_eq!(ordinary.len() as u32, CHANGES.max_entries + REJECTIONS.max_entries);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use super::PUBLIC_NAMESPACE;
 use crate::acl::AclTable;
 use crate::change::TreeChange;
 use crate::node::NodeSlot;
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 use crate::suspect::ServiceDirectory;
 use crate::tree::PathBuilder;
@@ -16,13 +16,13 @@ impl State {
     /// # Errors
     /// `NotEmpty` if the directory has entries, `NoAuth` if it belongs to ZooKeeper clients, `NoNode` if it does
     /// not exist.
-    pub fn check_directory_removal(&self, directory: &ServiceDirectory) -> Result<(), RefusalReason> {
+    pub fn check_directory_removal(&self, directory: &ServiceDirectory) -> Result<(), RejectionReason> {
         if self.instances(directory).next().is_some() {
-            return Err(RefusalReason::NotEmpty);
+            return Err(RejectionReason::NotEmpty);
         }
         let registrations = self.registration_directory(&directory.namespace, &directory.path);
         let Some(in_tree) = self.directory_in_tree(directory) else {
-            return registrations.map(drop).ok_or(RefusalReason::NoNode);
+            return registrations.map(drop).ok_or(RejectionReason::NoNode);
         };
         // The first registration creates both nodes in one command.
         let node = self.tree.node(in_tree);
@@ -30,7 +30,7 @@ impl State {
         if is_made_by_registration && node.created == 0 && self.is_untouched(in_tree) {
             Ok(())
         } else {
-            Err(RefusalReason::NoAuth)
+            Err(RejectionReason::NoAuth)
         }
     }
 
@@ -38,7 +38,7 @@ impl State {
         &mut self,
         directory: &ServiceDirectory,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         self.check_directory_removal(directory)?;
         if let Some(slot) = self.registration_directory(&directory.namespace, &directory.path) {
             let namespace = self.tree.node(slot).parent;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    AclEntry, ChangeKind, Command, CommandAction, CommandEffect, LogEntry, NodeLifetime, RefusalReason, WriteOp,
+    AclEntry, ChangeKind, Command, CommandAction, CommandEffect, LogEntry, NodeLifetime, RejectionReason, WriteOp,
 };
 
 /// The data of the Dubbo instance `id` of `shop`.
@@ -32,7 +32,7 @@ impl Registry {
         &mut self,
         issuer: Option<LeaseId>,
         action: CommandAction,
-    ) -> (Result<CommandEffect, RefusalReason>, Vec<(ChangeKind, String)>) {
+    ) -> (Result<CommandEffect, RejectionReason>, Vec<(ChangeKind, String)>) {
         self.index += 1;
         let command = Command {
             issuer,
@@ -170,7 +170,7 @@ fn zookeeper_clients_see_a_registration_as_an_ephemeral_node() {
     assert!(registry.state.registrations_changed(PUBLIC_NAMESPACE, "/services/shop") > revision);
 
     let (result, _) = registry.apply(None, delete("/services/shop"));
-    assert_eq!(result, Err(RefusalReason::NotEmpty));
+    assert_eq!(result, Err(RejectionReason::NotEmpty));
     let (_, changes) = registry.apply(None, CommandAction::Revoke(lease));
     assert_eq!(describe(&changes), ["Deleted /services/shop/a1"]);
     assert!(registry.names().is_empty());
@@ -235,7 +235,7 @@ fn an_instance_that_is_registered_twice_stays_until_the_last_lease_ends() {
     let session = registry.session();
     registry.create(session, "a1", &dubbo("a1"));
     let (result, _) = registry.apply(Some(session), create("/services/shop/a1", &dubbo("a1")));
-    assert_eq!(result, Err(RefusalReason::NodeExists));
+    assert_eq!(result, Err(RejectionReason::NodeExists));
     assert!(registry.apply(None, CommandAction::Revoke(lease)).1.is_empty());
     let (_, changes) = registry.apply(Some(session), delete("/services/shop/a1"));
     assert_eq!(describe(&changes), ["Deleted /services/shop/a1"]);
@@ -279,7 +279,7 @@ fn zookeeper_clients_see_one_kind_of_instances() {
     assert!(matches!(result, Ok(CommandEffect::Deregistered { ended: Some(_) })));
     assert_eq!(changes.len(), 4, "{changes:?}");
     assert_eq!(registry.names(), ["web", "web2", "web3"]);
-    assert_eq!(registry.apply(None, deregister).0, Err(RefusalReason::NoNode));
+    assert_eq!(registry.apply(None, deregister).0, Err(RejectionReason::NoNode));
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn other_namespaces_have_no_place_in_the_tree() {
         let mut wrong = other.clone();
         wrong.key.directory = directory.into();
         let (result, _) = registry.apply(None, CommandAction::Register(wrong));
-        assert_eq!(result, Err(RefusalReason::BadArguments), "{directory:?}");
+        assert_eq!(result, Err(RejectionReason::BadArguments), "{directory:?}");
     }
 }
 
@@ -335,7 +335,7 @@ fn an_instance_can_change_its_kind_and_its_lease() {
     assert!(registry.apply(None, CommandAction::Revoke(connection)).0.is_ok());
     assert!(registry.names().is_empty());
     let (result, _) = registry.apply(None, CommandAction::Register(registration));
-    assert_eq!(result, Err(RefusalReason::LeaseGone));
+    assert_eq!(result, Err(RejectionReason::LeaseGone));
 }
 
 #[test]
@@ -355,7 +355,7 @@ fn records_of_the_system_part_are_invisible_and_have_versions() {
     assert_eq!((record.name, record.data), ("dev/1", &b"one"[..]));
     assert_eq!(
         registry.apply(None, write(Some(b"two"), Some(Zxid(0)))).0,
-        Err(RefusalReason::BadVersion)
+        Err(RejectionReason::BadVersion)
     );
     assert!(registry.apply(None, write(Some(b"two"), Some(changed))).0.is_ok());
     assert_eq!(
@@ -367,7 +367,7 @@ fn records_of_the_system_part_are_invisible_and_have_versions() {
         [b"two"]
     );
     assert!(registry.apply(None, write(None, None)).0.is_ok());
-    assert_eq!(registry.apply(None, write(None, None)).0, Err(RefusalReason::NoNode));
+    assert_eq!(registry.apply(None, write(None, None)).0, Err(RejectionReason::NoNode));
     assert!(registry.state.node("\0/namespaces").is_none());
     assert_eq!(registry.state.node("/").expect("the root").child_count(), 1);
 }
@@ -408,7 +408,7 @@ fn a_registration_is_unresponsive_until_its_client_returns_or_its_lease_ends() {
     let before = changed(&registry);
     assert_eq!(
         registry.apply(None, report(true, 7)).0,
-        Err(RefusalReason::LeaseRenewed),
+        Err(RejectionReason::LeaseRenewed),
         "of another leader"
     );
     let (result, changes) = registry.apply(None, report(true, 0));
@@ -424,7 +424,10 @@ fn a_registration_is_unresponsive_until_its_client_returns_or_its_lease_ends() {
     );
     assert!(registry.apply(None, CommandAction::Revoke(lease)).0.is_ok());
     assert_eq!(has_missed_heartbeats(&registry), None);
-    assert_eq!(registry.apply(None, report(false, 0)).0, Err(RefusalReason::LeaseGone));
+    assert_eq!(
+        registry.apply(None, report(false, 0)).0,
+        Err(RejectionReason::LeaseGone)
+    );
 }
 
 #[test]
@@ -447,9 +450,12 @@ fn an_update_keeps_the_owner_and_yields_to_newer_records() {
     );
     let (_, owner, record) = read(&registry).expect("the registration");
     assert_eq!((owner, &record[..]), (Some(lease), &b"updated"[..]));
-    assert_eq!(registry.apply(None, update(changed)).0, Err(RefusalReason::BadVersion));
+    assert_eq!(
+        registry.apply(None, update(changed)).0,
+        Err(RejectionReason::BadVersion)
+    );
     assert!(registry.apply(None, CommandAction::Revoke(lease)).0.is_ok());
-    assert_eq!(registry.apply(None, update(changed)).0, Err(RefusalReason::NoNode));
+    assert_eq!(registry.apply(None, update(changed)).0, Err(RejectionReason::NoNode));
 }
 
 #[test]
@@ -466,7 +472,7 @@ fn a_copy_is_replaced_by_the_registration_of_its_client() {
     let changes = registry.create(session, "a1", b"{}");
     assert_eq!(changes, ["DataSet /services/shop/a1"], "the instance was there before");
     assert!(!has_copy(&registry));
-    assert_eq!(registry.apply(None, copy()).0, Err(RefusalReason::NodeExists));
+    assert_eq!(registry.apply(None, copy()).0, Err(RejectionReason::NodeExists));
     let (deleted, _) = registry.apply(Some(session), delete("/services/shop/a1"));
     assert!(deleted.is_ok());
     assert!(registry.names().is_empty());
@@ -475,7 +481,7 @@ fn a_copy_is_replaced_by_the_registration_of_its_client() {
     registry.register(ClientProtocol::Nacos, InstanceKind::Plain, "a1");
     assert!(!has_copy(&registry));
     assert_eq!(registry.names(), ["a1"]);
-    assert_eq!(registry.apply(None, copy()).0, Err(RefusalReason::NodeExists));
+    assert_eq!(registry.apply(None, copy()).0, Err(RejectionReason::NodeExists));
 }
 
 const CURATOR: &[u8] = br#"{"name":"shop","id":"a1","address":"h","port":1,"registrationTimeUTC":1}"#;
@@ -532,7 +538,7 @@ fn registrations_of_a_lost_connection_are_hidden_until_the_client_returns() {
     registry.create(session, "lock-1", b"h");
     for (lease, name) in [(session, "a1"), (stream, "b1")] {
         let path = format!("/services/shop/{name}");
-        assert_eq!(registry.apply(None, hide(lease)).0, Err(RefusalReason::LeaseRenewed));
+        assert_eq!(registry.apply(None, hide(lease)).0, Err(RejectionReason::LeaseRenewed));
         assert!(
             registry
                 .apply(Some(lease), CommandAction::ReportDisconnection)
@@ -570,7 +576,7 @@ fn a_new_session_replaces_the_registrations_of_a_lost_connection_but_not_its_loc
 
     let new = registry.session();
     let (locked, _) = registry.apply(Some(new), create("/services/shop/lock-1", b"h"));
-    assert_eq!(locked, Err(RefusalReason::NodeExists));
+    assert_eq!(locked, Err(RejectionReason::NodeExists));
     assert!(
         registry
             .create(new, "a1", CURATOR)
@@ -586,7 +592,7 @@ fn a_new_registration_heals_a_suspect() {
     let mut registry = Registry::new();
     let (lease, _) = registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");
     let deposed = registry.apply(None, CommandAction::Preserve { lease, term: 1 });
-    assert_eq!(deposed.0, Err(RefusalReason::LeaseRenewed));
+    assert_eq!(deposed.0, Err(RejectionReason::LeaseRenewed));
     let held = registry.apply(None, CommandAction::Preserve { lease, term: 0 });
     assert_eq!(held.0, Ok(CommandEffect::SelfPreservation(lease)));
     registry.register(ClientProtocol::Http, InstanceKind::Plain, "a1");

@@ -10,7 +10,7 @@ use crate::command::Command;
 use crate::id::{LeaseId, Zxid};
 use crate::instance_record::InstanceRecord;
 use crate::node::{ArcBytes, NodeOwner, NodeSlot};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::state::State;
 
@@ -20,19 +20,19 @@ impl State {
         by: &Command,
         registration: &Registration,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let Registration { key, kind, record, .. } = registration;
         let is_directory = path::is_valid(&key.directory) && key.directory.len() > 1;
         if !is_directory || !path::is_valid_name(&key.name) || !path::is_valid_name(&key.namespace) {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
         if let RegistrationOwner::Lease(lease) = registration.owner
             && !self.leases.contains_key(&lease)
         {
-            return Err(RefusalReason::LeaseGone);
+            return Err(RejectionReason::LeaseGone);
         }
         if key.protocol == ClientProtocol::Import && self.is_registered_by_client(key) {
-            return Err(RefusalReason::NodeExists);
+            return Err(RejectionReason::NodeExists);
         }
         if *key.namespace == *PUBLIC_NAMESPACE {
             match self.tree.find(&key.directory) {
@@ -138,12 +138,12 @@ impl State {
         record: &[u8],
         expected: Zxid,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let directory = self.registration_directory(&key.namespace, &key.directory);
         let slot = directory.and_then(|directory| self.find_registration(directory, key));
-        let slot = slot.ok_or(RefusalReason::NoNode)?;
+        let slot = slot.ok_or(RejectionReason::NoNode)?;
         if self.tree.node(slot).mzxid != expected {
-            return Err(RefusalReason::BadVersion);
+            return Err(RejectionReason::BadVersion);
         }
         self.update_record(slot, record, changes);
         Ok(CommandEffect::RecordWritten)
@@ -155,10 +155,10 @@ impl State {
         key: &RegistrationKey,
         ends_lease: bool,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let directory = self.registration_directory(&key.namespace, &key.directory);
         let slot = directory.and_then(|directory| self.find_registration(directory, key));
-        let slot = slot.ok_or(RefusalReason::NoNode)?;
+        let slot = slot.ok_or(RejectionReason::NoNode)?;
         let owner = self.tree.node(slot).owner;
         self.remove_system_node(slot, changes);
         let ended = match owner {

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::{
-    AclEntry, ChangeKind, Command, CommandAction, InstanceKind, LogEntry, NodeLifetime, RefusalReason, Registration,
-    RegistrationKey, RegistrationOwner, WriteOp,
+    AclEntry, ChangeKind, Command, CommandAction, InstanceKind, LogEntry, NodeLifetime, Registration, RegistrationKey,
+    RegistrationOwner, RejectionReason, WriteOp,
 };
 
 const SHOP: &str = "/services/shop";
@@ -34,7 +34,7 @@ fn key(protocol: ClientProtocol, name: &str) -> RegistrationKey {
 
 impl Fixture {
     /// Returns the events for ZooKeeper clients in the directory.
-    fn try_apply(&mut self, action: CommandAction) -> Result<Vec<(ChangeKind, String)>, RefusalReason> {
+    fn try_apply(&mut self, action: CommandAction) -> Result<Vec<(ChangeKind, String)>, RejectionReason> {
         let applied = self.state.apply(&LogEntry {
             index: self.state.index() + 1,
             at: self.now,
@@ -173,9 +173,9 @@ fn an_instance_stays_while_one_of_its_clients_does() {
 fn only_an_empty_directory_that_registrations_have_made_is_removed() {
     let remove = |fixture: &mut Fixture| fixture.try_apply(CommandAction::RemoveDirectory(directory())).map(drop);
     let mut fixture = Fixture::default();
-    assert_eq!(remove(&mut fixture), Err(RefusalReason::NoNode));
+    assert_eq!(remove(&mut fixture), Err(RejectionReason::NoNode));
     fixture.register(key(ClientProtocol::Nacos, "h:1"));
-    assert_eq!(remove(&mut fixture), Err(RefusalReason::NotEmpty));
+    assert_eq!(remove(&mut fixture), Err(RejectionReason::NotEmpty));
     fixture.deregister(key(ClientProtocol::Nacos, "h:1"));
     assert_eq!(remove(&mut fixture), Ok(()));
     assert!(fixture.state.service_directories().is_empty());
@@ -187,5 +187,5 @@ fn only_an_empty_directory_that_registrations_have_made_is_removed() {
         path: "/services/shop/z".into(),
         version: -1,
     }));
-    assert_eq!(remove(&mut fixture), Err(RefusalReason::NoAuth));
+    assert_eq!(remove(&mut fixture), Err(RejectionReason::NoAuth));
 }

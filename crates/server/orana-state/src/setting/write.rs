@@ -10,7 +10,7 @@ use crate::id::Zxid;
 use crate::instance::InstanceRef;
 use crate::instance_change::locate;
 use crate::node::NodeSlot;
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName};
 use crate::state::State;
@@ -31,13 +31,13 @@ impl State {
         by: &Command,
         write: &SettingWrite,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let SettingWrite {
             directory, instance, ..
         } = write;
         let is_directory = path::is_valid(&directory.path) && directory.path.len() > 1;
         if !is_directory || !path::is_valid_name(&directory.namespace) || instance.0.is_empty() {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
         if write.note.is_some()
             && let Some(in_tree) = self.directory_in_tree(directory)
@@ -47,7 +47,7 @@ impl State {
         }
         let changed = self.setting(directory, instance).map(|stored| stored.changed);
         if changed.unwrap_or(Zxid(0)) != write.expected {
-            return Err(RefusalReason::BadVersion);
+            return Err(RejectionReason::BadVersion);
         }
         let mut setting = write.setting.clone();
         setting.vacant_since = None;

@@ -16,7 +16,7 @@ use crate::instance::{InstanceAddress, InstanceRef};
 use crate::instance_change::InstanceObserver;
 use crate::instance_record::InstanceRecord;
 use crate::node::NodeSlot;
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, directory_of_change};
 use crate::setting::InstanceKey;
@@ -41,7 +41,7 @@ impl State {
     pub(crate) fn touched_copy_directories(
         &self,
         command: &Command,
-        result: &Result<CommandEffect, RefusalReason>,
+        result: &Result<CommandEffect, RejectionReason>,
         changes: &[TreeChange],
     ) -> BTreeSet<ServiceDirectory> {
         let mut touched = BTreeSet::new();

@@ -10,7 +10,7 @@ use crate::acl::Permission;
 use crate::change::TreeChange;
 use crate::command::{Command, CommandAction};
 use crate::node::{NodeOwner, NodeSlot};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::registration::{InstanceKind, Registration, RegistrationName, RegistrationOwner};
 use crate::state::State;
@@ -44,11 +44,11 @@ impl State {
         &mut self,
         write: &CopyWrite,
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         if !write.is_valid() {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        self.lease(write.lease).ok_or(RefusalReason::LeaseGone)?;
+        self.lease(write.lease).ok_or(RejectionReason::LeaseGone)?;
         if !write.copies.is_empty()
             && let Some(in_tree) = self.directory_in_tree(&write.directory)
         {
@@ -78,8 +78,8 @@ impl State {
     fn store_copy(&mut self, write: &CopyWrite, copy: &SiteCopy, changes: &mut Vec<TreeChange>) -> NodeSlot {
         let directory = &write.directory;
         for kind in write.kinds().iter().filter(|kind| **kind != copy.kind) {
-            if let Some(former) = self.find_copy(write, &copy.name, *kind) {
-                self.remove_site_copy(directory, former, changes);
+            if let Some(previous) = self.find_copy(write, &copy.name, *kind) {
+                self.remove_site_copy(directory, previous, changes);
             }
         }
         let parent = self.create_system_node(&[COPY_AREA, &directory.namespace, stored_path(directory)]);
@@ -153,5 +153,5 @@ impl State {
 
 /// Stands for the server in changes that no client has asked for.
 pub(super) fn server_command() -> Command {
-    Command::of_server(CommandAction::Refuse(RefusalReason::NotAttempted))
+    Command::of_server(CommandAction::Reject(RejectionReason::NotAttempted))
 }

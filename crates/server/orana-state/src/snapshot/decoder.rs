@@ -125,7 +125,7 @@ impl SnapshotDecoder {
         }
         let found = self.hasher.digest();
         if found != said {
-            return Err(SnapshotError::Damaged { found, said });
+            return Err(SnapshotError::Corrupt { found, said });
         }
         self.ended = true;
         Ok(())

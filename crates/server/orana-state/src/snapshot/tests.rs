@@ -10,7 +10,7 @@ use crate::command::{Command, CommandAction, NodeLifetime, WriteOp};
 use crate::id::{LeaseId, Zxid};
 use crate::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::state::RESERVED;
-use crate::{AclEntry, ClientIdentity, CommandOutcome, RefusalReason};
+use crate::{AclEntry, ClientIdentity, CommandOutcome, RejectionReason};
 
 fn step(state: &mut State, issuer: Option<LeaseId>, action: CommandAction) -> CommandOutcome {
     let everything = ClientIdentity {
@@ -151,7 +151,7 @@ fn check_state_works(mut state: State) {
     for path in paths.iter().filter(|path| !RESERVED.contains(&path.as_str())) {
         let result = step(&mut state, None, delete(path)).result;
         assert!(
-            matches!(result, Ok(_) | Err(RefusalReason::NoNode)),
+            matches!(result, Ok(_) | Err(RejectionReason::NoNode)),
             "{path}: {result:?}"
         );
     }
@@ -244,7 +244,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(400), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn corrupted_records_are_refused_or_give_a_usable_state(
+    fn corrupted_records_are_rejected_or_give_a_usable_state(
         corruptions in proptest::collection::vec((any::<prop::sample::Index>(), any::<usize>(), number()), 1..4),
     ) {
         let mut records = records(&WRITTEN);
@@ -257,7 +257,7 @@ proptest! {
     }
 
     #[test]
-    fn reordered_records_are_refused_or_give_a_usable_state(
+    fn reordered_records_are_rejected_or_give_a_usable_state(
         (one, other) in (any::<prop::sample::Index>(), any::<prop::sample::Index>()),
         dropped in any::<bool>(),
     ) {
@@ -283,7 +283,7 @@ fn unchanged_records_are_accepted() {
 
 /// Tries all corruptions one by one: every field of every record, with every slot and with "no slot".
 #[test]
-fn every_single_corruption_is_refused_or_gives_a_usable_state() {
+fn every_single_corruption_is_rejected_or_gives_a_usable_state() {
     let mut state = State::new();
     state.start_entry(1, 1_000);
     for _ in 0..2 {
@@ -306,7 +306,7 @@ fn every_single_corruption_is_refused_or_gives_a_usable_state() {
     }
     step(&mut state, None, delete("/a/gone"));
     let bytes: Vec<u8> = state.encode().flatten().collect();
-    let (mut refused, mut accepted) = (0, 0);
+    let (mut rejected, mut accepted) = (0, 0);
     let vacant = |record: &SnapshotRecord<'_>| matches!(record, SnapshotRecord::Vacant(_));
     let count = records(&bytes).iter().filter(|record| !vacant(record)).count() + 2;
     for at in 0..count {
@@ -318,14 +318,14 @@ fn every_single_corruption_is_refused_or_gives_a_usable_state() {
                     accepted += 1;
                     check_state_works(state);
                 }
-                Err(_) => refused += 1,
+                Err(_) => rejected += 1,
             }
         }
     }
     // Some values are the original ones, and some are harmless, such as another name or another zxid.
     assert!(
-        refused > 2 * accepted && accepted > 100,
-        "{refused} rejected, {accepted} accepted"
+        rejected > 2 * accepted && accepted > 100,
+        "{rejected} rejected, {accepted} accepted"
     );
 }
 
@@ -339,7 +339,7 @@ fn change_node(records: &mut [SnapshotRecord<'_>], slot: NodeSlot, change: impl 
 
 /// Two siblings that link to each other: all links match, but the nodes are not reachable.
 #[test]
-fn a_cycle_of_siblings_is_refused() {
+fn a_cycle_of_siblings_is_rejected() {
     let mut records = records(&WRITTEN);
     let of = |records: &[SnapshotRecord<'_>], wanted: &str| {
         let mut places = records.iter().filter(|record| record.rank() == 3);
@@ -361,7 +361,7 @@ fn a_cycle_of_siblings_is_refused() {
 
 /// A node that is its own grandparent: it is moved from the root to below its only child.
 #[test]
-fn a_cycle_of_parents_is_refused() {
+fn a_cycle_of_parents_is_rejected() {
     let mut state = State::new();
     for path in ["/a", "/a/b"] {
         step(&mut state, None, create(path, NodeLifetime::Persistent, 31));

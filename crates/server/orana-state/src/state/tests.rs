@@ -57,7 +57,7 @@ impl Fixture {
         lifetime: NodeLifetime,
         sequential: bool,
         issuer: Option<LeaseId>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         self.run(issuer, CommandAction::Write(create(path, lifetime, sequential)))
             .0
             .result
@@ -73,7 +73,7 @@ impl Fixture {
         );
     }
 
-    fn delete(&mut self, path: &str) -> Result<CommandEffect, RefusalReason> {
+    fn delete(&mut self, path: &str) -> Result<CommandEffect, RejectionReason> {
         self.run(
             None,
             CommandAction::Write(WriteOp::Delete {
@@ -115,29 +115,29 @@ fn a_new_state_looks_like_a_fresh_zookeeper() {
 fn checks_have_the_same_order_as_in_zookeeper() {
     let mut fixture = Fixture::new();
     fixture.ok("/n");
-    for (path, refusal) in [
-        ("/a/../b", RefusalReason::NoNode),
-        ("/n/..", RefusalReason::BadArguments),
-        ("/", RefusalReason::NodeExists),
-        ("//", RefusalReason::BadArguments),
-        ("", RefusalReason::BadArguments),
-        ("n", RefusalReason::BadArguments),
-        ("/n/", RefusalReason::BadArguments),
-        ("/n", RefusalReason::NodeExists),
-        ("/x/y", RefusalReason::NoNode),
+    for (path, rejection) in [
+        ("/a/../b", RejectionReason::NoNode),
+        ("/n/..", RejectionReason::BadArguments),
+        ("/", RejectionReason::NodeExists),
+        ("//", RejectionReason::BadArguments),
+        ("", RejectionReason::BadArguments),
+        ("n", RejectionReason::BadArguments),
+        ("/n/", RejectionReason::BadArguments),
+        ("/n", RejectionReason::NodeExists),
+        ("/x/y", RejectionReason::NoNode),
     ] {
         assert_eq!(
             fixture.create(path, NodeLifetime::Persistent, false, None),
-            Err(refusal),
+            Err(rejection),
             "{path:?}"
         );
     }
-    assert_eq!(fixture.delete("/zookeeper"), Err(RefusalReason::BadArguments));
-    assert_eq!(fixture.delete("/"), Err(RefusalReason::BadArguments));
-    assert_eq!(fixture.delete("/zz"), Err(RefusalReason::NoNode));
+    assert_eq!(fixture.delete("/zookeeper"), Err(RejectionReason::BadArguments));
+    assert_eq!(fixture.delete("/"), Err(RejectionReason::BadArguments));
+    assert_eq!(fixture.delete("/zz"), Err(RejectionReason::NoNode));
     assert_eq!(
         fixture.delete("//n"),
-        Err(RefusalReason::NoNode),
+        Err(RejectionReason::NoNode),
         "`//n` is not an alias of `/n`"
     );
     fixture.ok("/zookeeper/foo");
@@ -173,7 +173,7 @@ fn revoking_a_lease_deletes_all_its_nodes_with_one_zxid() {
     }
     assert_eq!(
         fixture.create("/p/a/x", NodeLifetime::Persistent, false, None),
-        Err(RefusalReason::NoChildrenForEphemerals)
+        Err(RejectionReason::NoChildrenForEphemerals)
     );
     let (outcome, changes) = fixture.run(None, CommandAction::Revoke(mine));
     assert_eq!(outcome.result, Ok(CommandEffect::Revoked));
@@ -188,14 +188,14 @@ fn revoking_a_lease_deletes_all_its_nodes_with_one_zxid() {
     assert_eq!(fixture.state.owned_paths(other).collect::<Vec<_>>(), ["/p/b".into()]);
     assert_eq!(
         fixture.create("/p/z", NodeLifetime::Ephemeral, false, Some(mine)),
-        Err(RefusalReason::LeaseGone)
+        Err(RejectionReason::LeaseGone)
     );
     assert_eq!(fixture.state.stats().ephemerals, 1);
     assert_eq!(fixture.stat("/p").cversion, 5);
 }
 
 #[test]
-fn a_refused_multi_changes_only_the_zxid() {
+fn a_rejected_multi_changes_only_the_zxid() {
     let mut fixture = Fixture::new();
     let lease = fixture.lease();
     for path in ["/m", "/m/a", "/m/b", "/m/c"] {
@@ -235,8 +235,8 @@ fn a_refused_multi_changes_only_the_zxid() {
     let Ok(CommandEffect::Multi(results)) = outcome.result else {
         panic!("{outcome:?}")
     };
-    let mut expected = vec![Err(RefusalReason::RolledBack); 5];
-    expected.extend([Err(RefusalReason::BadVersion), Err(RefusalReason::NotAttempted)]);
+    let mut expected = vec![Err(RejectionReason::RolledBack); 5];
+    expected.extend([Err(RejectionReason::BadVersion), Err(RejectionReason::NotAttempted)]);
     assert_eq!(results, expected);
     assert!(changes.is_empty());
     // Everything except zxid and index must be unchanged, including slots and orders.
@@ -277,7 +277,7 @@ fn unused_containers_and_expired_ttl_nodes_are_reaped() {
         .expect("create");
     assert_eq!(
         fixture.create("/bad", NodeLifetime::Ttl(0), false, None),
-        Err(RefusalReason::BadArguments)
+        Err(RejectionReason::BadArguments)
     );
     assert!(
         fixture.state.reapable(fixture.at + 50, 10).is_empty(),
@@ -288,7 +288,7 @@ fn unused_containers_and_expired_ttl_nodes_are_reaped() {
     assert_eq!(fixture.state.reapable(fixture.at + 51, 10), ["/c".into(), "/t".into()]);
     assert_eq!(
         fixture.run(None, CommandAction::Reap("/t".into())).0.result,
-        Err(RefusalReason::NotEmpty),
+        Err(RejectionReason::NotEmpty),
         "not expired yet"
     );
     fixture.at += 51;
@@ -353,7 +353,7 @@ fn missing_parents_are_created_with_the_node_at_one_zxid() {
 }
 
 #[test]
-fn a_refused_node_leaves_no_new_directories() {
+fn a_rejected_node_leaves_no_new_directories() {
     let mut fixture = Fixture::new();
     let lease = fixture.lease();
     let nodes = fixture.state.stats();
@@ -369,7 +369,7 @@ fn a_refused_node_leaves_no_new_directories() {
         siblings: Vec::new(),
     });
     let (outcome, changes) = fixture.run(Some(lease), read_only);
-    assert_eq!(outcome.result, Err(RefusalReason::NoAuth));
+    assert_eq!(outcome.result, Err(RejectionReason::NoAuth));
     assert!(changes.is_empty(), "{changes:?}");
     let after = fixture.state.stats();
     assert_eq!((after.nodes, after.bytes), (nodes.nodes, nodes.bytes));

@@ -10,7 +10,7 @@ use crate::command::{Command, CommandAction};
 use crate::id::LeaseId;
 use crate::instance::InstanceRef;
 use crate::node::{NodeOwner, NodeSlot};
-use crate::outcome::{CommandEffect, RefusalReason};
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
 
 /// Pairs of a lease and the node of a directory in which its entries are hidden.
@@ -69,8 +69,8 @@ impl State {
         lease: LeaseId,
         directories: &[ServiceDirectory],
         changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
-        self.suspicion(lease).ok_or(RefusalReason::LeaseRenewed)?;
+    ) -> Result<CommandEffect, RejectionReason> {
+        self.suspicion(lease).ok_or(RejectionReason::LeaseRenewed)?;
         let mut parents = BTreeSet::new();
         for directory in directories {
             parents.extend(self.directory_in_tree(directory));

@@ -93,7 +93,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_restored_or_refused(template in "[%a]{0,400}", name in "[%a]{0,400}", junk: Vec<u8>) {
+        fn any_bytes_are_restored_or_rejected(template in "[%a]{0,400}", name in "[%a]{0,400}", junk: Vec<u8>) {
             decode(template.as_bytes(), &junk);
             if let Some(delta) = encode(template.as_bytes(), name.as_bytes(), Vec::new()) {
                 prop_assert_eq!(decode(template.as_bytes(), &delta), Some(name.into_bytes()));

@@ -2,7 +2,8 @@
 
 use orana_state::audit::AuditedChange;
 use orana_state::{
-    AclEntry, ChangeKind, Command, CommandAction, NodeLifetime, RecordWrite, RefusalReason, State, WriteOp, Zxid, drain,
+    AclEntry, ChangeKind, Command, CommandAction, NodeLifetime, RecordWrite, RejectionReason, State, WriteOp, Zxid,
+    drain,
 };
 
 const PROVIDERS: &str = "/dubbo/a.B/providers";
@@ -19,7 +20,7 @@ fn create(path: &str, data: &str) -> WriteOp {
 }
 
 /// Returns the changes that clients see.
-fn apply(state: &mut State, action: CommandAction) -> Result<Vec<(ChangeKind, String)>, RefusalReason> {
+fn apply(state: &mut State, action: CommandAction) -> Result<Vec<(ChangeKind, String)>, RejectionReason> {
     let mut changes = Vec::new();
     state.apply_command(&Command::of_server(action), &mut changes).result?;
     let visible = changes.iter().filter(|change| change.path.starts_with('/'));
@@ -35,7 +36,7 @@ fn set_drain(target: &str, is_on: bool) -> CommandAction {
 }
 
 #[test]
-fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), RefusalReason> {
+fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), RejectionReason> {
     let provider = |port: u16| format!("{PROVIDERS}/dubbo%3A%2F%2Fh%3A{port}%2Fa.B");
     let listed = |state: &State| {
         state
@@ -67,7 +68,7 @@ fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), RefusalR
 }
 
 #[test]
-fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since() -> Result<(), RefusalReason> {
+fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since() -> Result<(), RejectionReason> {
     let [found, skipped, later] =
         ["a", "b", "c"].map(|name| format!("/dubbo/{name}/providers/dubbo%3A%2F%2Fh%3A1%2F{name}"));
     let (state, mut action) = (&mut State::new(), set_drain("h:1", true));
@@ -90,7 +91,7 @@ fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since(
 }
 
 #[test]
-fn a_text_keeps_its_last_hundred_versions() -> Result<(), RefusalReason> {
+fn a_text_keeps_its_last_hundred_versions() -> Result<(), RejectionReason> {
     let state = &mut State::new();
     apply(state, CommandAction::Write(create(RULE, "1")))?;
     for text in (2..=150).chain([150]) {
@@ -137,7 +138,7 @@ fn a_change_with_a_failed_condition_leaves_nothing() {
     };
     assert_eq!(
         apply(state, CommandAction::Audited(change.into())),
-        Err(RefusalReason::BadVersion)
+        Err(RejectionReason::BadVersion)
     );
     assert_eq!(state.stats().nodes, State::new().stats().nodes);
 }

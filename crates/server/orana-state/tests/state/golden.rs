@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use orana_state::{
     AclEntry, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome, InstanceKind,
-    LeaseId, LogEntry, NodeLifetime, RecordWrite, RefusalReason, Registration, RegistrationKey, RegistrationOwner,
+    LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, RejectionReason,
     State, WriteOp, Zxid,
 };
 
@@ -133,15 +133,18 @@ fn commands() -> Vec<Command> {
             Some(LEASE),
             CommandAction::Multi(vec![
                 create("/never", None, open(), NodeLifetime::Persistent, false),
-                WriteOp::Refuse(RefusalReason::Malformed),
-                WriteOp::Refuse(RefusalReason::BadArguments),
+                WriteOp::Reject(RejectionReason::Malformed),
+                WriteOp::Reject(RejectionReason::BadArguments),
             ]),
         ),
         server_command(CommandAction::Reap("/used".into())),
         server_command(CommandAction::Revoke(LeaseId((1 << 52) + 2))),
-        client_command(Some(LeaseId(i64::MIN)), CommandAction::Refuse(RefusalReason::Malformed)),
+        client_command(
+            Some(LeaseId(i64::MIN)),
+            CommandAction::Reject(RejectionReason::Malformed),
+        ),
     ];
-    commands.extend(REFUSALS.map(|refusal| server_command(CommandAction::Refuse(refusal))));
+    commands.extend(REJECTIONS.map(|rejection| server_command(CommandAction::Reject(rejection))));
     commands
 }
 
@@ -179,8 +182,8 @@ fn later_commands() -> Vec<Command> {
                 period_ms: 6000,
             },
         ),
-        command(None, CommandAction::Refuse(RefusalReason::LeaseRenewed)),
-        command(None, CommandAction::Refuse(RefusalReason::LeaseMoved)),
+        command(None, CommandAction::Reject(RejectionReason::LeaseRenewed)),
+        command(None, CommandAction::Reject(RejectionReason::LeaseMoved)),
         command(
             None,
             CommandAction::GrantWithId {
@@ -246,10 +249,10 @@ fn later_commands() -> Vec<Command> {
                     action: "drain".into(),
                     subject: "h:1".into(),
                     reason: "deploy".into(),
-                    is_refusal: false,
+                    is_rejection: false,
                 },
                 expected: vec![("/a".into(), Zxid(7))],
-                writes: vec![WriteOp::Refuse(RefusalReason::NoNode)],
+                writes: vec![WriteOp::Reject(RejectionReason::NoNode)],
                 records: vec![RecordWrite::new(&["drains", "h:1"], None)],
                 drain_scope: orana_state::drain::DrainScope {
                     directories: [orana_state::ServiceDirectory::new("public", "/services/a")].into(),
@@ -271,19 +274,19 @@ fn registration_key(protocol: ClientProtocol) -> RegistrationKey {
 }
 
 /// In the order of declaration, which defines their numbers on disk.
-const REFUSALS: [RefusalReason; 12] = [
-    RefusalReason::NoNode,
-    RefusalReason::NodeExists,
-    RefusalReason::NotEmpty,
-    RefusalReason::BadVersion,
-    RefusalReason::NoAuth,
-    RefusalReason::NoChildrenForEphemerals,
-    RefusalReason::InvalidAcl,
-    RefusalReason::BadArguments,
-    RefusalReason::Malformed,
-    RefusalReason::LeaseGone,
-    RefusalReason::RolledBack,
-    RefusalReason::NotAttempted,
+const REJECTIONS: [RejectionReason; 12] = [
+    RejectionReason::NoNode,
+    RejectionReason::NodeExists,
+    RejectionReason::NotEmpty,
+    RejectionReason::BadVersion,
+    RejectionReason::NoAuth,
+    RejectionReason::NoChildrenForEphemerals,
+    RejectionReason::InvalidAcl,
+    RejectionReason::BadArguments,
+    RejectionReason::Malformed,
+    RejectionReason::LeaseGone,
+    RejectionReason::RolledBack,
+    RejectionReason::NotAttempted,
 ];
 
 /// Fails to compile when a variant is added, as a reminder to add it to [`commands`].
@@ -293,7 +296,7 @@ fn is_covered(command: &Command) {
             NodeLifetime::Persistent | NodeLifetime::Ephemeral | NodeLifetime::Container | NodeLifetime::Ttl(_) => {}
         },
         WriteOp::Delete { .. } | WriteOp::SetData { .. } | WriteOp::SetAcl { .. } | WriteOp::Check { .. } => {}
-        WriteOp::Refuse(_) | WriteOp::CreateWithParents { .. } => {}
+        WriteOp::Reject(_) | WriteOp::CreateWithParents { .. } => {}
     };
     match &command.action {
         CommandAction::Grant { .. } | CommandAction::Revoke(_) | CommandAction::Reap(_) => {}
@@ -316,19 +319,19 @@ fn is_covered(command: &Command) {
         },
         CommandAction::Write(one) => write(one),
         CommandAction::Multi(writes) => writes.iter().for_each(write),
-        CommandAction::Refuse(refusal) => match refusal {
-            RefusalReason::NoNode
-            | RefusalReason::NodeExists
-            | RefusalReason::NotEmpty
-            | RefusalReason::BadVersion
-            | RefusalReason::NoAuth => {}
-            RefusalReason::NoChildrenForEphemerals | RefusalReason::InvalidAcl | RefusalReason::BadArguments => {}
-            RefusalReason::Malformed
-            | RefusalReason::LeaseGone
-            | RefusalReason::RolledBack
-            | RefusalReason::NotAttempted
-            | RefusalReason::LeaseRenewed
-            | RefusalReason::LeaseMoved => {}
+        CommandAction::Reject(rejection) => match rejection {
+            RejectionReason::NoNode
+            | RejectionReason::NodeExists
+            | RejectionReason::NotEmpty
+            | RejectionReason::BadVersion
+            | RejectionReason::NoAuth => {}
+            RejectionReason::NoChildrenForEphemerals | RejectionReason::InvalidAcl | RejectionReason::BadArguments => {}
+            RejectionReason::Malformed
+            | RejectionReason::LeaseGone
+            | RejectionReason::RolledBack
+            | RejectionReason::NotAttempted
+            | RejectionReason::LeaseRenewed
+            | RejectionReason::LeaseMoved => {}
         },
     }
 }
@@ -470,11 +473,11 @@ fn the_encoding_of_commands_of_format_5_is_stable() {
 fn the_encoding_of_snapshots_is_stable() {
     let (state, outcomes) = sample_state();
     // Check that the commands had the intended outcomes.
-    let refused: Vec<_> = outcomes.iter().map(|outcome| outcome.result.is_err()).collect();
+    let rejected: Vec<_> = outcomes.iter().map(|outcome| outcome.result.is_err()).collect();
     let mut expected = vec![false; 10];
     expected[8] = true; // the container had no child yet
     expected.resize(outcomes.len(), true);
-    assert_eq!(refused, expected);
+    assert_eq!(rejected, expected);
     assert!(matches!(&outcomes[2].result, Ok(CommandEffect::Multi(parts)) if parts.iter().all(Result::is_ok)));
 
     let bytes: Vec<u8> = state.encode().flatten().collect();

@@ -2,7 +2,7 @@
 
 use orana_state::stat_import::{ImportedStat, ImportedTimes, ImportedVersions, StatImport};
 use orana_state::{
-    AclEntry, ChangeKind, Command, CommandAction, CommandEffect, NodeLifetime, NodeStat, RefusalReason, State,
+    AclEntry, ChangeKind, Command, CommandAction, CommandEffect, NodeLifetime, NodeStat, RejectionReason, State,
     TreeChange, WriteOp, Zxid,
 };
 
@@ -47,7 +47,7 @@ fn counter(path: &str, counter: i32) -> ImportedStat {
     }
 }
 
-fn import(state: &mut State, stat: ImportedStat) -> Result<Vec<TreeChange>, RefusalReason> {
+fn import(state: &mut State, stat: ImportedStat) -> Result<Vec<TreeChange>, RejectionReason> {
     let import = StatImport {
         source: "zookeeper://old:2181".to_owned(),
         stats: vec![stat],
@@ -75,7 +75,7 @@ fn next_worker(state: &mut State) -> String {
 }
 
 #[test]
-fn a_counter_never_goes_back() -> Result<(), RefusalReason> {
+fn a_counter_never_goes_back() -> Result<(), RejectionReason> {
     let state = &mut state_with("/workers");
     import(state, counter("/workers", 3))?;
     assert_eq!(next_worker(state), "/workers/worker-0000000003");
@@ -85,7 +85,7 @@ fn a_counter_never_goes_back() -> Result<(), RefusalReason> {
 }
 
 #[test]
-fn watchers_learn_of_a_new_version_and_of_nothing_else() -> Result<(), RefusalReason> {
+fn watchers_learn_of_a_new_version_and_of_nothing_else() -> Result<(), RejectionReason> {
     let state = &mut state_with(RULE);
     let revision = |state: &State| state.node(RULE).map(|node| node.revision());
     let before = revision(state);
@@ -114,15 +114,15 @@ fn a_node_that_was_changed_since_gets_only_the_counter() {
         expected: Zxid(1),
         ..whole_stat(state, "/workers", 7)
     };
-    assert_eq!(import(state, stale).err(), Some(RefusalReason::BadVersion));
+    assert_eq!(import(state, stale).err(), Some(RejectionReason::BadVersion));
     assert_eq!(stat_of(state, "/workers").version, 0);
     assert_eq!(next_worker(state), "/workers/worker-0000000003");
 }
 
 #[test]
-fn the_nodes_of_the_server_and_impossible_values_are_refused() {
+fn the_nodes_of_the_server_and_impossible_values_are_rejected() {
     let state = &mut state_with("/a");
-    let refused = [
+    let rejected = [
         whole_stat(state, "/", 1),
         whole_stat(state, "/zookeeper/config", 1),
         whole_stat(state, "/a", -1),
@@ -130,16 +130,16 @@ fn the_nodes_of_the_server_and_impossible_values_are_refused() {
         counter("\0/nacos-configs/dev/G/key", 1),
         counter("", 1),
     ];
-    for stat in refused {
-        let refusal = import(state, stat.clone()).err();
-        assert_eq!(refusal, Some(RefusalReason::BadArguments), "{stat:?}");
+    for stat in rejected {
+        let rejection = import(state, stat.clone()).err();
+        assert_eq!(rejection, Some(RejectionReason::BadArguments), "{stat:?}");
     }
-    assert_eq!(import(state, counter("/b", 1)).err(), Some(RefusalReason::NoNode));
+    assert_eq!(import(state, counter("/b", 1)).err(), Some(RejectionReason::NoNode));
     assert!(import(state, counter("/", 9)).is_ok());
 }
 
 #[test]
-fn the_many_commands_of_an_import_have_one_audit_entry_in_an_hour() -> Result<(), RefusalReason> {
+fn the_many_commands_of_an_import_have_one_audit_entry_in_an_hour() -> Result<(), RejectionReason> {
     let state = &mut state_with("/a");
     for (index, minutes, entries) in [(1, 0, 1), (2, 59, 1), (3, 61, 2)] {
         state.start_entry(index, minutes * 60_000);

@@ -4,7 +4,7 @@ use orana_core::percent;
 use orana_state::audit::AuditedChange;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
-    AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, RecordWrite, RefusalReason,
+    AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, RecordWrite, RejectionReason,
     ServiceDirectory, State, WriteOp, drain, path,
 };
 use proptest::prelude::*;
@@ -32,7 +32,7 @@ struct Treatment {
     outlives_its_session: bool,
 }
 
-fn apply(state: &mut State, issuer: Option<LeaseId>, action: CommandAction) -> Result<CommandEffect, RefusalReason> {
+fn apply(state: &mut State, issuer: Option<LeaseId>, action: CommandAction) -> Result<CommandEffect, RejectionReason> {
     let command = Command {
         issuer,
         ..Command::of_server(action)
@@ -51,7 +51,7 @@ fn open_session(state: &mut State) -> LeaseId {
     }
 }
 
-fn create(state: &mut State, session: LeaseId, node: &str, data: &str) -> Result<CommandEffect, RefusalReason> {
+fn create(state: &mut State, session: LeaseId, node: &str, data: &str) -> Result<CommandEffect, RejectionReason> {
     let write = WriteOp::CreateWithParents {
         path: node.into(),
         data: Some(data.into()),
@@ -62,7 +62,7 @@ fn create(state: &mut State, session: LeaseId, node: &str, data: &str) -> Result
     apply(state, Some(session), CommandAction::Write(write))
 }
 
-fn treatment_of(node: &str, data: &str) -> Result<Treatment, RefusalReason> {
+fn treatment_of(node: &str, data: &str) -> Result<Treatment, RejectionReason> {
     let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(node));
     let is_listed = |state: &State| {
         state
@@ -94,7 +94,7 @@ fn treatment_of(node: &str, data: &str) -> Result<Treatment, RefusalReason> {
         is_counted: !state.provider_entries(&directory).is_empty(),
         is_drained: !is_listed(&drained),
         is_hidden: !is_listed(&disconnected),
-        is_taken_over: create(&mut disconnected, rival, node, data) != Err(RefusalReason::NodeExists),
+        is_taken_over: create(&mut disconnected, rival, node, data) != Err(RejectionReason::NodeExists),
         outlives_its_session: expired.node(node).is_some(),
     })
 }
@@ -174,7 +174,7 @@ fn the_instances_of_real_clients_are_registrations() {
 }
 
 #[test]
-fn a_lock_that_a_suspect_takes_on_its_return_is_not_taken_over() -> Result<(), RefusalReason> {
+fn a_lock_that_a_suspect_takes_on_its_return_is_not_taken_over() -> Result<(), RejectionReason> {
     let state = &mut State::new();
     let lease = open_session(state);
     let rival = open_session(state);
@@ -183,7 +183,7 @@ fn a_lock_that_a_suspect_takes_on_its_return_is_not_taken_over() -> Result<(), R
     create(state, lease, "/locks/leader", "")?;
     assert_eq!(
         create(state, rival, "/locks/leader", ""),
-        Err(RefusalReason::NodeExists)
+        Err(RejectionReason::NodeExists)
     );
     Ok(())
 }

@@ -8,7 +8,7 @@ use orana_state::audit::AuditedChange;
 use orana_state::site::{CopyWrite, SiteCopy, SitePolicy};
 use orana_state::{
     AclEntry, ChangeKind, ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId,
-    NodeLifetime, RecordWrite, RefusalReason, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory,
+    NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, RejectionReason, ServiceDirectory,
     State, WriteOp, drain,
 };
 use proptest::prelude::*;
@@ -176,7 +176,7 @@ impl Model {
 }
 
 impl Site {
-    fn apply(&mut self, issuer: Option<LeaseId>, action: CommandAction) -> Result<CommandEffect, RefusalReason> {
+    fn apply(&mut self, issuer: Option<LeaseId>, action: CommandAction) -> Result<CommandEffect, RejectionReason> {
         let command = Command {
             issuer,
             ..Command::of_server(action)
@@ -388,16 +388,16 @@ fn a_copy_needs_its_lease_a_directory_of_its_kind_and_the_acl() {
         ..valid.clone()
     };
     let cases = [
-        (without_lease, RefusalReason::LeaseGone),
-        (in_directory(PROVIDERS), RefusalReason::BadArguments),
-        (in_directory("/dubbo/a.B/routers"), RefusalReason::BadArguments),
-        (in_directory("/"), RefusalReason::BadArguments),
-        (in_directory("/closed"), RefusalReason::NoAuth),
+        (without_lease, RejectionReason::LeaseGone),
+        (in_directory(PROVIDERS), RejectionReason::BadArguments),
+        (in_directory("/dubbo/a.B/routers"), RejectionReason::BadArguments),
+        (in_directory("/"), RejectionReason::BadArguments),
+        (in_directory("/closed"), RejectionReason::NoAuth),
     ];
-    for (write, refusal) in cases {
+    for (write, rejection) in cases {
         assert_eq!(
             site.apply(None, CommandAction::WriteSiteCopies(Box::new(write))),
-            Err(refusal)
+            Err(rejection)
         );
     }
     assert!(site.state.directories_with_site_copies().is_empty());

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use tower_service::Service;
 
 use super::body::ResponseBody;
-use super::error::{ClientError, ClientFailure, HttpError, Refusal};
+use super::error::{ClientError, ClientFailure, HttpError, Rejection};
 use super::http_client::{HttpClient, HttpSettings, within};
 use super::transport::{InProcessTransport, NetworkTransport, Transport};
 use crate::{EncodedRequest, Endpoint};
@@ -136,7 +136,7 @@ impl ApiClient {
         let response = within(self.timeout, exchange).await;
         let response = response.map_err(|error| self.error(target, error))?;
         if !response.status().is_success() {
-            return Err(self.refused(target, response));
+            return Err(self.rejected(target, response));
         }
         Ok(response)
     }
@@ -149,7 +149,7 @@ impl ApiClient {
         let response = response.map_err(failed)?;
         if !response.status().is_success() {
             let response = within(self.timeout, self.collect(response)).await;
-            return Err(self.refused(target, response.map_err(failed)?));
+            return Err(self.rejected(target, response.map_err(failed)?));
         }
         Ok(response.into_body())
     }
@@ -184,8 +184,8 @@ impl ApiClient {
         serde_json::from_slice(body).map_err(|error| self.error(target, ClientFailure::Undecodable(error.to_string())))
     }
 
-    fn refused(&self, target: &str, response: Response<Bytes>) -> ClientError {
-        self.error(target, ClientFailure::Refused(Box::new(Refusal::new(response))))
+    fn rejected(&self, target: &str, response: Response<Bytes>) -> ClientError {
+        self.error(target, ClientFailure::Rejected(Box::new(Rejection::new(response))))
     }
 }
 

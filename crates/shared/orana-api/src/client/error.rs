@@ -50,7 +50,7 @@ pub enum ClientFailure {
     Http(#[from] HttpError),
     /// The status is not one of success.
     #[error("{0}")]
-    Refused(Box<Refusal>),
+    Rejected(Box<Rejection>),
     /// The body is not the expected document.
     #[error("unexpected response: {0}")]
     Undecodable(String),
@@ -58,7 +58,7 @@ pub enum ClientFailure {
 
 /// A response whose status is not one of success.
 #[derive(Clone, Debug)]
-pub struct Refusal {
+pub struct Rejection {
     /// The status.
     pub status: StatusCode,
     /// The body, if it is a problem. A proxy or another product sends something else.
@@ -93,16 +93,16 @@ impl From<reqwest::Error> for HttpError {
 
 impl ClientError {
     /// The response, if the server has rejected the request.
-    pub fn refusal(&self) -> Option<&Refusal> {
+    pub fn rejection(&self) -> Option<&Rejection> {
         match &self.failure {
-            ClientFailure::Refused(refusal) => Some(refusal),
+            ClientFailure::Rejected(rejection) => Some(rejection),
             ClientFailure::Http(_) | ClientFailure::Undecodable(_) => None,
         }
     }
 
     /// The status, if the server has rejected the request.
     pub fn status(&self) -> Option<StatusCode> {
-        self.refusal().map(|refusal| refusal.status)
+        self.rejection().map(|rejection| rejection.status)
     }
 
     /// Whether the request was not sent, because its address, its path or a header is invalid.
@@ -116,12 +116,12 @@ impl ClientError {
     }
 }
 
-impl Refusal {
-    pub(super) fn new(response: Response<Bytes>) -> Refusal {
+impl Rejection {
+    pub(super) fn new(response: Response<Bytes>) -> Rejection {
         let (head, body) = response.into_parts();
         let hint = head.headers.get(header::RETRY_AFTER);
         let seconds = hint.and_then(|hint| hint.to_str().ok()?.parse::<u8>().ok());
-        Refusal {
+        Rejection {
             status: head.status,
             problem: serde_json::from_slice(&body).ok(),
             body,
@@ -138,7 +138,7 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "status {}: {}", self.status, self.detail())
     }

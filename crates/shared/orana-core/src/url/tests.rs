@@ -178,17 +178,17 @@ fn an_unknown_category_is_none() {
 
 #[test]
 fn errors_have_the_offset_of_the_fault() {
-    let refused = |text| ServiceUrl::parse(text).expect_err("no url");
+    let rejected = |text| ServiceUrl::parse(text).expect_err("no url");
     for text in ["", "/", "?", "#a", "?&=", "@//"] {
-        assert_eq!(refused(text), UrlError::Empty, "{text}");
+        assert_eq!(rejected(text), UrlError::Empty, "{text}");
     }
-    assert_eq!(refused("://h"), UrlError::MissingProtocol { at: 0 });
-    assert_eq!(refused(":/h"), UrlError::MissingProtocol { at: 0 });
-    assert_eq!(refused("a://:pw@h"), UrlError::MissingUser { at: 4 });
-    assert_eq!(refused("a://me:p#w@h?b=1"), UrlError::HashInCredentials { at: 8 });
-    assert_eq!(refused("a://h:20x/i"), UrlError::Port { at: 6 });
-    assert_eq!(refused("a://h:/i"), UrlError::Port { at: 6 });
-    assert_eq!(refused("a://h:65536/i"), UrlError::Port { at: 6 });
+    assert_eq!(rejected("://h"), UrlError::MissingProtocol { at: 0 });
+    assert_eq!(rejected(":/h"), UrlError::MissingProtocol { at: 0 });
+    assert_eq!(rejected("a://:pw@h"), UrlError::MissingUser { at: 4 });
+    assert_eq!(rejected("a://me:p#w@h?b=1"), UrlError::HashInCredentials { at: 8 });
+    assert_eq!(rejected("a://h:20x/i"), UrlError::Port { at: 6 });
+    assert_eq!(rejected("a://h:/i"), UrlError::Port { at: 6 });
+    assert_eq!(rejected("a://h:65536/i"), UrlError::Port { at: 6 });
     assert_eq!(
         ServiceUrl::from_node_name("a%3").expect_err("no url").to_string(),
         "`%` at 1 is not followed by two hexadecimal digits"
@@ -197,15 +197,15 @@ fn errors_have_the_offset_of_the_fault() {
 
 #[test]
 fn a_text_over_the_limits_is_rejected() {
-    let refused = |text: &str| ServiceUrl::parse(text).expect_err("no url");
+    let rejected = |text: &str| ServiceUrl::parse(text).expect_err("no url");
     let long = format!("a://h/{}", "x".repeat(ServiceUrl::MAX_BYTES - 5));
-    assert_eq!(refused(&long), UrlError::TooLong { bytes: long.len() });
+    assert_eq!(rejected(&long), UrlError::TooLong { bytes: long.len() });
     assert!(ServiceUrl::parse(&long[..ServiceUrl::MAX_BYTES]).is_ok());
     let mebibyte = "%41".repeat(1 << 20);
     assert!(ServiceUrl::from_node_name(&mebibyte).is_err());
     let many: String = (0..=ServiceUrl::MAX_PARAMETERS).map(|key| format!("{key}&")).collect();
     let at = "a://h?".len() + many.len() - format!("{}&", ServiceUrl::MAX_PARAMETERS).len();
-    assert_eq!(refused(&format!("a://h?{many}")), UrlError::TooManyParameters { at });
+    assert_eq!(rejected(&format!("a://h?{many}")), UrlError::TooManyParameters { at });
     assert!(ServiceUrl::parse(&format!("a://h?{}", &many[2..])).is_ok());
 }
 

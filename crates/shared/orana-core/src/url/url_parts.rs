@@ -29,9 +29,9 @@ pub struct UrlParts<'a> {
 impl UrlParts<'_> {
     /// Builds the same URL as a [`UrlBuilder`](super::UrlBuilder), without intermediate copies.
     ///
-    /// `neighbour` is another URL, usually of the same service. The result shares memory with it where
+    /// `neighbor` is another URL, usually of the same service. The result shares memory with it where
     /// possible.
-    pub fn build(self, neighbour: Option<&ServiceUrl>) -> ServiceUrl {
+    pub fn build(self, neighbor: Option<&ServiceUrl>) -> ServiceUrl {
         let written = self.parameters.iter().filter(|(key, _)| !key.is_empty());
         let mut parameters = written.map(|(key, value)| (&**key, Cow::Borrowed(&**value))).collect();
         sort_parameters(&mut parameters);
@@ -49,9 +49,9 @@ impl UrlParts<'_> {
             path: self.path.trim_start_matches('/'),
             parameters,
         };
-        match neighbour {
-            Some(neighbour) if neighbour.0.shared.matches(&parts) => {
-                ServiceUrl::with_shared_parts(Arc::clone(&neighbour.0.shared), &parts)
+        match neighbor {
+            Some(neighbor) if neighbor.0.shared.matches(&parts) => {
+                ServiceUrl::with_shared_parts(Arc::clone(&neighbor.0.shared), &parts)
             }
             _ => ServiceUrl::from_parts(&parts),
         }
@@ -84,8 +84,8 @@ mod tests {
             let builder = ServiceUrl::builder("dubbo", host).port(20880).path("//com.foo.Bar");
             let built = builder.user(user).password("pw").extend(parameters).build();
             assert_eq!(parts.clone().build(None), built);
-            let neighbour = built.edit().port(1).build();
-            assert_eq!(parts.build(Some(&neighbour)), built);
+            let neighbor = built.edit().port(1).build();
+            assert_eq!(parts.build(Some(&neighbor)), built);
         }
     }
 }

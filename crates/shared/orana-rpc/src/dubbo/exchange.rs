@@ -169,7 +169,7 @@ fn with_callback_ids(invocation: &Invocation) -> Invocation {
 }
 
 /// Answers a heartbeat. Returns the received event.
-pub(super) fn answer_event(writer: &FrameWriter, header: &FrameHeader, body: &[u8]) -> ControlEvent {
+pub(super) fn handle_event(writer: &FrameWriter, header: &FrameHeader, body: &[u8]) -> ControlEvent {
     let event = ControlEvent::read(header, body);
     if header.needs_response() && matches!(event, ControlEvent::Heartbeat | ControlEvent::Other) {
         let put = |out: &mut _| put_heartbeat_response(header, body, out);

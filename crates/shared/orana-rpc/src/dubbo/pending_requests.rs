@@ -442,8 +442,8 @@ mod tests {
         let calls = Arc::new(PendingRequests::new(2));
         let now = Instant::now();
         let pending = [calls.insert(now, now).unwrap(), calls.insert(now, now).unwrap()];
-        let refused = calls.insert(now, now).unwrap_err();
-        assert_eq!(refused.code(), RpcErrorCode::LimitExceeded);
+        let rejected = calls.insert(now, now).unwrap_err();
+        assert_eq!(rejected.code(), RpcErrorCode::LimitExceeded);
         drop(pending);
         assert_eq!(calls.count(), 0);
         let mut waiting = calls.insert(now, now).unwrap();

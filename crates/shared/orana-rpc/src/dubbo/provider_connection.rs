@@ -16,7 +16,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::callback_queue::{CallbackQueue, CallbackRegistry};
 use super::client::ClientOptions;
-use super::exchange::answer_event;
+use super::exchange::handle_event;
 use super::frame_reader::{FrameReader, IncomingFrame};
 use super::frame_writer::{FlushMode, FrameWriter};
 use super::pending_requests::{PendingRequests, ResponseFailure, ResponseFrame, UnansweredRequests};
@@ -266,7 +266,7 @@ impl ProviderConnectionTask {
     }
 
     fn handle_event(&mut self, header: &FrameHeader, body: &Bytes) {
-        let read_only = match answer_event(&self.connection.writer, header, body) {
+        let read_only = match handle_event(&self.connection.writer, header, body) {
             ControlEvent::Heartbeat | ControlEvent::Other => return,
             ControlEvent::ReadOnly => true,
             ControlEvent::Writeable => false,

@@ -65,7 +65,7 @@ fn status_error(status: ResponseStatus, text: Option<&str>) -> RpcError {
         ResponseStatus::CLIENT_TIMEOUT | ResponseStatus::SERVER_TIMEOUT => RpcErrorCode::Timeout,
         _ => RpcErrorCode::Network,
     };
-    let refused = ErrorResponse {
+    let rejected = ErrorResponse {
         status,
         text: text.map(|text| {
             text.get(..text.floor_char_boundary(MAX_ERROR_TEXT))
@@ -74,7 +74,7 @@ fn status_error(status: ResponseStatus, text: Option<&str>) -> RpcError {
                 .into()
         }),
     };
-    RpcError::new(code, refused.summary()).with_source(refused)
+    RpcError::new(code, rejected.summary()).with_source(rejected)
 }
 
 impl ErrorResponse {

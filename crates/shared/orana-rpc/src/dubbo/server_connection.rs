@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::connection_handle::{ActiveCallGuard, ConnectionHandle};
-use super::exchange::answer_event;
+use super::exchange::handle_event;
 use super::frame_reader::{FrameReader, IncomingFrame};
 use super::frame_writer::{FlushMode, FrameWriter};
 use super::idle_check::{IdleAction, check_interval, idle_action};
@@ -204,7 +204,7 @@ impl ServerConnection {
     fn handle_frame(&mut self, handle: &Arc<ConnectionHandle>, incoming: IncomingFrame, cx: &mut Context<'_>) {
         match incoming {
             IncomingFrame::Complete(header, body) if header.event => {
-                answer_event(&handle.writer, &header, &body);
+                handle_event(&handle.writer, &header, &body);
             }
             IncomingFrame::Complete(header, body) => match header.direction {
                 FrameDirection::Request { .. } => self.handle_request(handle, &header, body, cx),

@@ -28,7 +28,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// A port that rejects plain text ends the connection within this time.
-const REFUSAL_TIME: Duration = Duration::from_secs(1);
+const REJECTION_TIME: Duration = Duration::from_secs(1);
 
 /// Bytes that the provider may send before a call reads them, for one response and for the connection.
 const STREAM_WINDOW: u32 = 1 << 20;
@@ -177,7 +177,7 @@ async fn connect_loop(
                         },
                     }
                 };
-                let reason = if tls.is_none() && connected_at.elapsed() < REFUSAL_TIME {
+                let reason = if tls.is_none() && connected_at.elapsed() < REJECTION_TIME {
                     network_error(format!(
                         "{}; it ended at once, so the provider may require TLS",
                         reason.message()

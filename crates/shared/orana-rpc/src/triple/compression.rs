@@ -54,16 +54,16 @@ impl MessageEncoding {
 
     /// Decompresses `body` to at most `limit` bytes.
     pub(super) fn decompress(self, body: &Bytes, limit: usize) -> Result<Bytes, RpcError> {
-        let refused = |message: String| RpcError::new(RpcErrorCode::Serialization, message);
+        let rejected = |message: String| RpcError::new(RpcErrorCode::Serialization, message);
         match self {
-            MessageEncoding::Identity => Err(refused(
+            MessageEncoding::Identity => Err(rejected(
                 "a message is compressed, but the header `grpc-encoding` is missing".to_owned(),
             )),
             MessageEncoding::Gzip => {
                 let mut plain = Vec::new();
                 let most = u64::try_from(limit).unwrap_or(u64::MAX).saturating_add(1);
                 let read = GzDecoder::new(&body[..]).take(most).read_to_end(&mut plain);
-                read.map_err(|error| refused(format!("cannot decompress a message: {error}")))?;
+                read.map_err(|error| rejected(format!("cannot decompress a message: {error}")))?;
                 if plain.len() > limit {
                     let message = format!("a message has more than {limit} bytes when it is decompressed");
                     return Err(RpcError::from_status(GrpcStatus::RESOURCE_EXHAUSTED, message));

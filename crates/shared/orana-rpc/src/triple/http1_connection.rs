@@ -75,7 +75,7 @@ async fn serve_request(shared: &Arc<ServerState>, peer: SocketAddr, request: Req
         Err(_) => return plain_http::failure(StatusCode::REQUEST_TIMEOUT, "the request is incomplete"),
     };
     let active = arriving.into_active();
-    plain_http::answer(shared, peer, &parts, body)
+    plain_http::respond(shared, peer, &parts, body)
         .await
         .map(|body| match body {
             // A stopping server waits for the call until its stream has ended.

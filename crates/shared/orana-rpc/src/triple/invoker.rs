@@ -157,7 +157,7 @@ impl TripleInvoker {
                 Err(error) => error,
             };
             let is_unread = match is_opened {
-                true => is_refused(&error),
+                true => is_rejected(&error),
                 false => is_connection_error(&error),
             };
             if is_repeated || !is_unread {
@@ -380,7 +380,7 @@ impl PreparedCall for PreparedPath {
 
 /// Whether the provider says that it has not read the request. A GOAWAY that this side raises, after an
 /// invalid frame, says nothing about that.
-fn is_refused(error: &h2::Error) -> bool {
+fn is_rejected(error: &h2::Error) -> bool {
     error.is_remote() && (error.is_go_away() || error.reason() == Some(Reason::REFUSED_STREAM))
 }
 

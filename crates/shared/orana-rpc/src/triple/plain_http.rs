@@ -53,7 +53,7 @@ impl From<RpcError> for HttpFailure {
 }
 
 /// Performs the call of a complete request.
-pub(super) async fn answer(
+pub(super) async fn respond(
     shared: &Arc<ServerState>,
     peer: SocketAddr,
     parts: &Parts,
@@ -109,9 +109,9 @@ async fn perform(
         && method.encoding == ValueEncoding::Protobuf
         && !method.kind.has_request_stream()
     {
-        let refused = |message| HttpFailure::Status(StatusCode::BAD_REQUEST, message);
-        let messages = super::protobuf_json::JsonMessages::of(&head.export.definition, method).map_err(refused)?;
-        let request = EncodedArguments::protobuf(messages.encode_request(body).map_err(refused)?);
+        let rejected = |message| HttpFailure::Status(StatusCode::BAD_REQUEST, message);
+        let messages = super::protobuf_json::JsonMessages::of(&head.export.definition, method).map_err(rejected)?;
+        let request = EncodedArguments::protobuf(messages.encode_request(body).map_err(rejected)?);
         let to_text = move |reply: &RpcReply| messages.decode_response(reply.bytes().clone());
         return call(head, (number, request), peer, limit, to_text).await;
     }
@@ -253,12 +253,12 @@ fn select_method(head: &RequestHead, arguments: &JsonArguments) -> Result<(usize
             head.unknown_method(&[]).message().to_owned(),
         ));
     }
-    let mut refusal = None;
+    let mut rejection = None;
     let mut fitting = Vec::new();
     for (number, method) in candidates {
         match convert(arguments, method) {
             Ok(converted) => fitting.push((number, converted)),
-            Err(message) => drop(refusal.get_or_insert(message)),
+            Err(message) => drop(rejection.get_or_insert(message)),
         }
     }
     let best = fitting.iter().find(|(number, arguments)| {
@@ -270,7 +270,7 @@ fn select_method(head: &RequestHead, arguments: &JsonArguments) -> Result<(usize
         fitting.len() == 1 || overload::by_arguments(definition, name, arguments) == Some(*number)
     });
     let best = best.or(fitting.first()).cloned();
-    best.ok_or_else(|| HttpFailure::Status(StatusCode::BAD_REQUEST, refusal.unwrap_or_default()))
+    best.ok_or_else(|| HttpFailure::Status(StatusCode::BAD_REQUEST, rejection.unwrap_or_default()))
 }
 
 fn convert(arguments: &JsonArguments, method: &MethodDefinition) -> Result<EncodedArguments, String> {

@@ -130,7 +130,7 @@ async fn handle_plain_request(
     let received = timeout(max_wait, received).await;
     let _active = arriving.into_active();
     let response = match received {
-        Ok(Ok(body)) => plain_http::answer(&shared, peer, parts, body).await,
+        Ok(Ok(body)) => plain_http::respond(&shared, peer, parts, body).await,
         Ok(Err(error)) => plain_http::failure(StatusCode::PAYLOAD_TOO_LARGE, error.message()),
         Err(_) => plain_http::failure(StatusCode::REQUEST_TIMEOUT, "the request is incomplete"),
     };

@@ -187,8 +187,8 @@ pub(crate) async fn serve_connection(
                             let send_budget = Arc::clone(&send_budget);
                             calls.spawn(handle_request(arriving, peer, request, respond, budget, send_budget));
                         }
-                        Err(refusal) => {
-                            let error = RpcError::from_status(GrpcStatus::RESOURCE_EXHAUSTED, refusal);
+                        Err(rejection) => {
+                            let error = RpcError::from_status(GrpcStatus::RESOURCE_EXHAUSTED, rejection);
                             // Fails only if the caller has gone.
                             let _ = send_status(respond, &error, &Attachments::new());
                         }

@@ -73,8 +73,8 @@ impl Service for Teller {
 async fn tell(callback: &Callback, words: &str) -> Result<String, RpcError> {
     let method = ServiceMethod::new(ServiceKey::parse(callback.interface()), "told", "Ljava/lang/String;");
     let arguments = encode_arguments(|arguments| arguments.push(words))?;
-    let answer = callback.invoke(&Invocation::new(Arc::new(method), arguments)).await?;
-    decode_reply(&answer)
+    let response = callback.invoke(&Invocation::new(Arc::new(method), arguments)).await?;
+    decode_reply(&response)
 }
 
 async fn serve(parameters: &str) -> Served {
@@ -336,10 +336,10 @@ async fn callbacks_use_the_encrypted_connection() {
     let connector = DubboConnector::default().with_tls(tls.client);
     let provider = connector.connect(&url(&served, "")).await.unwrap();
     let (listener, _) = ear(Duration::ZERO);
-    let answer = provider
+    let response = provider
         .invoke(&asking("watch", "hello", listener.register_as(1)))
         .await;
-    assert_eq!(decode_reply::<String>(&answer.unwrap()).unwrap(), "heard hello");
+    assert_eq!(decode_reply::<String>(&response.unwrap()).unwrap(), "heard hello");
     let callback = served.kept.lock()[0].clone();
     assert_eq!(tell(&callback, "later").await.unwrap(), "heard later");
 }
@@ -349,10 +349,10 @@ async fn callbacks_arrive_before_the_response_and_in_order() {
     let served = serve("&timeout=20000").await;
     let provider = DubboConnector::default().connect(&url(&served, "")).await.unwrap();
     let (listener, heard) = ear(Duration::from_millis(1));
-    let answer = provider
+    let response = provider
         .invoke(&asking("watch", "hello", listener.register_as(1)))
         .await;
-    assert_eq!(decode_reply::<String>(&answer.unwrap()).unwrap(), "heard hello");
+    assert_eq!(decode_reply::<String>(&response.unwrap()).unwrap(), "heard hello");
     let callback = served.kept.lock()[0].clone();
     let words: Vec<String> = (0..50).map(|number| number.to_string()).collect();
     let mut tells: Vec<BoxFuture<'_, _>> = Vec::new();
@@ -363,8 +363,8 @@ async fn callbacks_arrive_before_the_response_and_in_order() {
     // All calls start at the same time, in this order.
     std::future::poll_fn(|cx| {
         tells.retain_mut(|tell| match tell.as_mut().poll(cx) {
-            std::task::Poll::Ready(answer) => {
-                told.push(answer.unwrap());
+            std::task::Poll::Ready(response) => {
+                told.push(response.unwrap());
                 false
             }
             std::task::Poll::Pending => true,

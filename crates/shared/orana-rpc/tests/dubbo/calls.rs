@@ -18,22 +18,22 @@ async fn a_call_returns_its_result() {
     assert_eq!(shop::echo(&*invoker, "hi").await.unwrap(), "hi");
     let long = "ü😀".repeat(100_000);
     assert_eq!(shop::echo(&*invoker, &long).await.unwrap(), long);
-    let answer = invoker.invoke(&call("pause", "J", &[&0_i64])).await.unwrap();
-    decode_reply::<()>(&answer).unwrap();
+    let response = invoker.invoke(&call("pause", "J", &[&0_i64])).await.unwrap();
+    decode_reply::<()>(&response).unwrap();
 }
 
 #[tokio::test]
 async fn overloads_are_selected_by_types_or_by_arguments() {
     let served = shop::serve().await;
     let invoker = served.invoker("").await;
-    let answer = async |descriptor, argument: &dyn shop::Argument| {
-        let answer = invoker.invoke(&call("echo", descriptor, &[argument])).await;
-        decode_reply::<String>(&answer.unwrap()).unwrap()
+    let response = async |descriptor, argument: &dyn shop::Argument| {
+        let response = invoker.invoke(&call("echo", descriptor, &[argument])).await;
+        decode_reply::<String>(&response.unwrap()).unwrap()
     };
-    assert_eq!(answer(TEXT, &"x").await, "x");
-    assert_eq!(answer("I", &7).await, "int 7");
-    assert_eq!(answer("Ljava/lang/Integer;", &7).await, "int 7");
-    assert_eq!(answer("Ljava/lang/Object;", &"x").await, "x");
+    assert_eq!(response(TEXT, &"x").await, "x");
+    assert_eq!(response("I", &7).await, "int 7");
+    assert_eq!(response("Ljava/lang/Integer;", &7).await, "int 7");
+    assert_eq!(response("Ljava/lang/Object;", &"x").await, "x");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -149,11 +149,11 @@ async fn invalid_arguments_are_reported_and_the_method_is_not_called() {
 #[tokio::test]
 async fn unknown_services_and_methods_have_the_same_statuses_as_in_java() {
     let served = shop::serve_with(ServerOptions::default(), "group=g&version=1.0").await;
-    let refused = async |parameters: &str, method: &str| {
+    let rejected = async |parameters: &str, method: &str| {
         let invoker = served.invoker(parameters).await;
         invoker.invoke(&call(method, TEXT, &[&"x"])).await.unwrap_err()
     };
-    let error = refused("group=other&version=1.0", "echo").await;
+    let error = rejected("group=other&version=1.0", "echo").await;
     assert!(
         error
             .message()
@@ -161,7 +161,7 @@ async fn unknown_services_and_methods_have_the_same_statuses_as_in_java() {
         "{error}"
     );
     assert!(error.message().contains("g/org.example.Shop:1.0"), "{error}");
-    let error = refused("group=g&version=1.0&interface=org.example.Shop", "sell").await;
+    let error = rejected("group=g&version=1.0&interface=org.example.Shop", "sell").await;
     assert!(
         error
             .message()
@@ -214,16 +214,16 @@ async fn attachments_are_sent_in_both_directions_and_the_context_has_the_caller(
     let mut invocation = call("context", TEXT, &[&"color"]);
     invocation.attachments.set("color", "grün");
     invocation.attachments.set("remote.application", "web");
-    let answer = invoker.invoke(&invocation).await.unwrap();
-    assert_eq!(decode_reply::<String>(&answer).unwrap(), "127.0.0.1 web true");
-    assert_eq!(reply_attachments(&answer).get("seen"), Some("grün"));
-    assert_eq!(reply_attachments(&answer).get("dubbo"), Some("2.0.2"));
+    let response = invoker.invoke(&invocation).await.unwrap();
+    assert_eq!(decode_reply::<String>(&response).unwrap(), "127.0.0.1 web true");
+    assert_eq!(reply_attachments(&response).get("seen"), Some("grün"));
+    assert_eq!(reply_attachments(&response).get("dubbo"), Some("2.0.2"));
     // Response attachments do not carry over to the next call.
-    let answer = invoker.invoke(&call("context", TEXT, &[&"color"])).await.unwrap();
-    assert_eq!(reply_attachments(&answer).get("seen"), Some("nothing"));
+    let response = invoker.invoke(&call("context", TEXT, &[&"color"])).await.unwrap();
+    assert_eq!(reply_attachments(&response).get("seen"), Some("nothing"));
     let invoker = served.invoker("").await;
-    let answer = invoker.invoke(&call("context", TEXT, &[&"color"])).await.unwrap();
-    assert_eq!(decode_reply::<String>(&answer).unwrap(), "127.0.0.1 - false");
+    let response = invoker.invoke(&call("context", TEXT, &[&"color"])).await.unwrap();
+    assert_eq!(decode_reply::<String>(&response).unwrap(), "127.0.0.1 - false");
 }
 
 #[tokio::test]
@@ -231,8 +231,8 @@ async fn the_context_hides_attachments_of_the_protocol() {
     let served = shop::serve_with(ServerOptions::default(), "token=s3cret").await;
     let invoker = served.invoker("token=s3cret&enable-timeout-countdown=true").await;
     for name in ["token", "path", "interface", "version", "timeout", "_TO"] {
-        let answer = invoker.invoke(&call("context", TEXT, &[&name])).await.unwrap();
-        assert_eq!(reply_attachments(&answer).get("seen"), Some("nothing"), "{name}");
+        let response = invoker.invoke(&call("context", TEXT, &[&name])).await.unwrap();
+        assert_eq!(reply_attachments(&response).get("seen"), Some("nothing"), "{name}");
     }
 }
 
@@ -290,8 +290,8 @@ async fn the_path_can_differ_from_the_interface() {
 
 #[tokio::test]
 async fn a_rejection_by_a_filter_is_not_an_exception_of_the_service() {
-    struct Refuse;
-    impl orana_core::Filter for Refuse {
+    struct Reject;
+    impl orana_core::Filter for Reject {
         fn invoke<'a>(
             &'a self,
             _next: &'a dyn orana_core::Invoker,
@@ -307,7 +307,7 @@ async fn a_rejection_by_a_filter_is_not_an_exception_of_the_service() {
     let local = Arc::new(orana_rpc::LocalInvoker::new(shop::url(port, ""), shop));
     let _exported = server
         .exporter()
-        .export(definition, orana_core::build_filter_chain(&[Arc::new(Refuse)], local))
+        .export(definition, orana_core::build_filter_chain(&[Arc::new(Reject)], local))
         .unwrap();
     let error = shop::echo(&*shop::connect(port, "").await.unwrap(), "x")
         .await
@@ -327,13 +327,13 @@ async fn untyped_calls_accept_any_arguments() {
     let method = shop::method("value", "Ljava/lang/Object;");
     let arguments = encode_arguments(|arguments| arguments.push(&value)).unwrap();
     let invocation = Invocation::new(method, arguments);
-    let answer: Value = decode_reply(&invoker.invoke(&invocation).await.unwrap()).unwrap();
+    let response: Value = decode_reply(&invoker.invoke(&invocation).await.unwrap()).unwrap();
     assert_eq!(
-        answer.as_list().unwrap().items[1].get("a").unwrap().as_text(),
+        response.as_list().unwrap().items[1].get("a").unwrap().as_text(),
         Some("b")
     );
     let none = encode_arguments(|arguments| arguments.push(&Value::Null)).unwrap();
     let invocation = Invocation::new(shop::method("value", "Ljava/lang/Object;"), none);
-    let answer: Option<Value> = decode_reply(&invoker.invoke(&invocation).await.unwrap()).unwrap();
-    assert!(answer.is_none());
+    let response: Option<Value> = decode_reply(&invoker.invoke(&invocation).await.unwrap()).unwrap();
+    assert!(response.is_none());
 }

@@ -14,12 +14,12 @@ fn generic(method: &str, types: &[&str], arguments: &[Value]) -> Invocation {
 async fn a_generic_call_selects_the_method_by_type_names() {
     let served = shop::serve().await;
     let invoker = served.invoker("").await;
-    let answer = invoker
+    let response = invoker
         .invoke(&generic("echo", &["java.lang.String"], &["hi".into()]))
         .await;
-    assert_eq!(decode_reply::<String>(&answer.unwrap()).unwrap(), "hi");
-    let answer = invoker.invoke(&generic("echo", &["int"], &[Value::Int(3)])).await;
-    assert_eq!(decode_reply::<String>(&answer.unwrap()).unwrap(), "int 3");
+    assert_eq!(decode_reply::<String>(&response.unwrap()).unwrap(), "hi");
+    let response = invoker.invoke(&generic("echo", &["int"], &[Value::Int(3)])).await;
+    assert_eq!(decode_reply::<String>(&response.unwrap()).unwrap(), "int 3");
 }
 
 #[tokio::test]
@@ -27,16 +27,16 @@ async fn objects_in_a_generic_result_are_maps_with_their_class() {
     let served = shop::serve().await;
     let invoker = served.invoker("").await;
     let order = Value::object("org.example.Order", [("item", Value::from("tea"))]);
-    let answer = invoker
+    let response = invoker
         .invoke(&generic("value", &["java.lang.Object"], std::slice::from_ref(&order)))
         .await;
-    let answer: Value = decode_reply(&answer.unwrap()).unwrap();
-    assert!(answer.as_map().is_some(), "{answer:?}");
-    assert_eq!(answer.get("class").unwrap().as_text(), Some("org.example.Order"));
+    let response: Value = decode_reply(&response.unwrap()).unwrap();
+    assert!(response.as_map().is_some(), "{response:?}");
+    assert_eq!(response.get("class").unwrap().as_text(), Some("org.example.Order"));
     let mut raw = generic("value", &["java.lang.Object"], &[order]);
     raw.attachments.set("generic", "raw.return");
-    let answer: Value = decode_reply(&invoker.invoke(&raw).await.unwrap()).unwrap();
-    assert!(answer.as_object().is_some(), "{answer:?}");
+    let response: Value = decode_reply(&invoker.invoke(&raw).await.unwrap()).unwrap();
+    assert!(response.as_object().is_some(), "{response:?}");
 }
 
 #[tokio::test]
@@ -45,8 +45,8 @@ async fn json_texts_are_accepted_and_returned() {
     let invoker = served.invoker("").await;
     let mut invocation = generic("value", &["java.lang.Object"], &[r#"{"item":"tea","count":3}"#.into()]);
     invocation.attachments.set("generic", "gson");
-    let answer: String = decode_reply(&invoker.invoke(&invocation).await.unwrap()).unwrap();
-    assert_eq!(answer, r#"{"count":3,"item":"tea"}"#);
+    let response: String = decode_reply(&invoker.invoke(&invocation).await.unwrap()).unwrap();
+    assert_eq!(response, r#"{"count":3,"item":"tea"}"#);
 }
 
 #[tokio::test]
@@ -88,6 +88,6 @@ async fn a_generic_call_uses_the_settings_of_its_target_method() {
         .await
         .unwrap_err();
     assert_eq!(error.message(), "no response within 100ms");
-    let answer = invoker.invoke(&generic("echo", &["int"], &[Value::Int(3)])).await;
-    assert_eq!(decode_reply::<String>(&answer.unwrap()).unwrap(), "int 3");
+    let response = invoker.invoke(&generic("echo", &["int"], &[Value::Int(3)])).await;
+    assert_eq!(decode_reply::<String>(&response.unwrap()).unwrap(), "int 3");
 }

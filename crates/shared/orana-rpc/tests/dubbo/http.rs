@@ -32,9 +32,9 @@ async fn send(port: u16, request: &str, body: &str) -> (String, String) {
     let length = body.len();
     let text = format!("{request}\r\nhost: h\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}");
     socket.write_all(text.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    let mut response = String::new();
+    socket.read_to_string(&mut response).await.unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
     (head.split(' ').nth(1).unwrap().to_owned(), body.to_owned())
 }
 
@@ -62,7 +62,7 @@ async fn methods_can_be_called_with_json_over_http_1() {
 async fn errors_of_json_calls_have_the_status_and_the_fields_of_java() {
     let served = serve().await;
     let port = served.port();
-    let refused = |(status, body): (String, String), expected: &str, text: &str| {
+    let rejected = |(status, body): (String, String), expected: &str, text: &str| {
         let json: serde_json::Value = serde_json::from_str(&body).unwrap();
         assert_eq!(
             (&*status, json["status"].as_str()),
@@ -71,22 +71,22 @@ async fn errors_of_json_calls_have_the_status_and_the_fields_of_java() {
         );
         assert!(json["message"].as_str().unwrap().contains(text), "{body}");
     };
-    refused(post(port, "nothing", "1").await, "404", "no method `nothing`");
-    refused(post(port, "echo", "{").await, "400", "not valid JSON");
-    refused(post(port, "large", "[1,2,3]").await, "400", "got 3 arguments");
-    refused(
+    rejected(post(port, "nothing", "1").await, "404", "no method `nothing`");
+    rejected(post(port, "echo", "{").await, "400", "not valid JSON");
+    rejected(post(port, "large", "[1,2,3]").await, "400", "got 3 arguments");
+    rejected(
         post(port, "throw", r#"["demo.SoldOut","none left"]"#).await,
         "500",
         "none left",
     );
     let other = "POST /demo.Other/echo HTTP/1.1\r\ncontent-type: application/json";
-    refused(send(port, other, "1").await, "404", "`demo.Other` not found");
+    rejected(send(port, other, "1").await, "404", "`demo.Other` not found");
     let text = format!("POST /{INTERFACE}/echo HTTP/1.1\r\ncontent-type: text/plain");
-    refused(send(port, &text, "1").await, "415", "text/plain");
+    rejected(send(port, &text, "1").await, "415", "text/plain");
     let late = format!("POST /{INTERFACE}/pause HTTP/1.1\r\ncontent-type: application/json\r\ntri-service-timeout: 50");
-    refused(send(port, &late, "100").await, "504", "time");
+    rejected(send(port, &late, "100").await, "504", "time");
     let delete = format!("DELETE /{INTERFACE}/echo HTTP/1.1");
-    refused(send(port, &delete, "").await, "405", "DELETE");
+    rejected(send(port, &delete, "").await, "405", "DELETE");
 }
 
 #[tokio::test]

@@ -213,9 +213,9 @@ async fn a_consumer_is_disconnected_unless_it_answers_heartbeats() {
     for _ in 0..5 {
         let (asked, body) = alive.frame().await.unwrap();
         assert!(asked.event && asked.needs_response());
-        let mut answer = BytesMut::new();
-        put_heartbeat_response(&asked, &body, &mut answer);
-        alive.send(&answer).await;
+        let mut response = BytesMut::new();
+        put_heartbeat_response(&asked, &body, &mut response);
+        alive.send(&response).await;
     }
     let mut asked = 0;
     while let Some((header, _)) = mute.frame().await {

@@ -50,12 +50,12 @@ fn echo_with_long_timeout(invoker: &Arc<dyn Invoker>) -> JoinHandle<Result<Strin
 }
 
 /// Reads a heartbeat and answers it.
-async fn answer_heartbeat(wire: &mut Wire) {
+async fn handle_heartbeat(wire: &mut Wire) {
     let (heartbeat, body) = wire.frame().await.unwrap();
     assert!(heartbeat.event, "not a heartbeat: {heartbeat:?}");
-    let mut answer = BytesMut::new();
-    put_heartbeat_response(&heartbeat, &body, &mut answer);
-    wire.send(&answer).await;
+    let mut response = BytesMut::new();
+    put_heartbeat_response(&heartbeat, &body, &mut response);
+    wire.send(&response).await;
 }
 
 #[tokio::test]
@@ -102,8 +102,8 @@ async fn a_truncated_response_fails_the_call_at_once() {
     let (invoker, mut wire) = provider.invoker("timeout=60000").await;
     let waiting = echo(&invoker);
     let (header, _) = wire.frame().await.unwrap();
-    let answer = wire::value(header.id, "half");
-    wire.send(&answer[..answer.len() - 1]).await;
+    let response = wire::value(header.id, "half");
+    wire.send(&response[..response.len() - 1]).await;
     drop(wire);
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Network);
@@ -116,9 +116,9 @@ async fn a_length_of_two_gigabytes_fails_the_call_at_once() {
         let (invoker, mut wire) = provider.invoker("timeout=60000").await;
         let waiting = echo(&invoker);
         let (header, _) = wire.frame().await.unwrap();
-        let mut answer = wire::value(header.id, "x");
-        answer[12..16].copy_from_slice(&length);
-        wire.send(&answer).await;
+        let mut response = wire::value(header.id, "x");
+        response[12..16].copy_from_slice(&length);
+        wire.send(&response).await;
         let error = waiting.await.unwrap().unwrap_err();
         assert!(
             error.message().starts_with("invalid data from the provider: body"),
@@ -133,18 +133,18 @@ async fn a_response_in_another_serialization_fails_only_its_call() {
     let (invoker, mut wire) = provider.invoker("timeout=60000").await;
     let waiting = echo(&invoker);
     let (header, _) = wire.frame().await.unwrap();
-    let mut answer = wire::value(header.id, "x");
-    answer[2] = 21;
-    wire.send(&answer).await;
+    let mut response = wire::value(header.id, "x");
+    response[2] = 21;
+    wire.send(&response).await;
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.code(), RpcErrorCode::Serialization);
     // An error in fastjson2, as sent by Java 3.2, can be read.
     let waiting = echo(&invoker);
     let (header, _) = wire.frame().await.unwrap();
-    let mut refusal = BytesMut::from(&[0xda, 0xbb, 23, 70][..]);
-    refusal.extend_from_slice(&header.id.to_be_bytes());
-    refusal.extend_from_slice(&[0, 0, 0, 6, 0, 0, 0, 2, 0x4a, b'R']);
-    wire.send(&refusal).await;
+    let mut rejection = BytesMut::from(&[0xda, 0xbb, 23, 70][..]);
+    rejection.extend_from_slice(&header.id.to_be_bytes());
+    rejection.extend_from_slice(&[0, 0, 0, 6, 0, 0, 0, 2, 0x4a, b'R']);
+    wire.send(&rejection).await;
     let error = waiting.await.unwrap().unwrap_err();
     assert!(error.message().starts_with("rejected with SERVICE_ERROR"), "{error}");
 }
@@ -161,11 +161,11 @@ async fn an_invalid_response_body_fails_only_its_call() {
     ] {
         let waiting = echo(&invoker);
         let (header, _) = wire.frame().await.unwrap();
-        let mut answer = BytesMut::from(&[0xda, 0xbb, 2, 20][..]);
-        answer.extend_from_slice(&header.id.to_be_bytes());
-        answer.extend_from_slice(&u32::try_from(body.len()).unwrap().to_be_bytes());
-        answer.extend_from_slice(body);
-        wire.send(&answer).await;
+        let mut response = BytesMut::from(&[0xda, 0xbb, 2, 20][..]);
+        response.extend_from_slice(&header.id.to_be_bytes());
+        response.extend_from_slice(&u32::try_from(body.len()).unwrap().to_be_bytes());
+        response.extend_from_slice(body);
+        wire.send(&response).await;
         let error = waiting.await.unwrap().unwrap_err();
         assert_eq!(error.code(), RpcErrorCode::Serialization, "{error}");
         assert!(error.message().contains(words), "{error}");
@@ -226,9 +226,9 @@ async fn an_idle_connection_is_lost_only_without_heartbeat_answers() {
     while start.elapsed() < Duration::from_secs(2) {
         let (header, body) = wire.frame().await.unwrap();
         assert!(header.event && header.direction == FrameDirection::Request { two_way: true });
-        let mut answer = BytesMut::new();
-        put_heartbeat_response(&header, &body, &mut answer);
-        wire.send(&answer).await;
+        let mut response = BytesMut::new();
+        put_heartbeat_response(&header, &body, &mut response);
+        wire.send(&response).await;
         assert!(invoker.is_available());
     }
     let silent = Instant::now();
@@ -243,9 +243,9 @@ async fn an_idle_connection_is_lost_only_without_heartbeat_answers() {
     let mut wire = Wire::new(provider.listener.accept().await.unwrap().0);
     let (heartbeat, body) = wire.frame().await.unwrap();
     assert!(heartbeat.event && !invoker.is_available());
-    let mut answer = BytesMut::new();
-    put_heartbeat_response(&heartbeat, &body, &mut answer);
-    wire.send(&answer).await;
+    let mut response = BytesMut::new();
+    put_heartbeat_response(&heartbeat, &body, &mut response);
+    wire.send(&response).await;
     shop::until("it is available again", || invoker.is_available()).await;
 }
 
@@ -264,9 +264,9 @@ async fn a_silent_provider_is_unavailable_until_it_sends_a_message() {
     }
     let mut wire = Wire::new(provider.listener.accept().await.unwrap().0);
     let (heartbeat, body) = wire.frame().await.unwrap();
-    let mut answer = BytesMut::new();
-    put_heartbeat_response(&heartbeat, &body, &mut answer);
-    wire.send(&answer).await;
+    let mut response = BytesMut::new();
+    put_heartbeat_response(&heartbeat, &body, &mut response);
+    wire.send(&response).await;
     shop::until("it is available", || invoker.is_available()).await;
 }
 
@@ -282,9 +282,9 @@ async fn a_silent_provider_is_detected_long_before_the_next_heartbeat() {
     let (heartbeat, body) = wire.frame().await.unwrap();
     assert!(heartbeat.event);
     // A message restores the connection.
-    let mut answer = BytesMut::new();
-    put_heartbeat_response(&heartbeat, &body, &mut answer);
-    wire.send(&answer).await;
+    let mut response = BytesMut::new();
+    put_heartbeat_response(&heartbeat, &body, &mut response);
+    wire.send(&response).await;
     shop::until("the provider is available again", || invoker.is_available()).await;
     // Silence does not.
     let waiting = {
@@ -311,7 +311,7 @@ async fn a_provider_that_closes_connections_is_retried_with_delays() {
     }
     assert!(start.elapsed() >= Duration::from_millis(100), "{:?}", start.elapsed());
     let mut wire = Wire::new(provider.listener.accept().await.unwrap().0);
-    answer_heartbeat(&mut wire).await;
+    handle_heartbeat(&mut wire).await;
     shop::until("it is available", || invoker.is_available()).await;
     let waiting = echo(&invoker);
     let (header, _): (FrameHeader, _) = wire.frame().await.unwrap();
@@ -340,7 +340,7 @@ async fn a_provider_that_answers_only_heartbeats_gets_single_calls_with_delays()
         let (request, _) = wire.frame().await.unwrap();
         assert!(!request.event);
         if calls < 3 {
-            answer_heartbeat(&mut wire).await;
+            handle_heartbeat(&mut wire).await;
         }
     }
     assert!(wire.frame().await.is_none(), "the connection must be closed");
@@ -359,17 +359,17 @@ async fn a_provider_that_answers_only_heartbeats_gets_single_calls_with_delays()
         given_up.elapsed()
     );
     assert!(!invoker.is_available());
-    answer_heartbeat(&mut wire).await;
+    handle_heartbeat(&mut wire).await;
     shop::until("it is available", || invoker.is_available()).await;
     let waiting = echo(&invoker);
     let (request, _) = wire.frame().await.unwrap();
     assert!(!request.event && !invoker.is_available(), "only one call is allowed");
     waiting.await.unwrap().unwrap_err();
-    answer_heartbeat(&mut wire).await;
+    handle_heartbeat(&mut wire).await;
     assert!(wire.frame().await.is_none(), "the connection must be closed");
     // The next single call gets a response.
     let mut wire = Wire::new(provider.listener.accept().await.unwrap().0);
-    answer_heartbeat(&mut wire).await;
+    handle_heartbeat(&mut wire).await;
     shop::until("it is available", || invoker.is_available()).await;
     let waiting = echo_with_long_timeout(&invoker);
     let (request, _) = wire.frame().await.unwrap();
@@ -407,9 +407,9 @@ async fn a_partial_response_is_not_a_message_until_it_is_complete() {
     wire.frame().await.unwrap();
     let (heartbeat, body) = wire.frame().await.unwrap();
     assert!(heartbeat.event);
-    let mut answer = BytesMut::new();
-    put_heartbeat_response(&heartbeat, &body, &mut answer);
-    let (first, rest) = answer.split_at(answer.len() - 1);
+    let mut response = BytesMut::new();
+    put_heartbeat_response(&heartbeat, &body, &mut response);
+    let (first, rest) = response.split_at(response.len() - 1);
     wire.send(first).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert!(!invoker.is_available());

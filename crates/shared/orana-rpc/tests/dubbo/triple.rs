@@ -47,21 +47,21 @@ async fn both_protocols_are_served_on_one_port() {
 async fn overloads_generic_calls_and_objects_work_as_with_dubbo() {
     let served = serve(|_| {}).await;
     let invoker = connect(served.port(), "").await.unwrap();
-    let answer = invoker.invoke(&call("echo", "I", &[&7])).await.unwrap();
-    assert_eq!(decode_reply::<String>(&answer).unwrap(), "int 7");
+    let response = invoker.invoke(&call("echo", "I", &[&7])).await.unwrap();
+    assert_eq!(decode_reply::<String>(&response).unwrap(), "int 7");
     let item = Value::object("demo.Item", [("name", Value::from("x"))]);
-    let answer = invoker
+    let response = invoker
         .invoke(&call("value", "Ljava/lang/Object;", &[&item]))
         .await
         .unwrap();
     assert_eq!(
-        decode_reply::<Value>(&answer).unwrap().get("name").unwrap().as_text(),
+        decode_reply::<Value>(&response).unwrap().get("name").unwrap().as_text(),
         Some("x")
     );
     let service = orana_core::ServiceKey::parse(INTERFACE);
     let generic = generic_invocation(service, "echo", Some(&["int"]), &[Value::from(3)]).unwrap();
-    let answer = invoker.invoke(&generic).await.unwrap();
-    assert_eq!(decode_reply::<String>(&answer).unwrap(), "int 3");
+    let response = invoker.invoke(&generic).await.unwrap();
+    assert_eq!(decode_reply::<String>(&response).unwrap(), "int 3");
 }
 
 #[tokio::test]
@@ -92,9 +92,9 @@ async fn attachments_deadlines_and_timeouts_are_passed_on() {
     let invoker = connect(served.port(), "pause.timeout=100").await.unwrap();
     let mut invocation = call("context", TEXT, &[&"userId"]);
     invocation.attachments.set("userId", "Zoë");
-    let answer = invoker.invoke(&invocation).await.unwrap();
-    assert_eq!(reply_attachments(&answer).get("seen"), Some("Zoë"));
-    assert_eq!(decode_reply::<String>(&answer).unwrap(), "127.0.0.1 - true");
+    let response = invoker.invoke(&invocation).await.unwrap();
+    assert_eq!(reply_attachments(&response).get("seen"), Some("Zoë"));
+    assert_eq!(decode_reply::<String>(&response).unwrap(), "127.0.0.1 - true");
     let error = invoker
         .invoke(&call("pause", "J", &[&3_600_000_i64]))
         .await
@@ -141,7 +141,7 @@ async fn a_graceful_stop_loses_no_call_and_callers_connect_again() {
 }
 
 #[tokio::test]
-async fn messages_over_the_limit_are_refused_and_the_connection_stays() {
+async fn messages_over_the_limit_are_rejected_and_the_connection_stays() {
     let served = serve(|options| options.max_payload = 10_000).await;
     let invoker = connect(served.port(), "").await.unwrap();
     let error = shop::echo(&*invoker, &"x".repeat(20_000)).await.unwrap_err();
@@ -167,8 +167,8 @@ async fn invalid_callers_affect_only_themselves() {
         let mut socket = TcpStream::connect(("127.0.0.1", served.port())).await.unwrap();
         socket.write_all(invalid).await.unwrap();
         socket.shutdown().await.unwrap();
-        let mut answer = Vec::new();
-        let closed = tokio::time::timeout(shop::WAIT_LIMIT, socket.read_to_end(&mut answer)).await;
+        let mut response = Vec::new();
+        let closed = tokio::time::timeout(shop::WAIT_LIMIT, socket.read_to_end(&mut response)).await;
         assert!(closed.is_ok(), "the connection stays open after {invalid:?}");
     }
     assert_eq!(shop::echo(&*invoker, "hi").await.unwrap(), "hi");

@@ -70,7 +70,7 @@ fn status(response: &Response<RecvStream>) -> (String, String) {
 }
 
 #[tokio::test]
-async fn invalid_messages_are_refused_with_a_status() {
+async fn invalid_messages_are_rejected_with_a_status() {
     let (served, friend) = serve(|_| {}).await;
     let (sender, _connection) = connect(served.port(), 65_535).await;
     for (headers, body, code, text) in [

@@ -253,7 +253,7 @@ async fn streams_of_java_values_travel_in_wrapper_messages() {
 }
 
 #[tokio::test]
-async fn protobuf_methods_and_streams_are_refused_over_dubbo() {
+async fn protobuf_methods_and_streams_are_rejected_over_dubbo() {
     let served = serve("").await;
     let port = served.server.local_addr().port();
     let url = ServiceUrl::parse(&format!("dubbo://127.0.0.1:{port}/{INTERFACE}?timeout=60000")).unwrap();

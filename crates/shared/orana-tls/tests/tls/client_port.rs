@@ -90,7 +90,7 @@ async fn an_optional_port_accepts_clients_with_and_without_tls() {
 }
 
 #[tokio::test]
-async fn a_port_that_requires_tls_or_certificates_refuses_all_others() {
+async fn a_port_that_requires_tls_or_certificates_rejects_all_others() {
     let directory = tempfile::tempdir().expect("a directory");
     let created = create(directory.path());
     let mut policy = policy(&created);

@@ -96,6 +96,6 @@ fn an_invalid_file_is_named() {
     let foreign = tempfile::tempdir().expect("a directory");
     let foreign = create_members(foreign.path(), &["a"]).expect("certificates");
     std::fs::copy(foreign.ca.join("ca.pem"), created.ca.join("ca.pem")).expect("a file");
-    let refused = create_members(directory.path(), &["b"]);
-    assert!(matches!(refused, Err(TlsError::Invalid { .. })), "{refused:?}");
+    let rejected = create_members(directory.path(), &["b"]);
+    assert!(matches!(rejected, Err(TlsError::Invalid { .. })), "{rejected:?}");
 }

@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_of_another_revision_is_refused() {
+    fn a_document_of_another_revision_is_rejected() {
         let document = MetadataInfo::new("demo", [&url("dubbo://h:1/a.B")]);
         let revision = document.revision.clone();
         assert!(document.clone().check_revision(&revision).is_ok());
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_documents_are_refused() {
+    fn invalid_documents_are_rejected() {
         for invalid in ["", "null", "[]", "{\"services\":[]}", "{\"services\":{\"a\":1}}"] {
             assert!(
                 matches!(MetadataInfo::from_json(invalid), Err(MetadataInfoError::Json(_))),

@@ -260,14 +260,14 @@ impl FromHessian for DecodedUrlList {
 }
 
 /// Reads a value of any kind. The outer error means that the stream cannot be decoded.
-fn read_url(input: &mut Decoder<'_>, neighbour: Option<&ServiceUrl>) -> Result<UrlResult, DecodeError> {
+fn read_url(input: &mut Decoder<'_>, neighbor: Option<&ServiceUrl>) -> Result<UrlResult, DecodeError> {
     let here = input.mark();
     let found = input.peek()?;
     let class = input.peek_type()?;
     if let Some(class) = &class
         && (class == DUBBO_3_URL || JavaPackage::ALL.iter().any(|package| package.url_class() == class))
     {
-        match read_fields(input, neighbour) {
+        match read_fields(input, neighbor) {
             Ok(url) => return Ok(url),
             // A field refers to a container of another kind, or the stream is invalid. Then `skip` fails,
             // too.
@@ -294,7 +294,7 @@ fn read_url(input: &mut Decoder<'_>, neighbour: Option<&ServiceUrl>) -> Result<U
 }
 
 /// Reads the fields of a URL object.
-fn read_fields<'a>(input: &mut Decoder<'a>, neighbour: Option<&ServiceUrl>) -> Result<UrlResult, DecodeError> {
+fn read_fields<'a>(input: &mut Decoder<'a>, neighbor: Option<&ServiceUrl>) -> Result<UrlResult, DecodeError> {
     let (mut parts, mut bytes, mut invalid) = (UrlParts::default(), 0, None);
     let mut read_part = |input: &mut Decoder<'a>, name: &str| {
         let (field, part) = match name {
@@ -368,7 +368,7 @@ fn read_fields<'a>(input: &mut Decoder<'a>, neighbour: Option<&ServiceUrl>) -> R
     }
     Ok(match invalid {
         Some(error) => Err(error),
-        None => Ok((parts.build(neighbour), bytes)),
+        None => Ok((parts.build(neighbor), bytes)),
     })
 }
 

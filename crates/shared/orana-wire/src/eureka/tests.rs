@@ -340,7 +340,7 @@ fn a_registration_without_a_status_is_up() {
 }
 
 #[test]
-fn an_incomplete_registration_is_refused_with_the_words_of_netflix() {
+fn an_incomplete_registration_is_rejected_with_the_words_of_netflix() {
     let mut fields = serde_json::json!({
         "hostName": "h", "ipAddr": "1.1.1.1", "app": "a", "dataCenterInfo": { "name": "MyOwn" },
     });
@@ -392,8 +392,8 @@ fn a_batch_of_another_server_is_decoded_and_answered() {
         },
         ReplicationResult { status: 409, instance },
     ];
-    let answer: serde_json::Value = serde_json::from_str(&encode_replication_results(&results)).unwrap();
-    assert_eq!(answer["responseList"][0], serde_json::json!({ "statusCode": 200 }));
-    assert_eq!(answer["responseList"][1]["responseEntity"]["instanceId"], "a2");
+    let response: serde_json::Value = serde_json::from_str(&encode_replication_results(&results)).unwrap();
+    assert_eq!(response["responseList"][0], serde_json::json!({ "statusCode": 200 }));
+    assert_eq!(response["responseList"][1]["responseEntity"]["instanceId"], "a2");
     assert!(decode_replication(b"{}").is_err());
 }

@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_documents_are_refused() {
+    fn invalid_documents_are_rejected() {
         for (text, error) in [
             ("", XmlError::Incomplete),
             ("{}", XmlError::Syntax),

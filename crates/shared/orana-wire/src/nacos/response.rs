@@ -42,7 +42,7 @@ pub struct ResultStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResponseError {
     /// The server rejected the request.
-    Refused {
+    Rejected {
         /// The server's code.
         code: i64,
         /// The server's message, truncated to a readable length.
@@ -95,7 +95,7 @@ pub fn decode_response<A: NacosResponse>(payload: &Payload) -> Result<A, Respons
     if kind == A::KIND && status.result_code == ResultStatus::OK {
         return serde_json::from_slice(payload.body()).map_err(malformed);
     }
-    Err(ResponseError::Refused {
+    Err(ResponseError::Rejected {
         code: match status.error_code {
             0 => status.result_code,
             code => code,
@@ -115,8 +115,8 @@ pub(super) fn truncate(text: &str, limit: usize) -> String {
 impl fmt::Display for ResponseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ResponseError::Refused { code, message } if message.is_empty() => write!(f, "code {code}"),
-            ResponseError::Refused { code, message } => write!(f, "{message} (code {code})"),
+            ResponseError::Rejected { code, message } if message.is_empty() => write!(f, "code {code}"),
+            ResponseError::Rejected { code, message } => write!(f, "{message} (code {code})"),
             ResponseError::Malformed(what) => f.write_str(what),
         }
     }
@@ -206,8 +206,8 @@ mod tests {
     fn a_rejection_keeps_its_code_in_any_class() {
         for kind in ["ErrorResponse", "HealthCheckResponse"] {
             let body = "{\"resultCode\":500,\"errorCode\":403,\"message\":\"unknown user!\"}";
-            let fault = read(kind, body).unwrap_err();
-            assert_eq!(fault.to_string(), "unknown user! (code 403)");
+            let error = read(kind, body).unwrap_err();
+            assert_eq!(error.to_string(), "unknown user! (code 403)");
         }
         let long = format!("{{\"resultCode\":500,\"message\":\"{}\"}}", "ä".repeat(5000));
         assert!(read("ErrorResponse", &long).unwrap_err().to_string().len() < 1100);

@@ -167,7 +167,7 @@ mod tests {
 
         let failure = encode_failure("ConfigQueryResponse", 500, 300, "config data not exist");
         let failure = decode_response::<ConfigQueryResponse>(&failure);
-        assert!(matches!(failure, Err(ResponseError::Refused { code: 300, .. })));
+        assert!(matches!(failure, Err(ResponseError::Rejected { code: 300, .. })));
 
         let keys = [NacosConfigKey {
             data_id: "d".into(),

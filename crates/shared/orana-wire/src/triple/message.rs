@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_prefixes_are_refused() {
+    fn invalid_prefixes_are_rejected() {
         let next = |bytes: &'static [u8]| {
             let mut decoder = MessageDecoder::new(16);
             decoder.push(Bytes::from_static(bytes));

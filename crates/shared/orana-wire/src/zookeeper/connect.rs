@@ -58,7 +58,7 @@ pub struct ConnectResponse {
 impl ConnectResponse {
     /// The response to an unknown or expired session, or to a wrong password: all fields are zero.
     /// `read_only` is `None` if the request had no such byte.
-    pub fn refused(read_only: Option<bool>) -> Self {
+    pub fn rejected(read_only: Option<bool>) -> Self {
         ConnectResponse {
             timeout_ms: 0,
             session_id: 0,
@@ -68,7 +68,7 @@ impl ConnectResponse {
     }
 
     /// Whether the server rejected the session. Clients check either field, so servers set both to zero.
-    pub fn is_refused(&self) -> bool {
+    pub fn is_rejected(&self) -> bool {
         self.timeout_ms <= 0 || self.session_id == 0
     }
 

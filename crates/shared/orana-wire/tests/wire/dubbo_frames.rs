@@ -132,10 +132,10 @@ fn event_frames_have_the_same_bytes_as_in_java() {
     assert_eq!(out, bytes_of("dabbe2000000000000000000000000014e"));
     let (asked, body) = frame_of(&out);
     assert_eq!(ControlEvent::read(&asked, body), ControlEvent::Heartbeat);
-    let mut answer = BytesMut::new();
-    put_heartbeat_response(&asked, body, &mut answer);
-    assert_eq!(answer, bytes_of("dabb22140000000000000000000000014e"));
-    let (header, body) = frame_of(&answer);
+    let mut response = BytesMut::new();
+    put_heartbeat_response(&asked, body, &mut response);
+    assert_eq!(response, bytes_of("dabb22140000000000000000000000014e"));
+    let (header, body) = frame_of(&response);
     assert!(!header.needs_response());
     assert_eq!(ControlEvent::read(&header, body), ControlEvent::Heartbeat);
 

@@ -78,9 +78,9 @@ fn call(peer: &str, doing: &str) -> (Request, FrameHeader, Vec<u8>) {
         attachments: input.value().unwrap(),
         head,
     };
-    let (answer, body) = frames.next().unwrap().frame();
-    assert_eq!(answer.id, header.id);
-    (asked, answer, body.to_vec())
+    let (response, body) = frames.next().unwrap().frame();
+    assert_eq!(response.id, header.id);
+    (asked, response, body.to_vec())
 }
 
 /// The call during an action: the request, and the values of its response.
@@ -129,7 +129,7 @@ fn every_frame_is_encoded_to_the_same_bytes() {
 #[test]
 fn calls_are_decoded_with_arguments_and_results() {
     for peer in PEERS {
-        let (asked, answer) = outcome(peer, "sayHello");
+        let (asked, response) = outcome(peer, "sayHello");
         assert_eq!(asked.head.path, "org.orana.interop.frames.Shop");
         assert_eq!(asked.head.protocol_version, "2.0.2");
         assert_eq!(
@@ -139,33 +139,33 @@ fn calls_are_decoded_with_arguments_and_results() {
         assert_eq!(asked.head.descriptor.as_str(), "Ljava/lang/String;");
         assert_eq!(asked.attachments.get("group"), Some(&"east".into()));
         assert_eq!(asked.arguments, ["wörld 😀".into()]);
-        assert_eq!(answer[..2], [VALUE, "Hello wörld 😀".into()]);
-        assert_eq!(answer[2].get("from"), Some(&"shop".into()));
-        assert_eq!(answer[2].get("dubbo"), Some(&"2.0.2".into()));
+        assert_eq!(response[..2], [VALUE, "Hello wörld 😀".into()]);
+        assert_eq!(response[2].get("from"), Some(&"shop".into()));
+        assert_eq!(response[2].get("dubbo"), Some(&"2.0.2".into()));
 
         assert_eq!(
             outcome(peer, "attachments").0.attachments.get("trace"),
             Some(&"t-1".into())
         );
         assert_eq!(outcome(peer, "void").1[0], NULL);
-        let (asked, answer) = outcome(peer, "null");
+        let (asked, response) = outcome(peer, "null");
         assert_eq!(
             asked.head.descriptor.java_names().collect::<Vec<_>>(),
             ["long", "int[]"]
         );
         assert_eq!(asked.arguments[0], Value::Long(1 << 40));
-        assert_eq!(answer[0], NULL);
+        assert_eq!(response[0], NULL);
         assert_eq!(outcome(peer, "echo").1[..2], [VALUE, "ok".into()]);
-        let (asked, answer) = outcome(peer, "generic");
+        let (asked, response) = outcome(peer, "generic");
         assert_eq!(asked.head.method, "$invoke");
-        assert_eq!(answer[..2], [VALUE, "Hello generic".into()]);
+        assert_eq!(response[..2], [VALUE, "Hello generic".into()]);
     }
 }
 
 #[test]
 fn a_cyclic_object_that_occurs_twice_in_a_list_is_one_object() {
     for peer in PEERS {
-        let (asked, answer) = outcome(peer, "objects");
+        let (asked, response) = outcome(peer, "objects");
         let order = &asked.arguments[0];
         assert!(
             order
@@ -176,8 +176,8 @@ fn a_cyclic_object_that_occurs_twice_in_a_list_is_one_object() {
                 .is_same(&order.node().unwrap())
         );
         assert_eq!(order.get("id"), Some(&Value::Long(7)));
-        assert_eq!(answer[0], VALUE);
-        let items = &answer[1].as_list().unwrap().items;
+        assert_eq!(response[0], VALUE);
+        let items = &response[1].as_list().unwrap().items;
         assert_eq!(items.len(), 2);
         assert!(items[0].node().unwrap().is_same(&items[1].node().unwrap()));
     }
@@ -192,10 +192,10 @@ fn declared_and_undeclared_exceptions_are_results() {
             assert_eq!(input.value(), Ok(EXCEPTION));
             Throwable::from_hessian(&mut input).unwrap()
         };
-        let refused = exception("declared exception");
-        assert_eq!(refused.class, "org.orana.interop.frames.Shop$Refused");
+        let rejected = exception("declared exception");
+        assert_eq!(rejected.class, "org.orana.interop.frames.Shop$Refused");
         assert_eq!(
-            (refused.message.as_deref(), refused.get("code")),
+            (rejected.message.as_deref(), rejected.get("code")),
             (Some("no"), Some(&Value::Int(7)))
         );
         let broken = exception("undeclared exception");

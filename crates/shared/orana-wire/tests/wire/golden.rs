@@ -188,7 +188,7 @@ fn expected() -> Vec<(&'static str, Vec<Frame>)> {
         ),
         (
             "03-connect-refused.hex",
-            vec![Connected(ConnectResponse::refused(Some(false)))],
+            vec![Connected(ConnectResponse::rejected(Some(false)))],
         ),
         (
             "04-create-ephemeral.hex",

@@ -163,10 +163,10 @@ fn exceptions_are_decoded_with_message_cause_stack_and_own_fields() {
         boom.cause,
         Some(Box::new(Throwable::new("java.lang.IllegalStateException", "c")))
     );
-    let refused = read("exception-of-its-own");
-    assert_eq!(refused.message.as_deref(), Some("no"));
-    assert_eq!(refused.get("code"), Some(&Value::Int(7)));
-    assert_eq!(refused.get("detail"), Some(&Value::from("because")));
+    let rejected = read("exception-of-its-own");
+    assert_eq!(rejected.message.as_deref(), Some("no"));
+    assert_eq!(rejected.get("code"), Some(&Value::Int(7)));
+    assert_eq!(rejected.get("detail"), Some(&Value::from("because")));
     let framed = read("exception-with-stack");
     let shop = StackFrame {
         class: "org.example.Shop".into(),

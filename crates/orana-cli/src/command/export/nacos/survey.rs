@@ -12,7 +12,7 @@ use super::plan::Inventory;
 use crate::failure::CommandError;
 use crate::nacos_api::{ApiVersion, CONCURRENCY, ConfigurationPages, DocumentId, NacosApi, NacosDocument};
 use crate::namespace_args::PUBLIC;
-use crate::server_args::{ANSWER_TIMEOUT, ServerArgs};
+use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 
 /// What the servers have in the exported namespaces.
 #[derive(Default)]
@@ -63,7 +63,7 @@ async fn read_namespace(
 
 /// The configurations that operators see in a namespace of this server.
 async fn list_configurations(server: &ServerArgs, namespace: &str) -> Result<Vec<ConfigSummary>, CommandError> {
-    let api = server.api(ANSWER_TIMEOUT)?;
+    let api = server.api(RESPONSE_TIMEOUT)?;
     let mut configs = Vec::new();
     for page in 1_u32.. {
         let request = ListConfigs {

@@ -144,9 +144,9 @@ impl EurekaApi {
 
 /// Combines the failures of several servers into one. Its kind is the most temporary one.
 fn combine_failures(failures: &[EurekaFailure]) -> EurekaFailure {
-    use RegistryErrorKind::{Failed, Refused, TimedOut, Unreachable};
+    use RegistryErrorKind::{Failed, Rejected, TimedOut, Unreachable};
     let reasons: Vec<_> = failures.iter().map(|failure| failure.reason.as_str()).collect();
-    let kind = [Unreachable, TimedOut, Failed, Refused]
+    let kind = [Unreachable, TimedOut, Failed, Rejected]
         .into_iter()
         .find(|kind| failures.iter().any(|failure| failure.kind == *kind));
     EurekaFailure::new(
@@ -201,13 +201,13 @@ mod tests {
     fn the_combined_failure_names_every_server_and_has_the_most_temporary_kind() {
         let of = |kind, reason: &str| EurekaFailure::new(kind, reason);
         let failure = combine_failures(&[
-            of(RegistryErrorKind::Refused, "a: no"),
+            of(RegistryErrorKind::Rejected, "a: no"),
             of(RegistryErrorKind::Unreachable, "b: no connection"),
         ]);
         assert_eq!(failure, of(RegistryErrorKind::Unreachable, "a: no; b: no connection"));
         assert_eq!(
-            combine_failures(&[of(RegistryErrorKind::Refused, "a")]).kind,
-            RegistryErrorKind::Refused
+            combine_failures(&[of(RegistryErrorKind::Rejected, "a")]).kind,
+            RegistryErrorKind::Rejected
         );
     }
 

@@ -43,7 +43,7 @@ impl EurekaFailure {
         let status = response.status();
         let (kind, hint) = match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                (RegistryErrorKind::Refused, "check user and password".to_owned())
+                (RegistryErrorKind::Rejected, "check user and password".to_owned())
             }
             status if status.is_redirection() => (
                 RegistryErrorKind::Failed,
@@ -59,15 +59,15 @@ impl EurekaFailure {
 
     /// Whether further requests would fail as well.
     pub(super) fn closes_connection(&self) -> bool {
-        use RegistryErrorKind::{Refused, TimedOut, Unreachable};
-        matches!(self.kind, Unreachable | TimedOut | Refused)
+        use RegistryErrorKind::{Rejected, TimedOut, Unreachable};
+        matches!(self.kind, Unreachable | TimedOut | Rejected)
     }
 }
 
 impl From<EurekaFailure> for SessionError {
     fn from(EurekaFailure { kind, reason }: EurekaFailure) -> SessionError {
         match kind {
-            RegistryErrorKind::Refused => SessionError::Refused(reason),
+            RegistryErrorKind::Rejected => SessionError::Rejected(reason),
             _ => SessionError::Unreachable(reason),
         }
     }

@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     /// A response with these instances of the application `X`. A leading minus marks a deleted one.
-    fn answer(hash: &str, ids: &[&str]) -> Applications {
+    fn respond(hash: &str, ids: &[&str]) -> Applications {
         let instance = |id: &&str| {
             let (id, action) = match id.strip_prefix('-') {
                 Some(id) => (id, "DELETED"),
@@ -228,7 +228,7 @@ mod tests {
 
     /// Applies a full registry. Returns whether the server seems to have lost its data.
     fn lost_data(replica: &mut RegistryReplica, registrar: &mut InstanceRegistrar, ids: &[&str]) -> bool {
-        replica.apply_full(answer("", ids), registrar);
+        replica.apply_full(respond("", ids), registrar);
         std::mem::take(&mut replica.server_lost_data)
     }
 
@@ -237,11 +237,11 @@ mod tests {
         let (mut replica, mut registrar) = empty();
         assert!(!lost_data(&mut replica, &mut registrar, &["a", "b", "c"]));
         // A regular deletion is reported, even if the hash does not match.
-        replica.apply_delta(answer("UP_1_", &["-a"]), &mut registrar);
+        replica.apply_delta(respond("UP_1_", &["-a"]), &mut registrar);
         assert!(!replica.is_in_sync());
         assert!(!lost_data(&mut replica, &mut registrar, &["b", "c"]));
         // The server restarted, and the first instances have registered again.
-        replica.apply_delta(answer("UP_1_", &["c"]), &mut registrar);
+        replica.apply_delta(respond("UP_1_", &["c"]), &mut registrar);
         assert!(!replica.is_in_sync());
         assert!(lost_data(&mut replica, &mut registrar, &["c"]));
     }

@@ -175,7 +175,7 @@ async fn invalid_responses_fail_with_server_and_reason() {
         (
             "no",
             reply("401 Unauthorized", "", b""),
-            RegistryErrorKind::Refused,
+            RegistryErrorKind::Rejected,
             "user and password",
         ),
         (

@@ -78,12 +78,12 @@ async fn a_lost_session_ends_its_watches_and_removes_dynamic_urls() {
 async fn wrong_credentials_differ_from_a_lost_connection() {
     let registry = MemoryRegistry::named("wrong_credentials");
     let backend = registry.connect();
-    registry.refuse(Some("no such user"));
+    registry.reject(Some("no such user"));
     assert!(matches!(
         &*backend.connection_status().borrow(),
-        ConnectionStatus::Refused { .. }
+        ConnectionStatus::Rejected { .. }
     ));
     let error = backend.lookup(&query()).await.unwrap_err();
-    assert_eq!(error.kind(), RegistryErrorKind::Refused);
+    assert_eq!(error.kind(), RegistryErrorKind::Rejected);
     assert!(error.to_string().contains("no such user"));
 }

@@ -54,12 +54,12 @@ impl AccessToken {
         let fields = [("username", &**user), ("password", &**password)];
         let mut unknown = String::new();
         for path in LOGIN_PATHS {
-            let answer = form_request::send(settings, server, Method::POST, path, &fields)
+            let response = form_request::send(settings, server, Method::POST, path, &fields)
                 .await
                 .map_err(|why| SessionError::Unreachable(format!("login over HTTP failed at {server}: {why}")))?;
-            match answer.status().as_u16() {
+            match response.status().as_u16() {
                 200 => {
-                    let login = LoginToken::read(answer.body()).map_err(SessionError::Unreachable)?;
+                    let login = LoginToken::read(response.body()).map_err(SessionError::Unreachable)?;
                     self.0.write().replace(login.token.into());
                     return Ok(Some(renewal_delay(login.ttl)));
                 }
@@ -68,12 +68,12 @@ impl AccessToken {
                 502..=504 => {
                     return Err(SessionError::Unreachable(format!(
                         "{server}: {}",
-                        excerpt(answer.body())
+                        excerpt(response.body())
                     )));
                 }
                 status => {
-                    let text = excerpt(answer.body());
-                    return Err(SessionError::Refused(format!(
+                    let text = excerpt(response.body());
+                    return Err(SessionError::Rejected(format!(
                         "login of user `{user}` rejected: {text} (status {status})"
                     )));
                 }

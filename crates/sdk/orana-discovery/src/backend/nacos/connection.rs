@@ -45,8 +45,8 @@ pub(crate) struct NacosConnection {
     pub(crate) client: NacosGrpcClient,
     stream: GrpcStream,
     /// Health checks and logins. Returns when the connection is lost.
-    upkeep: BoxFuture<'static, NacosSessionEnd>,
-    /// If set, `upkeep` only waits for [`REDIRECT_DELAY`].
+    maintenance: BoxFuture<'static, NacosSessionEnd>,
+    /// If set, `maintenance` only waits for [`REDIRECT_DELAY`].
     is_redirected: bool,
     warned: bool,
 }
@@ -93,7 +93,7 @@ impl NacosConnection {
         tracing::debug!(%server, connection = check.connection_id, "connected");
         let stream = client.open_stream();
         let mut connection = NacosConnection {
-            upkeep: Box::pin(maintain(client.clone(), renewal)),
+            maintenance: Box::pin(maintain(client.clone(), renewal)),
             client,
             stream,
             is_redirected: false,
@@ -156,7 +156,7 @@ impl NacosConnection {
                         return Ok(push);
                     }
                 }
-                end = &mut self.upkeep => return Err(end),
+                end = &mut self.maintenance => return Err(end),
             }
         }
     }
@@ -188,12 +188,12 @@ impl NacosConnection {
             }
         };
         // If the server does not read the acknowledgments, the connection is unusable.
-        if let Some(answer) = acknowledge(payload.kind(), &pushed.request_id) {
-            self.stream.send(answer).map_err(lost)?;
+        if let Some(response) = acknowledge(payload.kind(), &pushed.request_id) {
+            self.stream.send(response).map_err(lost)?;
         }
         match pushed.push {
             ServerPush::Reset { server } => {
-                self.upkeep = Box::pin(sleep(REDIRECT_DELAY).map(|()| NacosSessionEnd::Redirected(server)));
+                self.maintenance = Box::pin(sleep(REDIRECT_DELAY).map(|()| NacosSessionEnd::Redirected(server)));
                 self.is_redirected = true;
                 Ok(None)
             }
@@ -235,7 +235,7 @@ async fn renew_login(client: &NacosGrpcClient, mut renewal: Option<Duration>) ->
         sleep(delay).await;
         renewal = match client.token.login(&client.settings, &client.server).await {
             Ok(renewal) => renewal,
-            Err(SessionError::Refused(why) | SessionError::Unreachable(why)) => {
+            Err(SessionError::Rejected(why) | SessionError::Unreachable(why)) => {
                 let registry = &*client.settings.address;
                 tracing::warn!(registry, why, "login renewal failed, retrying");
                 Some(access_token::RENEWAL_RETRY_DELAY)
@@ -261,11 +261,11 @@ async fn wait_registered(client: NacosGrpcClient) -> Result<(), NacosRequestErro
 
 /// Asks the server over HTTP why gRPC does not work.
 async fn diagnose(settings: &NacosSettings, server: &ServerAddress, why: String) -> SessionError {
-    let Ok(answer) = form_request::send(settings, server, Method::GET, "v1/console/server/state", &[]).await else {
+    let Ok(response) = form_request::send(settings, server, Method::GET, "v1/console/server/state", &[]).await else {
         return SessionError::Unreachable(why);
     };
-    match server_version(answer.body()) {
-        Some(version) if version.starts_with(['0', '1']) => SessionError::Refused(format!(
+    match server_version(response.body()) {
+        Some(version) if version.starts_with(['0', '1']) => SessionError::Rejected(format!(
             "{server} is Nacos {version} without gRPC, Nacos 2.0 or newer is required"
         )),
         _ => SessionError::Unreachable(format!(

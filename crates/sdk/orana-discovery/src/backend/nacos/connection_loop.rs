@@ -89,7 +89,7 @@ async fn connect_any<S: NacosSessionHandler>(
 ) -> Result<NacosConnection, SessionError> {
     let count = settings.servers.len();
     let mut reasons = Vec::new();
-    let mut refusal = None;
+    let mut rejection = None;
     for step in 0..count {
         let index = (*turn + step) % count.max(1);
         let Some(server) = settings.servers.get(index) else {
@@ -100,12 +100,12 @@ async fn connect_any<S: NacosSessionHandler>(
                 *turn = index;
                 return Ok(connection);
             }
-            Err(SessionError::Refused(reason)) => refusal = Some(reason),
+            Err(SessionError::Rejected(reason)) => rejection = Some(reason),
             Err(SessionError::Unreachable(reason)) => reasons.push(reason),
         }
     }
-    Err(match refusal {
-        Some(reason) => SessionError::Refused(reason),
+    Err(match rejection {
+        Some(reason) => SessionError::Rejected(reason),
         None => SessionError::Unreachable(reasons.join("; ")),
     })
 }

@@ -27,13 +27,13 @@ pub(crate) enum NacosRequestError {
 }
 
 impl From<ResponseError> for NacosRequestError {
-    fn from(fault: ResponseError) -> NacosRequestError {
-        match fault {
-            ResponseError::Refused {
+    fn from(error: ResponseError) -> NacosRequestError {
+        match error {
+            ResponseError::Rejected {
                 code: ResultStatus::UNREGISTERED,
                 message,
             } => NacosRequestError::Lost(format!("the server no longer knows this connection: {message}")),
-            fault => NacosRequestError::Fault(fault),
+            error => NacosRequestError::Fault(error),
         }
     }
 }
@@ -53,7 +53,7 @@ impl From<Status> for NacosRequestError {
             Code::Unavailable | Code::Cancelled | Code::Unknown | Code::Aborted => NacosRequestError::Lost(message),
             Code::DeadlineExceeded => NacosRequestError::TimedOut,
             Code::PermissionDenied | Code::Unauthenticated => {
-                NacosRequestError::Fault(ResponseError::Refused { code: 403, message })
+                NacosRequestError::Fault(ResponseError::Rejected { code: 403, message })
             }
             _ => NacosRequestError::Fault(ResponseError::Malformed(message)),
         }
@@ -85,7 +85,7 @@ impl NacosRequestError {
     /// The error code of the server.
     pub(crate) fn code(&self) -> Option<i64> {
         match self {
-            NacosRequestError::Fault(ResponseError::Refused { code, .. }) => Some(*code),
+            NacosRequestError::Fault(ResponseError::Rejected { code, .. }) => Some(*code),
             _ => None,
         }
     }
@@ -100,8 +100,8 @@ impl NacosRequestError {
             NacosRequestError::Lost(_) => RegistryErrorKind::Unreachable,
             NacosRequestError::TimedOut => RegistryErrorKind::TimedOut,
             NacosRequestError::Fault(ResponseError::Malformed(_)) => RegistryErrorKind::Failed,
-            NacosRequestError::Fault(ResponseError::Refused { code, .. }) => match *code {
-                401 | ResultStatus::DENIED => RegistryErrorKind::Refused,
+            NacosRequestError::Fault(ResponseError::Rejected { code, .. }) => match *code {
+                401 | ResultStatus::DENIED => RegistryErrorKind::Rejected,
                 // Invalid parameters: too long, with invalid characters, or an instance type that
                 // differs from that of the service.
                 400 | 20001..=20003 | 20008 | 21000..=21002 | 22000 | 22001 => RegistryErrorKind::Invalid,
@@ -127,8 +127,8 @@ impl NacosSettings {
             other => other.to_string(),
         };
         let hint = match (kind, self.user()) {
-            (RegistryErrorKind::Refused, Some(user)) => format!(", user `{user}` has no permission"),
-            (RegistryErrorKind::Refused, None) => ", a user is required but not configured".to_owned(),
+            (RegistryErrorKind::Rejected, Some(user)) => format!(", user `{user}` has no permission"),
+            (RegistryErrorKind::Rejected, None) => ", a user is required but not configured".to_owned(),
             (RegistryErrorKind::Unsupported, _) => ", not supported by this server".to_owned(),
             _ => String::new(),
         };
@@ -155,7 +155,7 @@ mod tests {
             (broken, RegistryErrorKind::Unreachable, "reset by peer"),
             (Status::unavailable(""), RegistryErrorKind::Unreachable, "Unavailable"),
             (Status::deadline_exceeded(""), RegistryErrorKind::TimedOut, "timeout"),
-            (Status::unauthenticated("who"), RegistryErrorKind::Refused, "who"),
+            (Status::unauthenticated("who"), RegistryErrorKind::Rejected, "who"),
             (
                 Status::out_of_range("too large"),
                 RegistryErrorKind::Failed,
@@ -172,7 +172,7 @@ mod tests {
     fn nacos_codes_map_to_error_kinds() {
         let settings = NacosSettings::from_url(&ServiceUrl::parse("nacos://ann:x@h").unwrap()).unwrap();
         for (code, kind, part) in [
-            (403, RegistryErrorKind::Refused, "`ann` has no permission"),
+            (403, RegistryErrorKind::Rejected, "`ann` has no permission"),
             (400, RegistryErrorKind::Invalid, "words (code 400)"),
             (500, RegistryErrorKind::Failed, "words"),
             (503, RegistryErrorKind::Failed, "words"),
@@ -180,7 +180,7 @@ mod tests {
             (301, RegistryErrorKind::Unreachable, "no longer knows this connection"),
         ] {
             let message = "words".to_owned();
-            let failure = NacosRequestError::from(ResponseError::Refused { code, message });
+            let failure = NacosRequestError::from(ResponseError::Rejected { code, message });
             let error = settings.request_error("cannot register", "providers:a::", &failure);
             assert_eq!(error.kind(), kind, "{code}");
             assert!(error.to_string().contains(part), "{error}");

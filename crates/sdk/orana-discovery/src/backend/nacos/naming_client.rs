@@ -64,11 +64,11 @@ pub(crate) async fn list_names(client: &NacosGrpcClient) -> Result<HashSet<Strin
     let mut names = HashSet::new();
     for page in 1..=MAX_PAGES {
         let request = ServiceListRequest::new(client.settings.service_location(""), page, PAGE_SIZE);
-        let answer = client.call(&request).await?;
-        let of_page = answer.service_names;
+        let response = client.call(&request).await?;
+        let of_page = response.service_names;
         let is_last = of_page.is_empty();
         names.extend(of_page);
-        if is_last || usize::try_from(answer.count).unwrap_or_default() <= names.len() {
+        if is_last || usize::try_from(response.count).unwrap_or_default() <= names.len() {
             break;
         }
     }
@@ -170,7 +170,7 @@ pub(super) async fn send_batch<W>(
                 let instances = instances_to_send.iter().map(|url| Instance::from_url(url)).collect();
                 let request = BatchInstanceRequest::new(service_id(), RegisterOp::BatchRegisterInstance, instances);
                 match (client.call(&request).await, instances_to_send) {
-                    (Ok(answer), _) => adds = Some(answer.kept_existing()),
+                    (Ok(response), _) => adds = Some(response.kept_existing()),
                     // Servers before 2.1.1 support only one instance per connection and service.
                     (Err(failure), [only]) if failure.is_unknown_request() => {
                         single(RegisterOp::RegisterInstance, only).await?;
@@ -234,14 +234,14 @@ pub(super) async fn change_persistent(
     if !token.is_empty() {
         fields.push(("accessToken", &token));
     }
-    let answer = form_request::send(settings, &client.server, method, "v1/ns/instance", &fields)
+    let response = form_request::send(settings, &client.server, method, "v1/ns/instance", &fields)
         .await
         .map_err(|why| NacosRequestError::Fault(ResponseError::Malformed(format!("over HTTP: {why}"))))?;
-    let code = match answer.status().as_u16() {
+    let code = match response.status().as_u16() {
         200 => return Ok(()),
         404 | 405 | 410 | 501 => ResultStatus::NO_HANDLER,
         status => i64::from(status),
     };
-    let message = excerpt(answer.body());
-    Err(NacosRequestError::Fault(ResponseError::Refused { code, message }))
+    let message = excerpt(response.body());
+    Err(NacosRequestError::Fault(ResponseError::Rejected { code, message }))
 }

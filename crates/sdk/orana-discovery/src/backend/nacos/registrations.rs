@@ -328,16 +328,16 @@ mod tests {
         for port in 1..=20 {
             queue_change(&mut registered, &service, port, true);
         }
-        let (mut notified, mut refused, mut batches) = (Vec::new(), Vec::new(), 0);
+        let (mut notified, mut rejected, mut batches) = (Vec::new(), Vec::new(), 0);
         while let Some(batch) = registered.next_batch(&service) {
             batches += 1;
             if batch.after.contains(&url(13)) {
-                refused.extend(registered.batch_failed(batch));
+                rejected.extend(registered.batch_failed(batch));
             } else {
                 notified.extend(registered.batch_succeeded(batch));
             }
         }
-        assert_eq!(refused, [13]);
+        assert_eq!(rejected, [13]);
         assert_eq!(notified, (1..=20).filter(|port| *port != 13).collect::<Vec<_>>());
         assert!(batches < 14, "{batches} rounds");
     }

@@ -257,13 +257,13 @@ impl NacosNamingSession {
         self.tasks.push(Box::pin(async move {
             let request =
                 SubscribeServiceRequest::new(client.settings.service_location(&service), subscribes, String::new());
-            let answer = client.call(&request).await;
+            let response = client.call(&request).await;
             match subscribes {
                 true => {
-                    let info = answer.and_then(|answer| naming_client::complete_list(answer.service_info));
+                    let info = response.and_then(|response| naming_client::complete_list(response.service_info));
                     NamingTaskResult::Subscribed(service, info)
                 }
-                false => NamingTaskResult::Unsubscribed(service, answer.map(drop)),
+                false => NamingTaskResult::Unsubscribed(service, response.map(drop)),
             }
         }));
     }
@@ -302,7 +302,7 @@ impl NacosNamingSession {
                 let error = self
                     .settings
                     .request_error("cannot subscribe", Arc::clone(&service), &failure);
-                let delta = self.watch_list.service_refused(&service, &error);
+                let delta = self.watch_list.service_rejected(&service, &error);
                 self.apply_delta(delta);
             }
             NamingTaskResult::Unsubscribed(service, result) => {

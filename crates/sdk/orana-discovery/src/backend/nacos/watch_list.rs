@@ -129,8 +129,8 @@ impl NacosWatchList {
 
     /// The client may not read a service. Subscribers of exactly this service fail with `error`.
     /// Subscribers of a pattern continue without it.
-    pub(super) fn service_refused(&mut self, service: &str, error: &RegistryError) -> NacosWatchDelta {
-        self.services.source_refused(&Arc::from(service), error)
+    pub(super) fn service_rejected(&mut self, service: &str, error: &RegistryError) -> NacosWatchDelta {
+        self.services.source_rejected(&Arc::from(service), error)
     }
 
     /// Notifies subscribers of all changes since the last call.

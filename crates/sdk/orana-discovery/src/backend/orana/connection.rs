@@ -86,7 +86,7 @@ impl RequestFailure {
 
 /// Sends a request, and again if the server is unavailable. A member without quorum rejects a registration
 /// once. The session moves to the majority when that member ends its stream of events, if it can reach it.
-pub(super) async fn repeat_if_refused<T, F: Future<Output = Result<T, ClientError>>>(
+pub(super) async fn repeat_if_rejected<T, F: Future<Output = Result<T, ClientError>>>(
     request: impl Fn() -> F,
 ) -> Result<T, RequestFailure> {
     let mut attempts = 0;
@@ -106,12 +106,12 @@ impl From<ClientError> for RequestFailure {
             kind: match &error.failure {
                 ClientFailure::Http(HttpError::Invalid(_)) => RegistryErrorKind::Invalid,
                 ClientFailure::Http(_) => RegistryErrorKind::Unreachable,
-                ClientFailure::Refused(refusal) => kind_of_status(refusal.status),
+                ClientFailure::Rejected(rejection) => kind_of_status(rejection.status),
                 ClientFailure::Undecodable(_) => RegistryErrorKind::Failed,
             },
             reason: error.failure.to_string(),
             status: error.status(),
-            retry_after: error.refusal().and_then(|refusal| refusal.retry_after),
+            retry_after: error.rejection().and_then(|rejection| rejection.retry_after),
         }
     }
 }
@@ -122,7 +122,7 @@ fn kind_of_status(status: StatusCode) -> RegistryErrorKind {
             RegistryErrorKind::Invalid
         }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::MISDIRECTED_REQUEST => {
-            RegistryErrorKind::Refused
+            RegistryErrorKind::Rejected
         }
         StatusCode::SERVICE_UNAVAILABLE => RegistryErrorKind::Unreachable,
         _ => RegistryErrorKind::Failed,

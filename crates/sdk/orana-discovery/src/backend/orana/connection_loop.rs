@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
 use tokio::time::{Instant, interval, sleep, timeout};
 
-use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_if_refused};
+use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_if_rejected};
 use super::event_stream::EventStream;
 use super::lease_inventory::LeaseInventory;
 use super::settings::OranaSettings;
@@ -69,7 +69,7 @@ impl OranaClient {
         let grant = || async {
             // The timeout of the registration ends the attempts.
             loop {
-                match repeat_if_refused(|| self.connection.api.grant_lease(settings.session_timeout)).await {
+                match repeat_if_rejected(|| self.connection.api.grant_lease(settings.session_timeout)).await {
                     Err(RequestFailure {
                         kind: RegistryErrorKind::Unreachable,
                         retry_after: Some(delay),
@@ -105,7 +105,7 @@ impl OranaClient {
     async fn send(&self, change: &LeaseChange) -> Result<(), RequestFailure> {
         let api = &self.connection.api;
         match change {
-            LeaseChange::Register(request) => repeat_if_refused(|| api.register(request)).await.map(drop),
+            LeaseChange::Register(request) => repeat_if_rejected(|| api.register(request)).await.map(drop),
             LeaseChange::Deregister { service, id } => {
                 let request = Deregistration {
                     service,
@@ -128,7 +128,9 @@ impl OranaClient {
             for change in unconfirmed.due(self.number) {
                 match within(limit, self.send(&change)).await {
                     Ok(()) => unconfirmed.mark_repeated(&change, self.number),
-                    Err(failure) if matches!(failure.kind, RegistryErrorKind::Invalid | RegistryErrorKind::Refused) => {
+                    Err(failure)
+                        if matches!(failure.kind, RegistryErrorKind::Invalid | RegistryErrorKind::Rejected) =>
+                    {
                         tracing::warn!(?change, reason = failure.reason, "the server rejects a repeated change");
                         unconfirmed.remove(&change);
                     }
@@ -194,7 +196,7 @@ impl OranaClient {
             if let Err(failure) = self.open_events("/v1/events", alone).await
                 && is_invalid(&failure)
             {
-                subscriptions.refuse(&topic, &failure);
+                subscriptions.reject(&topic, &failure);
             }
         }
         self.open_events(&target, subscriptions.start_stream()).await
@@ -296,7 +298,7 @@ impl OranaProtocol {
             .cycle()
             .skip(self.next_server)
             .take(answered.len());
-        if let Some((index, _)) = candidates.find(|(_, has_answered)| **has_answered) {
+        if let Some((index, _)) = candidates.find(|(_, has_responded)| **has_responded) {
             self.next_server = index;
         }
     }
@@ -315,7 +317,7 @@ impl SessionProtocol for OranaProtocol {
                 Ok((connection.api.members().await?, connection))
             });
             opened.await.map_err(|failure| match failure.kind {
-                RegistryErrorKind::Refused => SessionError::Refused(failure.reason),
+                RegistryErrorKind::Rejected => SessionError::Rejected(failure.reason),
                 _ => SessionError::Unreachable(failure.reason),
             })
         };

@@ -9,7 +9,7 @@ use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
 use tokio::sync::watch;
 
-use super::connection::{RequestFailure, repeat_if_refused};
+use super::connection::{RequestFailure, repeat_if_rejected};
 use super::connection_loop::{OranaClient, OranaProtocol};
 use super::settings::OranaSettings;
 use super::subscriptions::{SubscribeRequest, TopicListener};
@@ -45,7 +45,7 @@ impl OranaSession {
     pub(crate) async fn register(&self, request: &InstanceRequest) -> Result<(), RegistryError> {
         let register = async |client: OranaClient| {
             if request.persistent {
-                return repeat_if_refused(|| client.connection.api.register(request))
+                return repeat_if_rejected(|| client.connection.api.register(request))
                     .await
                     .map(drop);
             }

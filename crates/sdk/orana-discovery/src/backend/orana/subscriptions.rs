@@ -122,7 +122,7 @@ impl SessionSubscriptions {
     }
 
     /// Drops a topic that the server refuses, and tells its subscribers.
-    pub(super) fn refuse(&mut self, topic: &str, failure: &RequestFailure) {
+    pub(super) fn reject(&mut self, topic: &str, failure: &RequestFailure) {
         let error = self.settings.request_error("cannot watch", topic, failure);
         self.topics.remove(topic);
         for ready in self
@@ -136,7 +136,7 @@ impl SessionSubscriptions {
             let _ = ready.send(Err(error.clone()));
         }
         if let Some(directory) = topic.strip_prefix("service:") {
-            let delta = self.lists.source_refused(&directory.into(), &error);
+            let delta = self.lists.source_rejected(&directory.into(), &error);
             self.apply_delta(delta);
         }
     }

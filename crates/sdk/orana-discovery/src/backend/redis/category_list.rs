@@ -276,8 +276,8 @@ mod tests {
     fn a_failed_read_changes_nothing() {
         let mut list = list();
         assert_eq!(list.update(&fields(&[(&url(1), "9")]), 5), Ok(true));
-        let refusal = redis::parse_redis_value(b"-NOPERM no\r\n").unwrap();
-        assert_eq!(list.update(&refusal, 5), Err("NOPERM no".to_owned()));
+        let rejection = redis::parse_redis_value(b"-NOPERM no\r\n").unwrap();
+        assert_eq!(list.update(&rejection, 5), Err("NOPERM no".to_owned()));
         assert!(list.update(&Value::Int(5), 5).is_err());
         assert_eq!(ports(&mut list), [1]);
     }

@@ -44,7 +44,7 @@ impl RedisCleaner {
         while !scan.is_done() {
             let page = scan.next_page(&mut self.connection).await;
             let page = page.map_err(|error| self.settings.session_error(error))?;
-            for key in page.map_err(|text| self.refusal(&text))? {
+            for key in page.map_err(|text| self.rejection(&text))? {
                 if parse_category_key(&self.settings.root, &key).is_some() {
                     removed.extend(self.clean_hash(&key).await?);
                 }
@@ -66,7 +66,7 @@ impl RedisCleaner {
             ];
             let replies = self.connection.execute(&read).await.map_err(lost)?;
             if let Some(text) = replies.iter().find_map(error_text) {
-                return Err(self.refusal(&text));
+                return Err(self.rejection(&text));
             }
             let [_, time, Value::Array(hash)] = replies.as_slice() else {
                 return Err(self.unexpected_reply("HGETALL"));
@@ -81,7 +81,7 @@ impl RedisCleaner {
             let removal = remove_fields(key, fields);
             let outcome = self.connection.commit(key, removal).await.map_err(lost)?;
             if let Some(text) = error_text(&outcome) {
-                return Err(self.refusal(&text));
+                return Err(self.rejection(&text));
             }
             if outcome != Value::Nil {
                 return Ok(urls);
@@ -90,7 +90,7 @@ impl RedisCleaner {
         Ok(Vec::new())
     }
 
-    fn refusal(&self, text: &str) -> RegistryError {
+    fn rejection(&self, text: &str) -> RegistryError {
         self.settings.command_error("cannot clean", &self.settings.root, text)
     }
 

@@ -206,7 +206,7 @@ async fn connect_node(info: RedisResult<ConnectionInfo>) -> RedisResult<NodeConn
         port: *port,
     };
     connector.connect(&node).await.map_err(|error| {
-        let (SessionError::Refused(reason) | SessionError::Unreachable(reason)) = error;
+        let (SessionError::Rejected(reason) | SessionError::Unreachable(reason)) = error;
         RedisError::from(io::Error::other(format!("node {node}: {reason}")))
     })
 }
@@ -287,8 +287,8 @@ mod tests {
         let node = &connector.settings.servers[0];
         let mut first = Box::pin(connector.connect(node));
         assert!(first.as_mut().now_or_never().is_none());
-        let refused = connector.connect(node).now_or_never();
-        assert!(matches!(refused, Some(Err(SessionError::Unreachable(reason))) if reason.contains("more than")));
+        let rejected = connector.connect(node).now_or_never();
+        assert!(matches!(rejected, Some(Err(SessionError::Unreachable(reason))) if reason.contains("more than")));
         drop(first);
         assert!(connector.connect(node).now_or_never().is_none());
     }

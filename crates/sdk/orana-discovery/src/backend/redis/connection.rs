@@ -117,7 +117,7 @@ impl RedisConnection {
             }
             Some("sentinel") => {
                 let reason = "the server is a sentinel; set `redis-client=sentinel` and `master.name`";
-                return Err(SessionError::Refused(reason.into()));
+                return Err(SessionError::Rejected(reason.into()));
             }
             // If the role is unknown, the first registration shows whether the server is a replica.
             _ => {}
@@ -126,7 +126,7 @@ impl RedisConnection {
             return Err(connect_error(&self.settings, &text));
         }
         if let Some(text) = replies.next().as_ref().and_then(error_text) {
-            return Err(SessionError::Refused(format!(
+            return Err(SessionError::Rejected(format!(
                 "cannot select database {database}: {text}"
             )));
         }
@@ -208,7 +208,7 @@ impl RedisConnection {
     pub(super) async fn reopen(&mut self) -> Result<(), RedisConnectionError> {
         let opened = RedisConnection::open(&self.settings, &self.entrance).await;
         let (connection, _) = opened.map_err(|error| {
-            let (SessionError::Refused(reason) | SessionError::Unreachable(reason)) = error;
+            let (SessionError::Rejected(reason) | SessionError::Unreachable(reason)) = error;
             RedisConnectionError::new(reason)
         })?;
         *self = connection;
@@ -223,7 +223,7 @@ impl RedisConnection {
 
 fn map_reason(error: SessionError, change: impl FnOnce(&str) -> String) -> SessionError {
     match error {
-        SessionError::Refused(reason) => SessionError::Refused(change(&reason)),
+        SessionError::Rejected(reason) => SessionError::Rejected(change(&reason)),
         SessionError::Unreachable(reason) => SessionError::Unreachable(change(&reason)),
     }
 }
@@ -240,7 +240,7 @@ fn advise(settings: &RedisSettings, reason: &str) -> String {
 
 fn connect_error(settings: &RedisSettings, text: &str) -> SessionError {
     if text.contains("cluster support disabled") {
-        return SessionError::Refused(format!("{text}; remove `redis-client=cluster`"));
+        return SessionError::Rejected(format!("{text}; remove `redis-client=cluster`"));
     }
     if !is_access_error(text) {
         return SessionError::Unreachable(text.to_owned());
@@ -249,5 +249,5 @@ fn connect_error(settings: &RedisSettings, text: &str) -> SessionError {
         None => "; set a user and password in the registry's URL",
         Some(_) => "",
     };
-    SessionError::Refused(format!("{text}{hint}"))
+    SessionError::Rejected(format!("{text}{hint}"))
 }

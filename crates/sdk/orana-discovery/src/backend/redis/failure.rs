@@ -27,7 +27,7 @@ impl From<RedisError> for RedisConnectionError {
         if error.kind() == ErrorKind::Parse || error.is_connection_dropped() {
             return RedisConnectionError::new(NOT_REDIS);
         }
-        RedisConnectionError::new(refusal_text(&error).unwrap_or_else(|| error.to_string()))
+        RedisConnectionError::new(rejection_text(&error).unwrap_or_else(|| error.to_string()))
     }
 }
 
@@ -41,7 +41,7 @@ impl RedisSettings {
     /// The error of a request that has no connection.
     pub(crate) fn session_error(&self, error: impl Into<SessionError>) -> RegistryError {
         let (kind, reason) = match error.into() {
-            SessionError::Refused(reason) => (RegistryErrorKind::Refused, reason),
+            SessionError::Rejected(reason) => (RegistryErrorKind::Rejected, reason),
             SessionError::Unreachable(reason) => (RegistryErrorKind::Unreachable, reason),
         };
         RegistryError::new(kind, Arc::clone(&self.address), reason)
@@ -52,7 +52,7 @@ impl RedisSettings {
         let kind = error_kind(text);
         let hint = match kind {
             RegistryErrorKind::Unsupported => "; set `redis-client=cluster` for Redis Cluster",
-            RegistryErrorKind::Refused if self.credentials.is_none() => {
+            RegistryErrorKind::Rejected if self.credentials.is_none() => {
                 "; set a user and password in the registry's URL"
             }
             _ => "",
@@ -70,7 +70,7 @@ pub(crate) fn error_text(reply: &Value) -> Option<String> {
 }
 
 /// The same for an error of the crate. `None` if it does not come from the server.
-pub(super) fn refusal_text(error: &RedisError) -> Option<String> {
+pub(super) fn rejection_text(error: &RedisError) -> Option<String> {
     Some(format!("{} {}", error.code()?, error.detail().unwrap_or_default()))
 }
 
@@ -81,7 +81,7 @@ pub(super) fn error_code(text: &str) -> &str {
 
 /// Whether the server denies access.
 pub(super) fn is_access_error(text: &str) -> bool {
-    error_kind(text) == RegistryErrorKind::Refused
+    error_kind(text) == RegistryErrorKind::Rejected
 }
 
 /// Whether the server accepts no registrations at the moment or any more.
@@ -91,9 +91,9 @@ pub(crate) fn is_unusable_server(text: &str) -> bool {
 
 fn error_kind(text: &str) -> RegistryErrorKind {
     match error_code(text) {
-        "NOAUTH" | "WRONGPASS" | "NOPERM" => RegistryErrorKind::Refused,
+        "NOAUTH" | "WRONGPASS" | "NOPERM" => RegistryErrorKind::Rejected,
         // Servers before Redis 6 have no separate error code for this.
-        "ERR" if text.contains("invalid password") || text.contains("AUTH") => RegistryErrorKind::Refused,
+        "ERR" if text.contains("invalid password") || text.contains("AUTH") => RegistryErrorKind::Rejected,
         "MOVED" | "ASK" | "CROSSSLOT" => RegistryErrorKind::Unsupported,
         _ => RegistryErrorKind::Failed,
     }
@@ -109,12 +109,12 @@ mod tests {
     fn the_error_code_determines_the_kind_of_error() {
         let settings = RedisSettings::from_url(&ServiceUrl::parse("redis://h").unwrap()).unwrap();
         for (text, kind) in [
-            ("NOAUTH Authentication required.", RegistryErrorKind::Refused),
+            ("NOAUTH Authentication required.", RegistryErrorKind::Rejected),
             (
                 "NOPERM this user has no permissions to run the 'hset' command",
-                RegistryErrorKind::Refused,
+                RegistryErrorKind::Rejected,
             ),
-            ("ERR invalid password", RegistryErrorKind::Refused),
+            ("ERR invalid password", RegistryErrorKind::Rejected),
             ("MOVED 866 127.0.0.1:7001", RegistryErrorKind::Unsupported),
             (
                 "READONLY You can't write against a read only replica.",

@@ -18,7 +18,7 @@ use super::connection::RedisConnection;
 use super::failure::RedisConnectionError;
 use super::registrations::RedisRegistrations;
 use super::settings::{RedisSettings, RedisTopology};
-use crate::backend::reconnect_loop::{REFUSED_RETRY_DELAY, SessionError};
+use crate::backend::reconnect_loop::{REJECTED_RETRY_DELAY, SessionError};
 use crate::backend::server_address::ServerAddress;
 
 /// Maximum number of changes in the queue of a server. If the queue is full, the task restarts with all
@@ -148,7 +148,7 @@ impl MirrorTask {
                         Err(RedisConnectionError(reason)) => (reason.to_string(), Duration::ZERO),
                     }
                 }
-                Err(SessionError::Refused(reason)) => (reason, REFUSED_RETRY_DELAY),
+                Err(SessionError::Rejected(reason)) => (reason, REJECTED_RETRY_DELAY),
                 Err(SessionError::Unreachable(reason)) => (reason, self.settings.max_retry_delay),
             };
             tracing::warn!(server = %self.server, reason, "cannot write registrations to server; retrying");

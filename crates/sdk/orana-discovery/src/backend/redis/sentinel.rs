@@ -85,7 +85,7 @@ impl SentinelClient {
 
 fn parse_master(name: &str, reply: Value) -> Result<ServerAddress, SessionError> {
     if let Some(text) = error_text(&reply) {
-        return Err(SessionError::Refused(format!(
+        return Err(SessionError::Rejected(format!(
             "the server does not name a master: {text}; `redis-client=sentinel` needs the addresses of sentinels, \
              and their password if they have one"
         )));
@@ -95,7 +95,7 @@ fn parse_master(name: &str, reply: Value) -> Result<ServerAddress, SessionError>
             host: host.into(),
             port,
         }),
-        Ok(None) => Err(SessionError::Refused(format!(
+        Ok(None) => Err(SessionError::Rejected(format!(
             "the sentinel knows no master `{name}`; set `master.name`"
         ))),
         Err(_) => Err(SessionError::Unreachable("invalid reply to `SENTINEL`".into())),

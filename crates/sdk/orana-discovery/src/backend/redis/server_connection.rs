@@ -95,7 +95,7 @@ impl ServerConnection {
             return Err(SessionError::Unreachable(text));
         }
         let user = user.unwrap_or("default");
-        Err(SessionError::Refused(format!(
+        Err(SessionError::Rejected(format!(
             "the server rejects the credentials of `{user}`: {text}"
         )))
     }

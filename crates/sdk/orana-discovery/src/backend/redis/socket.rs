@@ -85,7 +85,7 @@ async fn open_stream(
     match tls.connect(&server.host, stream).await {
         Ok(stream) => Ok(Box::pin(stream)),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-            Err(SessionError::Refused(format!("the TLS handshake failed: {error}")))
+            Err(SessionError::Rejected(format!("the TLS handshake failed: {error}")))
         }
         Err(error) => Err(unreachable(error)),
     }

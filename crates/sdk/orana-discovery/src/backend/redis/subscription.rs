@@ -10,7 +10,7 @@ use redis::aio::{PubSub, PubSubSink, PubSubStream};
 use redis::{Msg, RedisConnectionInfo, RedisResult, Value};
 use tokio::task::coop::unconstrained;
 
-use super::failure::{NOT_REDIS, RedisConnectionError, refusal_text};
+use super::failure::{NOT_REDIS, RedisConnectionError, rejection_text};
 use super::settings::RedisSettings;
 use super::socket::{LimitedSocket, SocketMonitor};
 use crate::backend::reconnect_loop::SessionError;
@@ -95,7 +95,7 @@ async fn confirm(sink: &mut PubSubSink, command: PubSubCommand<'_>) -> RedisResu
     };
     match result {
         Ok(()) => Ok(Ok(())),
-        Err(error) => refusal_text(&error).map(Err).ok_or(error),
+        Err(error) => rejection_text(&error).map(Err).ok_or(error),
     }
 }
 

@@ -135,8 +135,8 @@ impl RedisWatchList {
 
     /// A key cannot be watched. Ends the watches of its interface. Those of all interfaces continue without
     /// it.
-    pub(super) fn key_refused(&mut self, key: &Arc<str>, error: &RegistryError) {
-        let _ = self.hashes.source_refused(key, error);
+    pub(super) fn key_rejected(&mut self, key: &Arc<str>, error: &RegistryError) {
+        let _ = self.hashes.source_rejected(key, error);
     }
 
     /// Notifies the watches of all changes since the last call.
@@ -268,14 +268,14 @@ mod tests {
     #[test]
     fn a_key_that_cannot_be_read_fails_only_the_watches_of_its_interface() {
         let mut list = list();
-        let (keys, _one, mut refused) = watch(&mut list, "consumer://h/a.B");
+        let (keys, _one, mut rejected) = watch(&mut list, "consumer://h/a.B");
         let (_, mut all, mut found) = watch(&mut list, "admin://h/*?category=*&group=*&version=*");
         list.apply_search(&["/dubbo/a.B/providers".into(), "/dubbo/a.C/providers".into()]);
         read(&mut list, "/dubbo/a.C/providers", &[1]);
-        let error = RegistryError::new(RegistryErrorKind::Refused, "h", "no permission");
-        list.key_refused(&keys[0], &error);
+        let error = RegistryError::new(RegistryErrorKind::Rejected, "h", "no permission");
+        list.key_rejected(&keys[0], &error);
         list.notify();
-        assert_eq!(refused.try_recv().unwrap(), Err(error));
+        assert_eq!(rejected.try_recv().unwrap(), Err(error));
         assert_eq!(found.try_recv().unwrap(), Ok(()));
         assert_eq!(&*all.try_recv().unwrap().interface, "a.C");
     }

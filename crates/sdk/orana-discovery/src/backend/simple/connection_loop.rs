@@ -80,14 +80,14 @@ impl SimpleProtocol {
             reason = cause.map_or_else(|| error.to_string(), RpcError::to_string);
             if cause.is_some_and(is_unknown_service) {
                 tracing::info!(%server, package = package.name(), "the server does not export `RegistryService` of this package");
-            } else if error.kind() == RegistryErrorKind::Refused {
+            } else if error.kind() == RegistryErrorKind::Rejected {
                 break;
             } else {
                 return Err(SessionError::Unreachable(reason));
             }
         }
         let reason = format!("the server is not a usable registry: {reason}");
-        Err(SessionError::Refused(reason))
+        Err(SessionError::Rejected(reason))
     }
 }
 

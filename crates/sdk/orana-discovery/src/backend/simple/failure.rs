@@ -16,20 +16,20 @@ pub(super) fn call_error(address: &str, method: &str, error: RpcError) -> Regist
 /// Whether the server speaks the protocol but does not export the service under this name. A registry on
 /// Dubbo 2.7 reports that it finds no service, one on 2.6 that it cannot decode the class names.
 pub(super) fn is_unknown_service(error: &RpcError) -> bool {
-    let refused = error.source().and_then(|source| source.downcast_ref::<ErrorResponse>());
-    refused.is_some_and(|refused| {
-        let text = refused.text.as_deref().unwrap_or_default();
-        refused.status == ResponseStatus::BAD_REQUEST || text.contains("Not found exported service")
+    let rejected = error.source().and_then(|source| source.downcast_ref::<ErrorResponse>());
+    rejected.is_some_and(|rejected| {
+        let text = rejected.text.as_deref().unwrap_or_default();
+        rejected.status == ResponseStatus::BAD_REQUEST || text.contains("Not found exported service")
     })
 }
 
 fn error_kind(error: &RpcError) -> RegistryErrorKind {
-    let refused = error.source().is_some_and(|source| source.is::<ErrorResponse>());
+    let rejected = error.source().is_some_and(|source| source.is::<ErrorResponse>());
     match error.code() {
         RpcErrorCode::Timeout | RpcErrorCode::TimeoutTerminate => RegistryErrorKind::TimedOut,
-        RpcErrorCode::Network if !refused => RegistryErrorKind::Unreachable,
-        RpcErrorCode::Forbidden | RpcErrorCode::Authorization => RegistryErrorKind::Refused,
-        RpcErrorCode::Network if error.to_string().contains("Invalid token") => RegistryErrorKind::Refused,
+        RpcErrorCode::Network if !rejected => RegistryErrorKind::Unreachable,
+        RpcErrorCode::Forbidden | RpcErrorCode::Authorization => RegistryErrorKind::Rejected,
+        RpcErrorCode::Network if error.to_string().contains("Invalid token") => RegistryErrorKind::Rejected,
         _ => RegistryErrorKind::Failed,
     }
 }

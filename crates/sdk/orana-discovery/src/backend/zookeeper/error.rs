@@ -11,10 +11,10 @@ impl ZooKeeperSettings {
     pub(crate) fn request_error(&self, what: &str, path: &str, error: ReplyError) -> RegistryError {
         let kind = error_kind(error);
         let what = match (kind, self.user()) {
-            (RegistryErrorKind::Refused, Some(user)) => {
+            (RegistryErrorKind::Rejected, Some(user)) => {
                 format!("{what}: {error}, user `{user}` has no permission")
             }
-            (RegistryErrorKind::Refused, None) => {
+            (RegistryErrorKind::Rejected, None) => {
                 format!("{what}: {error}, credentials are required but not configured")
             }
             _ => format!("{what}: {error}"),
@@ -29,7 +29,7 @@ fn error_kind(error: ReplyError) -> RegistryErrorKind {
     match error {
         // `InvalidAcl`: the ACL `auth` matches no identity, because the server has not accepted the
         // credentials.
-        ReplyError::NoAuth | ReplyError::InvalidAcl => RegistryErrorKind::Refused,
+        ReplyError::NoAuth | ReplyError::InvalidAcl => RegistryErrorKind::Rejected,
         ReplyError::ConnectionLost | ReplyError::Other(ErrorCode::ConnectionLoss | ErrorCode::SessionMoved) => {
             RegistryErrorKind::Unreachable
         }

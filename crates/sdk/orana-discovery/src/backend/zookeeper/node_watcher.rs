@@ -59,7 +59,7 @@ pub(super) enum NodeUpdate {
     /// Changes since the last update.
     Changes(Vec<WatchEvent>),
     /// The client may not read the node. No update follows.
-    Refused(RegistryError),
+    Rejected(RegistryError),
     /// The number of children, for the audit of the watch.
     ChildCount(usize),
 }
@@ -131,8 +131,8 @@ impl NodeWatcher {
                 continue;
             }
             let error = server.settings.request_error("cannot read", &path, error);
-            if error.kind() == RegistryErrorKind::Refused {
-                return NodeUpdate::Refused(error);
+            if error.kind() == RegistryErrorKind::Rejected {
+                return NodeUpdate::Rejected(error);
             }
             tracing::debug!(%error, "read failed, retrying");
             sleep(with_jitter(READ_RETRY_DELAY)).await;

@@ -140,8 +140,8 @@ pub(super) async fn look_up(
         match look_up_interface(client, settings, pool, query, &interface).await {
             Ok((snapshot, exists)) => Ok(exists.then_some(snapshot)),
             // Services can belong to different users.
-            Err(error) if error.kind() == RegistryErrorKind::Refused => Ok(Some(ServiceSnapshot {
-                refused: Some(error),
+            Err(error) if error.kind() == RegistryErrorKind::Rejected => Ok(Some(ServiceSnapshot {
+                rejected: Some(error),
                 ..ServiceSnapshot::new(interface)
             })),
             Err(error) => Err(error),
@@ -150,7 +150,7 @@ pub(super) async fn look_up(
     let snapshots: Vec<ServiceSnapshot> = try_join_all(requests).await?.into_iter().flatten().collect();
     // A client that finds nothing at all has wrong credentials.
     let lists = |snapshot: &ServiceSnapshot| snapshot.categories.iter().any(|(_, urls)| !urls.is_empty());
-    match snapshots.iter().find_map(|snapshot| snapshot.refused.clone()) {
+    match snapshots.iter().find_map(|snapshot| snapshot.rejected.clone()) {
         Some(error) if !snapshots.iter().any(lists) => Err(error),
         _ => Ok(snapshots),
     }

@@ -168,7 +168,7 @@ impl ZooKeeperSession {
                 delta
             }
             NodeUpdate::Changes(events) => return self.apply_events(&node, &events),
-            NodeUpdate::Refused(error) => self.watch_list.path_refused(&node, &error),
+            NodeUpdate::Rejected(error) => self.watch_list.path_rejected(&node, &error),
             NodeUpdate::ChildCount(count) => return self.check_child_count(node, count),
         };
         self.apply_delta(delta);

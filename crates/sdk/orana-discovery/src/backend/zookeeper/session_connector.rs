@@ -79,10 +79,10 @@ impl SessionConnector {
             Err(reason) => return ResumeOutcome::Failed(reason),
         };
         let mut reasons = Vec::new();
-        let mut refusing = Vec::new();
+        let mut rejecting = Vec::new();
         for server in self.candidates() {
             // A former member does not know the session, so it is asked only if no member runs.
-            if !self.members.contains(&server) && refusing.iter().any(|other| self.members.contains(other)) {
+            if !self.members.contains(&server) && rejecting.iter().any(|other| self.members.contains(other)) {
                 break;
             }
             let error = match ZooKeeperClient::connect(&server.to_string(), &options, Some(session)).await {
@@ -94,17 +94,17 @@ impl SessionConnector {
             };
             reasons.push(format!("{server}: {error}"));
             match error {
-                ConnectionError::SessionRefused => {
+                ConnectionError::SessionRejected => {
                     return ResumeOutcome::Ended(SessionError::Unreachable("the session expired".into()));
                 }
-                ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => {
-                    return ResumeOutcome::Ended(SessionError::Refused(error.to_string()));
+                ConnectionError::LoginRejected(_) | ConnectionError::LoginRequired => {
+                    return ResumeOutcome::Ended(SessionError::Rejected(error.to_string()));
                 }
-                ConnectionError::ClosedByServer => refusing.push(server),
+                ConnectionError::ClosedByServer => rejecting.push(server),
                 _ => {}
             }
         }
-        if is_forgotten(&refusing, options, session).await {
+        if is_forgotten(&rejecting, options, session).await {
             let reason = "the server has lost its data, and the session with it";
             return ResumeOutcome::Ended(SessionError::Unreachable(reason.into()));
         }
@@ -149,22 +149,22 @@ async fn is_forgotten(servers: &[ServerAddress], mut options: ConnectionOptions,
     let mut session = *session;
     session.last_zxid = 0;
     options.logins.clear();
-    let mut is_refused = false;
+    let mut is_rejected = false;
     for server in servers {
         match ZooKeeperClient::connect(&server.to_string(), &options, Some(&session)).await {
             Ok(_) | Err(ConnectionError::LoginRequired) => return false,
-            Err(ConnectionError::SessionRefused) => is_refused = true,
+            Err(ConnectionError::SessionRejected) => is_rejected = true,
             Err(_) => {}
         }
     }
-    is_refused
+    is_rejected
 }
 
 /// Why a server has granted no new session.
 fn session_error(error: &ConnectionError, tls: Option<&TlsClientFiles>, has_login: bool) -> SessionError {
     let cause = error.to_string();
     match error {
-        ConnectionError::LoginRefused(_) | ConnectionError::LoginRequired => SessionError::Refused(cause),
+        ConnectionError::LoginRejected(_) | ConnectionError::LoginRequired => SessionError::Rejected(cause),
         ConnectionError::ClosedByServer if has_login => {
             let cause = with_hint_after_close(&cause, tls);
             SessionError::Unreachable(format!("{cause}; {AFTER_FAILED_LOGINS}"))
@@ -184,7 +184,7 @@ mod tests {
     fn only_a_client_with_a_login_is_told_of_a_lock_out() {
         for has_login in [true, false] {
             let error = session_error(&ConnectionError::ClosedByServer, None, has_login);
-            let (SessionError::Refused(reason) | SessionError::Unreachable(reason)) = error;
+            let (SessionError::Rejected(reason) | SessionError::Unreachable(reason)) = error;
             assert_eq!(reason.contains(AFTER_FAILED_LOGINS), has_login, "{reason}");
         }
     }

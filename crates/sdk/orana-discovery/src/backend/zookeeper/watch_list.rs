@@ -131,10 +131,10 @@ impl ZooKeeperWatchList {
 
     /// The client may not read a path. Subscribers of exactly this interface fail with `error`.
     /// Subscribers of `*` continue without the path, unless it is the root.
-    pub(super) fn path_refused(&mut self, path: &WatchedPath, error: &RegistryError) -> ZooKeeperWatchDelta {
+    pub(super) fn path_rejected(&mut self, path: &WatchedPath, error: &RegistryError) -> ZooKeeperWatchDelta {
         let delta = match path {
             WatchedPath::Root => self.categories.listing_failed(error, true),
-            WatchedPath::Category(..) => self.categories.source_refused(path, error),
+            WatchedPath::Category(..) => self.categories.source_rejected(path, error),
         };
         self.release_root(delta)
     }

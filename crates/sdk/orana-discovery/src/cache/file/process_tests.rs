@@ -108,12 +108,12 @@ fn a_save_waits_for_the_save_of_another_process() {
 }
 
 #[test]
-fn a_file_that_another_process_writes_is_not_treated_as_damaged() {
+fn a_file_that_another_process_writes_is_not_treated_as_corrupt() {
     if let Some(file) = shared() {
         return hold(&file);
     }
     let (_directory, file) = file();
-    let mut holder = holding("a_file_that_another_process_writes_is_not_treated_as_damaged", &file);
+    let mut holder = holding("a_file_that_another_process_writes_is_not_treated_as_corrupt", &file);
     // Dubbo writes in place, so this can be an incomplete entry.
     fs::write(file.path(), "i=\\u00").unwrap();
     assert!(read(&file).is_empty());

@@ -239,8 +239,8 @@ async fn send_listen(
     listen: bool,
     keys: Vec<ConfigListenContext>,
 ) -> Result<Vec<NacosConfigKey>, NacosRequestError> {
-    let answer = client.call(&ConfigBatchListenRequest::new(listen, keys)).await?;
-    Ok(answer.changed_configs)
+    let response = client.call(&ConfigBatchListenRequest::new(listen, keys)).await?;
+    Ok(response.changed_configs)
 }
 
 /// Reads a text and its MD5 checksum. An empty text does not exist.
@@ -252,9 +252,9 @@ pub(super) async fn read_text(
     let mut attempt = 0;
     loop {
         match client.call(&request).await {
-            Ok(answer) => {
-                let content = (!answer.content.is_empty()).then(|| answer.content.into());
-                return Ok((content, answer.md5));
+            Ok(response) => {
+                let content = (!response.content.is_empty()).then(|| response.content.into());
+                return Ok((content, response.md5));
             }
             Err(failure) if failure.code() == Some(Code::NOT_FOUND) => return Ok((None, String::new())),
             // The text is being changed.

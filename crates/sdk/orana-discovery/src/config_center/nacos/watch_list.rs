@@ -154,17 +154,17 @@ impl NacosConfigWatchList {
         let Some(watched) = self.keys.get_mut(key) else {
             return RetryAction::Nothing;
         };
-        let refused = error.kind() == RegistryErrorKind::Refused;
+        let rejected = error.kind() == RegistryErrorKind::Rejected;
         watched.subscribers.retain_mut(|subscriber| {
             if let Some(ready) = subscriber.ready.take() {
                 // The caller may have stopped waiting.
                 let _ = ready.send(Err(error.clone()));
                 return false;
             }
-            if refused {
+            if rejected {
                 subscriber.sender.send(Err(error.clone()));
             }
-            !refused
+            !rejected
         });
         let again = std::mem::take(&mut watched.read_again);
         watched.reading = false;
@@ -325,8 +325,8 @@ mod tests {
         watch_list.begin_read(&key("a"));
         watch_list.begin_read(&key("a"));
         assert_eq!(watch_list.read_failed(&key("a"), &failed), RetryAction::ReadNow);
-        let refused = RegistryError::new(RegistryErrorKind::Refused, "h", "no");
-        assert_eq!(watch_list.read_failed(&key("a"), &refused), RetryAction::Nothing);
+        let rejected = RegistryError::new(RegistryErrorKind::Rejected, "h", "no");
+        assert_eq!(watch_list.read_failed(&key("a"), &rejected), RetryAction::Nothing);
         assert!(first.try_recv().unwrap().is_err());
 
         let (_new, mut ready) = subscribe(&mut watch_list, "b");

@@ -83,9 +83,10 @@ pub(super) async fn credentials(product: &dyn ConfigCenterUnderTest) -> CheckRes
         ("subscribing", center.subscribe(GROUP, K).await.err()),
     ] {
         let error = error.ok_or_else(|| format!("{what} was allowed"))?;
-        ensure(error.kind() == RegistryErrorKind::Refused && !error.retryable(), || {
-            format!("{what}: {error} ({:?})", error.kind())
-        })?;
+        ensure(
+            error.kind() == RegistryErrorKind::Rejected && !error.retryable(),
+            || format!("{what}: {error} ({:?})", error.kind()),
+        )?;
     }
     ensure(start.elapsed() < CONNECT_TIMEOUT / 2, || {
         format!("it took {:?} to be refused", start.elapsed())
@@ -104,7 +105,7 @@ pub(super) async fn credentials(product: &dyn ConfigCenterUnderTest) -> CheckRes
     ensure(
         matches!(
             link,
-            ConnectionStatus::Connected { .. } | ConnectionStatus::Refused { .. }
+            ConnectionStatus::Connected { .. } | ConnectionStatus::Rejected { .. }
         ),
         || format!("the link is {link:?}"),
     )

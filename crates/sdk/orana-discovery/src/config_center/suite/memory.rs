@@ -10,7 +10,7 @@ use crate::error::RegistryError;
 use crate::suite::{ScenarioResult, TestCapability, TestLogin};
 
 #[tokio::test(start_paused = true)]
-async fn the_centre_inside_the_process_keeps_the_contract() {
+async fn the_center_inside_the_process_keeps_the_contract() {
     let product = Inside(MemoryConfigCenter::named("the contract of configuration centres"));
     let mut foreign = Vec::new();
     for scenario in SCENARIOS {
@@ -26,22 +26,22 @@ async fn the_centre_inside_the_process_keeps_the_contract() {
 struct Inside(MemoryConfigCenter);
 
 struct Member {
-    centre: MemoryConfigCenter,
+    center: MemoryConfigCenter,
     backend: Arc<MemoryConfigBackend>,
     /// This client caused the rejection of all clients. Dropping it ends that.
-    refused: bool,
+    rejected: bool,
 }
 
 impl ConfigCenterUnderTest for Inside {
     fn connect(&self, login: TestLogin) -> Result<Arc<dyn ConfigTestClient>, RegistryError> {
-        let refused = login == TestLogin::WrongCredentials;
-        if refused {
-            self.0.refuse(Some("wrong password"));
+        let rejected = login == TestLogin::WrongCredentials;
+        if rejected {
+            self.0.reject(Some("wrong password"));
         }
         Ok(Arc::new(Member {
-            centre: self.0.clone(),
+            center: self.0.clone(),
             backend: Arc::new(self.0.connect()),
-            refused,
+            rejected,
         }))
     }
 
@@ -61,16 +61,16 @@ impl ConfigTestClient for Member {
     }
 
     fn disconnect(&self) {
-        self.centre.disconnect();
+        self.center.disconnect();
     }
 
     fn reconnect(&self) {
-        self.centre.reconnect();
+        self.center.reconnect();
     }
 
     fn expire_session(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
-            self.centre.lose_sessions();
+            self.center.lose_sessions();
             Ok(())
         })
     }
@@ -78,8 +78,8 @@ impl ConfigTestClient for Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        if self.refused {
-            self.centre.refuse(None);
+        if self.rejected {
+            self.center.reject(None);
         }
     }
 }

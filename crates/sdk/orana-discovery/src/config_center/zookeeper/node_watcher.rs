@@ -72,7 +72,7 @@ async fn watch_node(
             let _ = ready.send(Err(error));
             return;
         }
-        if error.kind() == RegistryErrorKind::Refused {
+        if error.kind() == RegistryErrorKind::Rejected {
             sender.send(Err(error));
             return;
         }

@@ -138,7 +138,7 @@ async fn watch_nodes<R: NodeReader>(
             let _ = ready.send(Err(error));
             return;
         }
-        if error.kind() == RegistryErrorKind::Refused {
+        if error.kind() == RegistryErrorKind::Rejected {
             tracing::warn!(%error, "the watch ends");
             return;
         }

@@ -60,9 +60,10 @@ pub(super) async fn credentials(product: &dyn RegistryUnderTest) -> CheckResult 
         ("looking up", backend.lookup(&query_all_categories(I)?).await.err()),
     ] {
         let error = error.ok_or_else(|| format!("{what} was allowed"))?;
-        ensure(error.kind() == RegistryErrorKind::Refused && !error.retryable(), || {
-            format!("{what}: {error} ({:?})", error.kind())
-        })?;
+        ensure(
+            error.kind() == RegistryErrorKind::Rejected && !error.retryable(),
+            || format!("{what}: {error} ({:?})", error.kind()),
+        )?;
     }
     ensure(start.elapsed() < CONNECT_TIMEOUT / 2, || {
         format!("it took {:?} to be refused", start.elapsed())
@@ -79,7 +80,7 @@ pub(super) async fn credentials(product: &dyn RegistryUnderTest) -> CheckResult 
     ensure(
         matches!(
             status,
-            ConnectionStatus::Connected { .. } | ConnectionStatus::Refused { .. }
+            ConnectionStatus::Connected { .. } | ConnectionStatus::Rejected { .. }
         ),
         || format!("the link is {status:?}"),
     )
@@ -122,9 +123,9 @@ pub(super) async fn unreachable(product: &dyn RegistryUnderTest) -> CheckResult 
     let client = RegistryClient::connect(product, TestLogin::Anonymous).await?;
     client.client.disconnect();
     client.wait_disconnected().await?;
-    let refused = client.backend.register(&provider(I, 1)?).await;
+    let rejected = client.backend.register(&provider(I, 1)?).await;
     let unseen = client.backend.watch(&query_all_categories(I)?).await.map(drop);
-    for outcome in [refused, unseen] {
+    for outcome in [rejected, unseen] {
         match outcome {
             Err(error) if error.kind() == RegistryErrorKind::Unreachable && error.retryable() => {}
             other => return Err(format!("during the disconnect: {other:?}").into()),

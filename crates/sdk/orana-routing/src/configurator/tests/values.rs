@@ -69,16 +69,16 @@ fn keys_that_describe_a_rule_are_never_set() {
 
 #[test]
 fn no_rule_can_run_code_or_write_files() {
-    let refused = ["accesslog.fixed.path", "router", "rule", "runtime", "type"];
+    let rejected = ["accesslog.fixed.path", "router", "rule", "runtime", "type"];
     let mut rule = read("override://0.0.0.0/bar?accesslog=true&x=1");
-    rule.parameters.extend(refused.map(|key| (key.into(), "false".into())));
+    rule.parameters.extend(rejected.map(|key| (key.into(), "false".into())));
     let configurators = one_layer(vec![rule]);
     let result = configurators.apply(&url(MERGED), &CONSUMER);
     assert_eq!(result, url(MERGED).edit().set("x", 1).set("accesslog", true).build());
     let [effect] = &configurators.index_for(&CONSUMER).effects(&url(MERGED))[..] else {
         panic!();
     };
-    assert_eq!(effect.forbidden, refused.map(Arc::from));
+    assert_eq!(effect.forbidden, rejected.map(Arc::from));
 }
 
 #[test]

@@ -192,10 +192,10 @@ async fn outer_filters_see_calls_that_inner_filters_reject() {
     say.attachments.set("token", "stolen");
     assert!(service.invoke(&say).await.is_err());
     say.attachments.set("token", "t");
-    let refused = service.invoke(&say).await.unwrap_err();
+    let rejected = service.invoke(&say).await.unwrap_err();
     assert!(
-        refused.message().contains("exceed max service tps"),
-        "the single token of `tps` is used: {refused}"
+        rejected.message().contains("exceed max service tps"),
+        "the single token of `tps` is used: {rejected}"
     );
     let text = parts.metrics.as_ref().unwrap().text();
     let total =

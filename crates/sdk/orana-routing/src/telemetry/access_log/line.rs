@@ -18,7 +18,7 @@ const MAX_LINE_BYTES: usize = 8 * 1024;
 /// The content of a line.
 pub(super) struct AccessLogLine<'a, Z: TimeZone> {
     pub(super) received_at: DateTime<Z>,
-    pub(super) answered_at: DateTime<Z>,
+    pub(super) responded_at: DateTime<Z>,
     pub(super) caller: Option<SocketAddr>,
     pub(super) url: &'a ServiceUrl,
     pub(super) invocation: &'a Invocation,
@@ -31,7 +31,7 @@ impl<Z: TimeZone> AccessLogLine<'_, Z> {
         let mut text = String::with_capacity(256);
         let time = |at: &DateTime<Z>| at.naive_local().format("[%Y-%m-%d %H:%M:%S%.6f]");
         // Writing to a string cannot fail.
-        let _ = write!(text, "{} -> {}", time(&self.received_at), time(&self.answered_at));
+        let _ = write!(text, "{} -> {}", time(&self.received_at), time(&self.responded_at));
         let _ = match self.caller {
             Some(caller) => write!(text, " {}:{}", caller.ip(), caller.port()),
             None => write!(text, " local:0"),
@@ -121,7 +121,7 @@ mod tests {
         let at = |micros| DateTime::from_timestamp_micros(micros).unwrap().with_timezone(&zone);
         let line = AccessLogLine {
             received_at: at(1_769_903_999_000_042),
-            answered_at: at(1_769_904_000_500_000),
+            responded_at: at(1_769_904_000_500_000),
             caller: Some(([10, 0, 0, 9], 4321).into()),
             url: &url("group=g&version=1"),
             invocation: &invocation,

@@ -65,17 +65,17 @@ impl AccessLogFilter {
         })
     }
 
-    fn log_call(&self, invocation: &Invocation, received_at: SystemTime, answered_at: SystemTime) {
+    fn log_call(&self, invocation: &Invocation, received_at: SystemTime, responded_at: SystemTime) {
         let line = AccessLogLine {
             received_at: local_time(received_at),
-            answered_at: local_time(answered_at),
+            responded_at: local_time(responded_at),
             caller: self.call_context.caller(),
             url: &self.url,
             invocation,
             call_context: &*self.call_context,
         };
         match &self.file {
-            Some((log, path)) => log.write(path, line.format(), line.answered_at.date_naive()),
+            Some((log, path)) => log.write(path, line.format(), line.responded_at.date_naive()),
             None if tracing::enabled!(target: "dubbo.accesslog", tracing::Level::INFO) => {
                 let interface = self.url.interface().unwrap_or_default();
                 tracing::info!(target: "dubbo.accesslog", interface, "{}", line.format());

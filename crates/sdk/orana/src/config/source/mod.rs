@@ -88,18 +88,18 @@ pub(super) fn read(name: &str, text: &str, form: TextFormat) -> Result<Vec<Sourc
 
 /// Appends an entry after checking the limits.
 fn push_entry(lines: &mut Vec<SourceEntry>, key: String, value: String, line: usize) -> Result<(), SyntaxError> {
-    let refuse = |why: String| Err(SyntaxError::new(line, why));
+    let reject = |why: String| Err(SyntaxError::new(line, why));
     if key.len() > MAX_KEY {
-        return refuse(format!("the key has {} bytes; the limit is {MAX_KEY}", key.len()));
+        return reject(format!("the key has {} bytes; the limit is {MAX_KEY}", key.len()));
     }
     if value.len() > MAX_VALUE {
-        return refuse(format!(
+        return reject(format!(
             "the value of `{key}` has {} bytes; the limit is {MAX_VALUE}",
             value.len()
         ));
     }
     if lines.len() == MAX_ENTRIES {
-        return refuse(format!("more than {MAX_ENTRIES} entries"));
+        return reject(format!("more than {MAX_ENTRIES} entries"));
     }
     lines.push(SourceEntry { key, value, line });
     Ok(())
@@ -109,7 +109,7 @@ fn push_entry(lines: &mut Vec<SourceEntry>, key: String, value: String, line: us
 mod tests {
     use super::*;
 
-    fn refused(name: &str, text: &str, form: TextFormat) -> String {
+    fn rejected(name: &str, text: &str, form: TextFormat) -> String {
         read(name, text, form).unwrap_err().to_string()
     }
 
@@ -126,26 +126,26 @@ mod tests {
     }
 
     #[test]
-    fn sizes_over_the_limit_are_refused_with_name_line_and_reason() {
+    fn sizes_over_the_limit_are_rejected_with_name_line_and_reason() {
         let megabyte = "x".repeat(1 << 20);
         assert_eq!(
-            refused("d.properties", &format!("a=1\nb={megabyte}"), TextFormat::Properties),
+            rejected("d.properties", &format!("a=1\nb={megabyte}"), TextFormat::Properties),
             "`d.properties` line 2: the value of `b` has 1048576 bytes; the limit is 65536"
         );
         assert_eq!(
-            refused("d.properties", &format!("\n{megabyte}"), TextFormat::Properties),
+            rejected("d.properties", &format!("\n{megabyte}"), TextFormat::Properties),
             "`d.properties` line 2: the key has 1048576 bytes; the limit is 1024"
         );
         assert_eq!(
-            refused("o.toml", &format!("a = 1\nb = \"{megabyte}\""), TextFormat::Toml),
+            rejected("o.toml", &format!("a = 1\nb = \"{megabyte}\""), TextFormat::Toml),
             "`o.toml` line 2: the value of `b` has 1048576 bytes; the limit is 65536"
         );
         assert_eq!(
-            refused("d.properties", &"a=1\n".repeat(10_001), TextFormat::Properties),
+            rejected("d.properties", &"a=1\n".repeat(10_001), TextFormat::Properties),
             "`d.properties` line 10001: more than 10000 entries"
         );
         assert_eq!(
-            refused("d.yaml", &" ".repeat(MAX_TEXT + 1), TextFormat::Yaml),
+            rejected("d.yaml", &" ".repeat(MAX_TEXT + 1), TextFormat::Yaml),
             "`d.yaml` has 4194305 bytes; the limit is 4194304"
         );
     }

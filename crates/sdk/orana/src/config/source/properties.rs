@@ -10,7 +10,7 @@ pub(super) fn read(text: &str) -> Result<Vec<SourceEntry>, SyntaxError> {
     while let Some(entry) = entries.next() {
         let line = entries.line();
         let (key, value) = entry.map_err(|error| match error {
-            PropertiesError::Damaged { line, why } => SyntaxError::new(line, why),
+            PropertiesError::Corrupt { line, why } => SyntaxError::new(line, why),
             // A text in memory can always be read.
             _ => SyntaxError::new(line, "cannot be read"),
         })?;
@@ -35,9 +35,9 @@ mod tests {
 
     #[test]
     fn a_syntax_error_has_its_line() {
-        let refused = read("a=1\nb=\\u12").unwrap_err();
-        assert_eq!(refused.line, 2);
-        assert!(refused.why.contains("hexadecimal"), "{}", refused.why);
+        let rejected = read("a=1\nb=\\u12").unwrap_err();
+        assert_eq!(rejected.line, 2);
+        assert!(rejected.why.contains("hexadecimal"), "{}", rejected.why);
     }
 
     proptest! {
@@ -58,8 +58,8 @@ mod tests {
 
         #[test]
         fn no_text_makes_reading_panic(text in any::<String>()) {
-            if let Err(refused) = read(&text) {
-                prop_assert!(refused.line >= 1 && refused.line <= text.len() + 1);
+            if let Err(rejected) = read(&text) {
+                prop_assert!(rejected.line >= 1 && rejected.line <= text.len() + 1);
             }
         }
 

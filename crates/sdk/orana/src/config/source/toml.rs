@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn deep_nesting_is_refused() {
+    fn deep_nesting_is_rejected() {
         let deep = format!("a = {}1{}", "{ a = ".repeat(60), " }".repeat(60));
         assert!(read(&deep).is_err());
         let lists = format!("a = {}{}", "[".repeat(100_000), "]".repeat(100_000));

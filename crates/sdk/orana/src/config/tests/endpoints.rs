@@ -81,7 +81,7 @@ fn a_registry_in_code_is_stronger_than_files_and_weaker_than_properties() {
 }
 
 #[test]
-fn configuration_centres_and_metadata_reports_are_recognised() {
+fn configuration_centers_and_metadata_reports_are_recognized() {
     let configuration = load(
         "dubbo.config-center.address=zookeeper://h:1\ndubbo.config-center.namespace=dev\ndubbo.config-center.config-file=x\n\
          dubbo.metadata-report.address=zookeeper://m:1\ndubbo.metadata-report.sync-report=true\ndubbo.monitor.address=registry\n",

@@ -5,7 +5,7 @@ mod endpoints;
 mod levels;
 mod methods;
 mod places;
-mod refusals;
+mod rejections;
 mod unknown_keys;
 
 use super::settings::SettingLevel;
@@ -18,7 +18,7 @@ fn load(file: &str) -> Configuration {
     Configuration::load(Layers::new().file(FILE, file).unwrap()).unwrap()
 }
 
-fn refused(layers: Layers) -> String {
+fn rejected(layers: Layers) -> String {
     Configuration::load(layers).unwrap_err().to_string()
 }
 

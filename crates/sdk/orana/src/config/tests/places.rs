@@ -35,7 +35,7 @@ fn places(leave_out: usize) -> (Layers, Vec<(String, String)>) {
 }
 
 #[test]
-fn properties_beat_variables_which_beat_the_configuration_centre_code_and_files() {
+fn properties_beat_variables_which_beat_the_config_center_code_and_files() {
     let found = |leave_out| {
         let (layers, code) = places(leave_out);
         let said = CodeSettings {

@@ -109,14 +109,14 @@ fn a_text_full_of_errors_is_reported_quickly_and_briefly() {
     assert_eq!(warnings(&configuration)[100], "and 19900 more");
     let text: String = (0..101).map(|n| format!("dubbo.registries.{n}.zone=z\n")).collect();
     assert_eq!(
-        refused(file(&text)),
+        rejected(file(&text)),
         "`dubbo.registries` has 101 identifiers; the limit is 100"
     );
     let text: String = (0..10_000)
         .map(|n| format!("dubbo.consumer.parameters.{n}=${{long}}\n"))
         .collect();
     assert!(
-        refused(file(&format!(
+        rejected(file(&format!(
             "long={}\n{}",
             "x".repeat(60_000),
             &text[..text.len() / 2]

@@ -15,7 +15,7 @@ fn url(weight: u32) -> ServiceUrl {
 }
 
 struct Fixture {
-    centre: MemoryRegistry,
+    center: MemoryRegistry,
     registry: Registry,
     desired: watch::Sender<ServiceUrl>,
     task: tokio::task::JoinHandle<Registration>,
@@ -23,7 +23,7 @@ struct Fixture {
 
 /// A registrar that holds a service of weight 1.
 async fn fixture(name: &str) -> Fixture {
-    let centre = MemoryRegistry::named(name);
+    let center = MemoryRegistry::named(name);
     let registries = RegistryFactory::default();
     let address = ServiceUrl::parse(&format!("memory://{name}:1")).unwrap();
     let registry = registries.get(&address).unwrap();
@@ -31,7 +31,7 @@ async fn fixture(name: &str) -> Fixture {
     let (desired, receiver) = watch::channel(url(1));
     let task = tokio::spawn(maintain(registry.clone(), registration, receiver));
     Fixture {
-        centre,
+        center,
         registry,
         desired,
         task,
@@ -40,7 +40,7 @@ async fn fixture(name: &str) -> Fixture {
 
 impl Fixture {
     fn weights(&self) -> Vec<String> {
-        let listed = self.centre.list("demo.Hi", Category::Providers);
+        let listed = self.center.list("demo.Hi", Category::Providers);
         let weights = listed.iter().filter_map(|url| url.parameter("weight"));
         weights.map(str::to_owned).collect()
     }
@@ -74,7 +74,7 @@ async fn the_new_url_is_there_before_the_old_one_goes() {
 #[tokio::test(start_paused = true)]
 async fn the_old_url_stays_until_a_registry_that_fails_takes_the_new_one() {
     let fixture = fixture("registrar-retry").await;
-    fixture.centre.fail_requests(2);
+    fixture.center.fail_requests(2);
     fixture.desired.send_replace(url(2));
     fixture.settle().await;
     assert_eq!(fixture.weights(), ["1"]);
@@ -87,12 +87,12 @@ async fn the_old_url_stays_until_a_registry_that_fails_takes_the_new_one() {
 #[tokio::test(start_paused = true)]
 async fn only_the_newest_url_is_registered_after_an_outage() {
     let fixture = fixture("registrar-outage").await;
-    fixture.centre.disconnect();
+    fixture.center.disconnect();
     for weight in [2, 3, 4] {
         fixture.desired.send_replace(url(weight));
         fixture.settle().await;
     }
-    fixture.centre.reconnect();
+    fixture.center.reconnect();
     tokio::time::sleep(Duration::from_secs(20)).await;
     fixture.settle().await;
     assert_eq!(fixture.weights(), ["4"]);
@@ -101,12 +101,12 @@ async fn only_the_newest_url_is_registered_after_an_outage() {
 #[tokio::test(start_paused = true)]
 async fn a_change_that_is_undone_during_an_outage_leaves_the_old_url_registered() {
     let fixture = fixture("registrar-back").await;
-    fixture.centre.disconnect();
+    fixture.center.disconnect();
     fixture.desired.send_replace(url(2));
     fixture.settle().await;
     fixture.desired.send_replace(url(1));
     fixture.settle().await;
-    fixture.centre.reconnect();
+    fixture.center.reconnect();
     tokio::time::sleep(Duration::from_secs(20)).await;
     assert_eq!(fixture.weights(), ["1"]);
     assert!(!fixture.task.is_finished());
@@ -121,5 +121,5 @@ async fn it_ends_with_the_sender_and_returns_the_current_registration() {
     let registration = timeout(Duration::from_secs(1), fixture.task).await.unwrap().unwrap();
     assert_eq!(registration.url(), &url(2));
     registration.unregister().await.unwrap();
-    assert!(fixture.centre.list("demo.Hi", Category::Providers).is_empty());
+    assert!(fixture.center.list("demo.Hi", Category::Providers).is_empty());
 }

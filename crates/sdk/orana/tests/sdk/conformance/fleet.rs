@@ -55,20 +55,20 @@ pub(crate) struct Fleet {
     pub(crate) documents: MemoryConfigCenter,
     pub(crate) providers: Vec<Provider>,
     calls: Arc<AtomicUsize>,
-    _centre: MemoryRegistry,
+    _center: MemoryRegistry,
 }
 
 impl Fleet {
     /// Creates an environment without providers. `name` must be unique.
     pub(crate) fn empty(name: &str) -> Fleet {
-        let centre = MemoryRegistry::named(name);
+        let center = MemoryRegistry::named(name);
         Fleet {
             registry_url: format!("memory://{name}"),
-            registry: centre.connect(),
+            registry: center.connect(),
             documents: MemoryConfigCenter::named(name),
             providers: Vec::new(),
             calls: Arc::default(),
-            _centre: centre,
+            _center: center,
         }
     }
 
@@ -131,10 +131,10 @@ impl Fleet {
 
 /// Calls `find` once.
 pub(crate) async fn find(reference: &Reference, item: &str) -> orana::Result<String> {
-    let answer = reference
+    let response = reference
         .call("find", &["java.lang.String"], &[Value::from(item)])
         .await?;
-    Ok(answer.as_text().unwrap_or("null").to_owned())
+    Ok(response.as_text().unwrap_or("null").to_owned())
 }
 
 /// The providers that answer many calls, or the code of the first error.

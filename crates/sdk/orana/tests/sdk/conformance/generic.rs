@@ -25,8 +25,8 @@ impl Orders for Pages {
 /// The provider that answers a generic call.
 async fn generic(reference: &Reference, method: &str, item: &str) -> String {
     let item = [Value::from(item)];
-    let answer = reference.call_generic(method, Some(&["java.lang.String"]), &item);
-    answer.await.unwrap().as_text().unwrap().to_owned()
+    let response = reference.call_generic(method, Some(&["java.lang.String"]), &item);
+    response.await.unwrap().as_text().unwrap().to_owned()
 }
 
 #[tokio::test]
@@ -97,8 +97,8 @@ async fn consistent_hashing_of_an_object_ignores_the_other_arguments_and_is_expl
             seen.extend(likely.map(|one| one.address.to_string()));
             let typed = calls.call("page", &["java.util.Map", "int"], &arguments);
             let generic = calls.call_generic("page", None, &arguments);
-            for (answer, response) in [with_response_context(typed).await, with_response_context(generic).await] {
-                assert_eq!(answer.unwrap().as_integer(), Some(i64::from(page)));
+            for (reply, response) in [with_response_context(typed).await, with_response_context(generic).await] {
+                assert_eq!(reply.unwrap().as_integer(), Some(i64::from(page)));
                 seen.extend(response.provider.map(|provider| provider.to_string()));
             }
         }

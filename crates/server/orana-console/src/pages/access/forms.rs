@@ -6,7 +6,7 @@ use orana_api::{MAX_PAGE_SIZE, Problem, ProblemCode, TextList, message};
 
 use super::{AccessTab, head, may_manage_accounts};
 use crate::html::Html;
-use crate::page::{Page, PageAnswer, PageResult, Review};
+use crate::page::{Page, PageResponse, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
@@ -108,7 +108,7 @@ pub(super) async fn add_user(request: &PageRequest) -> PageResult {
         reason: request.text("reason"),
     };
     match request.call_quietly(&user).await {
-        Ok(_) => PageAnswer::redirect(AccessTab::Users.link(request)),
+        Ok(_) => PageResponse::redirect(AccessTab::Users.link(request)),
         Err(problem) => review(request, AccountForm::NewUser, &account, Some(problem)),
     }
 }
@@ -124,7 +124,7 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
         let users = request.call_quietly(&query).await?.users;
         return match users.iter().find(|user| user.name == name) {
             Some(stored) => review(request, AccountForm::StoredUser, stored, None),
-            None => PageAnswer::not_found(),
+            None => PageResponse::not_found(),
         };
     }
     let account = User {
@@ -141,7 +141,7 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
         reason: request.text("reason"),
     };
     match request.call_quietly(&change).await {
-        Ok(_) => PageAnswer::redirect(AccessTab::Users.link(request)),
+        Ok(_) => PageResponse::redirect(AccessTab::Users.link(request)),
         Err(problem) => review(request, AccountForm::StoredUser, &account, Some(problem)),
     }
 }
@@ -185,8 +185,8 @@ pub(super) async fn remove(request: &PageRequest, tab: AccessTab, name: &str) ->
             request.call(&RemoveToken { name, reason }).await.map(drop)
         };
         match removed {
-            Ok(()) => return PageAnswer::redirect(tab.link(request)),
-            Err(refusal) => problem = Some(refusal),
+            Ok(()) => return PageResponse::redirect(tab.link(request)),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let review = Review {

@@ -9,7 +9,7 @@ use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck};
 
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -70,7 +70,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["users", name] => forms::change_user(request, name).await,
         ["users", name, "remove"] => forms::remove(request, AccessTab::Users, name).await,
         ["tokens", name, "remove"] => forms::remove(request, AccessTab::Tokens, name).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 
@@ -135,8 +135,8 @@ async fn password(request: &PageRequest) -> PageResult {
         };
         match request.call_quietly(&change).await {
             // The new session is valid only from the next request on.
-            Ok(_) => return PageAnswer::redirect(AccessTab::Password.link(request).with("changed", true)),
-            Err(refusal) => problem = Some(refusal),
+            Ok(_) => return PageResponse::redirect(AccessTab::Password.link(request).with("changed", true)),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let template = PasswordTemplate {

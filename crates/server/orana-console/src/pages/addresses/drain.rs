@@ -7,7 +7,7 @@ use orana_api::{Problem, ProblemCode, message};
 use super::progress::badges;
 use super::{chosen_addresses, next_page};
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::pages::instances::service_name;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
@@ -110,20 +110,20 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
     let mut problem = None;
     if request.is_confirmed() {
         match start(request, &addresses, &preview).await {
-            Ok(()) => return PageAnswer::redirect(next_page(request, &addresses)),
-            Err(refusal) => problem = Some(refusal),
+            Ok(()) => return PageResponse::redirect(next_page(request, &addresses)),
+            Err(rejection) => problem = Some(rejection),
         }
         // The addresses before the rejected one are drained now.
         preview = request.call_quietly(&query).await?;
     }
-    let was_refused_as_last = problem
+    let was_rejected_as_last = problem
         .as_ref()
         .is_some_and(|problem| problem.code == ProblemCode::LastInstance);
     let body = DrainTemplate {
         request,
         addresses: &addresses,
         preview: &preview,
-        is_last: was_refused_as_last || takes_last_provider(&preview),
+        is_last: was_rejected_as_last || takes_last_provider(&preview),
     };
     let title = match &addresses[..] {
         [address] => request.say("drains-title").with("address", address),

@@ -17,7 +17,7 @@ pub(super) use whole_site::drained_name;
 use super::{events, instances};
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -36,7 +36,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["drain-site", name] => whole_site::review(request, name).await,
         [WHOLE_SITE] => whole_site::show(request).await,
         [address] => show(request, address).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

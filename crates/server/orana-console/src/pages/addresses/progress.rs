@@ -203,7 +203,7 @@ impl DrainsTemplate<'_> {
         for follower in &status.followers {
             let about = |sentence: Sentence| sentence.with("site", &follower.site);
             match follower.state {
-                FollowerDrainState::NoAnswer => {
+                FollowerDrainState::NoResponse => {
                     let sentence = about(request.say("drains-follower-unresponsive"));
                     warnings.push(sentence.markup("time", ui::time(follower.waits_until)));
                 }
@@ -221,10 +221,10 @@ impl DrainsTemplate<'_> {
     /// The consumers at the sites that follow this one, and the sites that take over.
     fn site_notes(&self, status: &DrainStatus) -> Vec<Sentence> {
         let request = self.request;
-        let answers =
+        let responses =
             |one: &&FollowerDrain| matches!(one.state, FollowerDrainState::Notifying | FollowerDrainState::Notified);
         let mut notes = Vec::new();
-        for FollowerDrain { site, consumers, .. } in status.followers.iter().filter(answers) {
+        for FollowerDrain { site, consumers, .. } in status.followers.iter().filter(responses) {
             let sentence = request.say("drains-follower-notified").with("site", site);
             notes.push(sentence.number("notified", consumers.notified).count(consumers.total));
         }

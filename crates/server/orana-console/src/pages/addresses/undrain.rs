@@ -10,7 +10,7 @@ use orana_api::{Problem, message};
 use super::progress::{origin, scope};
 use super::{chosen_addresses, drained_name, next_page};
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 use crate::words::Sentence;
@@ -83,8 +83,8 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
     let mut problem = None;
     if request.is_confirmed() {
         match end(request, &drains).await {
-            Ok(()) => return PageAnswer::redirect(back),
-            Err(refusal) => problem = Some(refusal),
+            Ok(()) => return PageResponse::redirect(back),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let title = match &drained[..] {

@@ -9,7 +9,7 @@ use super::drain::{DurationOption, durations, effect_table, takes_last_provider}
 use super::drain_cards;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult, Review};
+use crate::page::{Page, PageResponse, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
@@ -82,8 +82,8 @@ pub(super) async fn review(request: &PageRequest, name: &str) -> PageResult {
     let mut problem = None;
     if request.is_confirmed() {
         match start(request, name).await {
-            Ok(()) => return PageAnswer::redirect(progress_link(request)),
-            Err(refusal) => problem = Some(refusal),
+            Ok(()) => return PageResponse::redirect(progress_link(request)),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let mut durations = durations(request);

@@ -3,7 +3,7 @@
 use askama::Template;
 use orana_api::Side;
 use orana_api::applications::{
-    ApplicationDetails, ApplicationGraph, ApplicationInstance, GetApplication, GetApplicationGraph, Neighbour,
+    ApplicationDetails, ApplicationGraph, ApplicationInstance, GetApplication, GetApplicationGraph, Neighbor,
 };
 use orana_api::events::{EventList, ListEvents};
 use orana_api::monitor::CallStatistics;
@@ -34,10 +34,10 @@ struct ApplicationTemplate<'a> {
 }
 
 /// The callers or the callees.
-struct NeighbourList<'a> {
+struct NeighborList<'a> {
     title: Sentence,
     empty: Sentence,
-    neighbours: &'a [Neighbour],
+    neighbors: &'a [Neighbor],
 }
 
 pub(super) async fn show(request: &PageRequest, name: &str) -> PageResult {
@@ -124,17 +124,17 @@ impl ApplicationTemplate<'_> {
         INSTANCE_RULE_TEMPLATES
     }
 
-    fn sides(&self) -> [NeighbourList<'_>; 2] {
+    fn sides(&self) -> [NeighborList<'_>; 2] {
         [
-            NeighbourList {
+            NeighborList {
                 title: self.request.say("applications-callers"),
                 empty: self.request.say("applications-no-callers"),
-                neighbours: &self.graph.callers,
+                neighbors: &self.graph.callers,
             },
-            NeighbourList {
+            NeighborList {
                 title: self.request.say("applications-callees"),
                 empty: self.request.say("applications-no-callees"),
-                neighbours: &self.graph.called,
+                neighbors: &self.graph.called,
             },
         ]
     }

@@ -8,7 +8,7 @@ use orana_api::applications::{Application, ApplicationList, ListApplications};
 use super::monitor::call_cells;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui;
 
@@ -26,7 +26,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match *path {
         [] => list(request).await,
         [name] => application::show(request, name).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

@@ -13,7 +13,7 @@ pub(super) use self::sentence::{author, summary};
 use self::sentence::{sentence, undo_link};
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{Page, PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::PageRequest;
 use crate::ui;
 
@@ -59,7 +59,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         [] => show_log(request).await,
         [id] => show_change(request, id).await,
         [id, "undo"] => review_undo(request, id).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

@@ -7,7 +7,7 @@ use orana_api::configs::{ConfigListener, ConfigName, ListListeners, VersionSumma
 use orana_api::{Endpoint, Message, Problem};
 
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::pages::{configs, rules};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
@@ -105,7 +105,7 @@ impl Preview {
     pub(in crate::pages) async fn of(request: &PageRequest, tried: ApiResult<ChangeResult>) -> ApiResult<Preview> {
         let change = match tried {
             Ok(change) => change,
-            Err(problem) => return Preview::refused(problem),
+            Err(problem) => return Preview::rejected(problem),
         };
         let mut preview = Preview {
             is_empty: change.writes.is_empty(),
@@ -141,7 +141,7 @@ impl Preview {
     }
 
     /// Fails if the user has to log in.
-    pub(in crate::pages) fn refused(problem: Box<Problem>) -> ApiResult<Preview> {
+    pub(in crate::pages) fn rejected(problem: Box<Problem>) -> ApiResult<Preview> {
         if problem.status == StatusCode::UNAUTHORIZED {
             return Err(problem);
         }
@@ -199,10 +199,10 @@ impl Preview {
             match request.call(change).await.map(id_of) {
                 Ok(Some(id)) => {
                     let separator = if next.contains('?') { '&' } else { '?' };
-                    return PageAnswer::redirect(format!("{next}{separator}change={id}"));
+                    return PageResponse::redirect(format!("{next}{separator}change={id}"));
                 }
-                Ok(None) => return PageAnswer::redirect(next),
-                Err(problem) => review.problem = Preview::refused(problem)?.problem,
+                Ok(None) => return PageResponse::redirect(next),
+                Err(problem) => review.problem = Preview::rejected(problem)?.problem,
             }
         } else {
             request.record(change);

@@ -175,8 +175,8 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
     let id = format!("changes-did-{}", action.replace(' ', "-"));
     let verbatim = |sentence: Sentence| sentence.with("action", &entry.action).with("subject", &entry.subject);
     let sentence = match entry.result {
-        AuditResult::Refused if entry.action == "log in" => verbatim(request.say("changes-refused-login")),
-        AuditResult::Refused => verbatim(request.say("changes-refused")),
+        AuditResult::Rejected if entry.action == "log in" => verbatim(request.say("changes-rejected-login")),
+        AuditResult::Rejected => verbatim(request.say("changes-rejected")),
         AuditResult::Done if request.language.knows(&id) => with_subject(request, entry, request.say(&id)),
         // A newer member of the cluster may have written it.
         AuditResult::Done => verbatim(request.say("changes-did-other")),
@@ -198,7 +198,7 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
 /// The reason of a rejection is a text of the server.
 pub(super) fn reason(request: &PageRequest, entry: &AuditEntry) -> Html {
     match (&entry.reason, entry.result) {
-        (Some(reason), AuditResult::Refused) => request.message(&Message::from(reason.as_str())),
+        (Some(reason), AuditResult::Rejected) => request.message(&Message::from(reason.as_str())),
         (Some(reason), AuditResult::Done) => Html::text(reason),
         (None, _) => Html::default(),
     }
@@ -207,7 +207,7 @@ pub(super) fn reason(request: &PageRequest, entry: &AuditEntry) -> Html {
 /// The review that reverses an entry and leads back to this page; `None` if there is none for this user.
 pub(super) fn undo_link(request: &PageRequest, entry: &AuditEntry) -> Option<Link> {
     let may_write = request.is_operator() && entry.namespaces.iter().all(|id| request.may_operate_in(id));
-    if !may_write || entry.result == AuditResult::Refused {
+    if !may_write || entry.result == AuditResult::Rejected {
         return None;
     }
     let review = if entry.action == "drain" {

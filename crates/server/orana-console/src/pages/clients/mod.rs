@@ -11,7 +11,7 @@ use orana_api::configs::ConfigName;
 
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -51,7 +51,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match path {
         [] => list(request).await,
         [id] => show(request, id).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

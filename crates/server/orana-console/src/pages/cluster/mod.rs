@@ -13,7 +13,7 @@ use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck, OpenProblem
 
 use self::headline::VoterCount;
 use crate::html::Html;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, ChartMark, Level};
 
@@ -57,7 +57,7 @@ struct StorageUse {
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     if !path.is_empty() {
-        return PageAnswer::not_found();
+        return PageResponse::not_found();
     }
     let cluster_health = request.call(&GetClusterHealth {}).await?;
     let chosen = cluster_health

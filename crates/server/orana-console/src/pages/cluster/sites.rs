@@ -31,7 +31,7 @@ impl SitesTemplate<'_> {
             LinkState::Following => Level::Ok,
             LinkState::Connecting => Level::Info,
             LinkState::Unknown => Level::Warn,
-            LinkState::NoAnswer | LinkState::Refused => Level::Down,
+            LinkState::NoResponse | LinkState::Rejected => Level::Down,
         };
         ui::state(level, self.request.label("sites-link", link.state))
     }

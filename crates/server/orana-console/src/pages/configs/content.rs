@@ -12,7 +12,7 @@ use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 
 /// A larger text is shown without colors and line numbers.
-pub(super) const MAX_COLOURED_BYTES: usize = 200 << 10;
+pub(super) const MAX_COLORED_BYTES: usize = 200 << 10;
 const PANEL_LISTENERS: usize = 5;
 const PANEL_VERSIONS: u32 = 3;
 
@@ -126,7 +126,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
         stored,
         header: config.header("", Html::default()),
         text,
-        is_plain: text.len() > MAX_COLOURED_BYTES,
+        is_plain: text.len() > MAX_COLORED_BYTES,
         drafts,
         status: syntax_status(request, &stored.syntax, &stored.validation_warnings),
         panel,

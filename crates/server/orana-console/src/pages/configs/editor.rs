@@ -6,11 +6,11 @@ use orana_api::configs::{
 };
 use orana_api::{Message, Problem, ProblemCode, message};
 
-use super::content::{self, MAX_COLOURED_BYTES};
+use super::content::{self, MAX_COLORED_BYTES};
 use super::line_endings::restore_line_endings;
 use super::{Choice, OpenConfig, TYPES, type_name};
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 
@@ -189,11 +189,11 @@ fn draft_status(request: &PageRequest, saved: ApiResult<Option<i64>>) -> Html {
 pub(super) async fn check(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(edit) = Edit::posted(config) else {
-        return PageAnswer::not_found();
+        return PageResponse::not_found();
     };
     let syntax = find_errors(config, &edit).await;
     let saved = edit.save(config).await;
-    Ok(PageAnswer::Fragment(Html::of(&EditorPart::Status {
+    Ok(PageResponse::Fragment(Html::of(&EditorPart::Status {
         is_saved: matches!(saved, Ok(true)) || edit.text == config.text(),
         draft: draft_status(request, saved.map(|is_draft| is_draft.then_some(request.now))),
         syntax,
@@ -251,7 +251,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     if request.action() == "discard" {
         request.call(&DeleteDraft { config: config.path() }).await?;
-        return PageAnswer::redirect(match config.stored {
+        return PageResponse::redirect(match config.stored {
             Some(_) => config.link(),
             None => request.link("/configs"),
         });
@@ -286,7 +286,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
         request,
         config,
         header: config.header("", actions),
-        is_plain: edit.text.len() > MAX_COLOURED_BYTES,
+        is_plain: edit.text.len() > MAX_COLORED_BYTES,
         edit,
         types: type_choices(&attributes.format),
         attributes,
@@ -320,7 +320,7 @@ async fn open_new(request: &PageRequest) -> PageResult {
         );
         return Err(Problem::new(ProblemCode::Conflict, cause).into());
     }
-    PageAnswer::redirect(config.link_to("edit"))
+    PageResponse::redirect(config.link_to("edit"))
 }
 
 pub(super) async fn ask_for_name(request: &PageRequest) -> PageResult {
@@ -328,7 +328,7 @@ pub(super) async fn ask_for_name(request: &PageRequest) -> PageResult {
     if request.is_confirmed() {
         match open_new(request).await {
             Ok(redirect) => return Ok(redirect),
-            Err(refusal) => problem = Some(refusal),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let query = ListConfigs {

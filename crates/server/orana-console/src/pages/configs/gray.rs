@@ -12,7 +12,7 @@ use super::editor::Edit;
 use super::listeners::MAX_ROWS;
 use super::{OpenConfig, address_of, connection_of};
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::pages::changes::{self, Preview};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
@@ -182,7 +182,7 @@ fn change_id(result: GrayResult) -> Option<String> {
 pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(edit) = Edit::posted(config) else {
-        return PageAnswer::redirect(config.link_to("gray"));
+        return PageResponse::redirect(config.link_to("gray"));
     };
     let start = requested_release(config, &edit);
     let dry_run = StartGrayRelease {
@@ -195,7 +195,7 @@ pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
             preview.add_warnings(request, &tried.validation_warnings);
             preview.receivers = tried.receivers;
         }
-        Err(problem) => preview = Preview::refused(problem)?,
+        Err(problem) => preview = Preview::rejected(problem)?,
     }
     let unified = orana_diff::unified_diff(&config.text(), &edit.text);
     let difference = request.diff(&unified, config.live_title(), request.say("configs-side-gray"));
@@ -227,7 +227,7 @@ pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
 pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(text) = config.gray_text() else {
-        return PageAnswer::redirect(config.link_to("gray"));
+        return PageResponse::redirect(config.link_to("gray"));
     };
     let mut preview = Preview::default();
     let unified = orana_diff::unified_diff(text, &config.text());

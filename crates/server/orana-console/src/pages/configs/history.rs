@@ -6,7 +6,7 @@ use orana_api::configs::{DiffVersions, ListVersions, RestoreVersion, VersionList
 use super::OpenConfig;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::pages::changes::{self, Preview};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
@@ -117,7 +117,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
 pub(super) async fn review_restore(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(number) = request.parsed("version")? else {
-        return PageAnswer::not_found();
+        return PageResponse::not_found();
     };
     let restore = |dry_run| RestoreVersion {
         config: config.path(),

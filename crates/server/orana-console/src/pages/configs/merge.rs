@@ -7,7 +7,7 @@ use orana_api::configs::{GetVersion, ListVersions};
 use orana_diff::{Conflict, MergedPart};
 
 use super::OpenConfig;
-use super::content::MAX_COLOURED_BYTES;
+use super::content::MAX_COLORED_BYTES;
 use super::editor::{ATTRIBUTE_FIELDS, Edit};
 use crate::html::Html;
 use crate::page::{PageResult, Review, ReviewWidth};
@@ -52,7 +52,7 @@ pub(super) fn merge(base: &str, edited: &str, published: &str) -> Vec<MergedPart
     // The merge has no time limit, so large texts are one conflict.
     if [base, edited, published]
         .iter()
-        .any(|text| text.len() > MAX_COLOURED_BYTES)
+        .any(|text| text.len() > MAX_COLORED_BYTES)
     {
         return vec![MergedPart::Conflict(Conflict {
             line: 1,

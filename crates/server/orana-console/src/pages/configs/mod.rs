@@ -24,7 +24,7 @@ use orana_api::configs::{Config, ConfigName, ConfigPath, GetConfig, ListListener
 
 pub(super) use self::listeners::{address_of, connection_of};
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult};
+use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 
 /// The types that Nacos knows, with their names.
@@ -74,7 +74,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
             };
             (name, rest)
         }
-        _ => return PageAnswer::not_found(),
+        _ => return PageResponse::not_found(),
     };
     let config = OpenConfig::read(request, name).await?;
     let uses_editor = match rest {
@@ -98,7 +98,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["gray", "start"] => gray::review_start(&config).await,
         ["gray", "stop"] => gray::review_stop(&config).await,
         ["gray", "publish"] => Box::pin(publish::review_gray(&config)).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

@@ -8,7 +8,7 @@ use super::content::is_checked;
 use super::editor::{ATTRIBUTE_FIELDS, Edit};
 use super::{OpenConfig, merge, type_name};
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::pages::changes::{self, Preview};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
@@ -192,7 +192,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
 pub(super) async fn review_edit(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(edit) = Edit::posted(config) else {
-        return PageAnswer::redirect(config.link_to("edit"));
+        return PageResponse::redirect(config.link_to("edit"));
     };
     if !request.is_confirmed() {
         // Cancel leads back to the draft. The editor itself says why a text cannot be one.
@@ -232,7 +232,7 @@ pub(super) async fn review_gray(config: &OpenConfig<'_>) -> PageResult {
     }
     // A confirmation comes with the text that the review has shown.
     let Some(edit) = Edit::of_gray_release(config).filter(|_| !config.request.is_confirmed()) else {
-        return PageAnswer::redirect(config.link_to("gray"));
+        return PageResponse::redirect(config.link_to("gray"));
     };
     merge_and_review(config, edit).await
 }

@@ -8,7 +8,7 @@ use orana_api::{Problem, ProblemCode, message};
 use super::{change_of, facts, link_of, service_name};
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 use crate::words::Sentence;
@@ -132,7 +132,7 @@ pub(super) async fn switch(request: &PageRequest, details: &InstanceDetails, ena
     };
     if request.is_confirmed() {
         match send_switch(request, details, enabled).await {
-            Ok(()) => return PageAnswer::redirect(link_of(details).with("saved", true)),
+            Ok(()) => return PageResponse::redirect(link_of(details).with("saved", true)),
             Err(problem) => review.problem = Some(problem),
         }
     }
@@ -156,7 +156,7 @@ pub(super) async fn change_check(request: &PageRequest, details: &InstanceDetail
             ..change_of(request, details)
         };
         match request.call(&change).await {
-            Ok(_) => return PageAnswer::redirect(link_of(details)),
+            Ok(_) => return PageResponse::redirect(link_of(details)),
             Err(problem) => review.problem = Some(problem),
         }
     }
@@ -185,7 +185,7 @@ pub(super) async fn remove(request: &PageRequest, details: &InstanceDetails) -> 
     review.is_destructive = true;
     if request.is_confirmed() {
         match send_removal(request, details).await {
-            Ok(()) => return PageAnswer::redirect(Link::service(&details.service)),
+            Ok(()) => return PageResponse::redirect(Link::service(&details.service)),
             Err(problem) => review.problem = Some(problem),
         }
     }

@@ -8,7 +8,7 @@ use orana_api::services::ChangeInstance;
 use super::metadata_form::MetadataForm;
 use super::{change_of, link_of};
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
@@ -96,8 +96,8 @@ pub(super) async fn review(request: &PageRequest, details: &InstanceDetails) -> 
     let mut problem = None;
     if request.is_confirmed() {
         match save(request, details, &metadata).await {
-            Ok(()) => return PageAnswer::redirect(link_of(details).with("saved", true)),
-            Err(refusal) => problem = Some(refusal),
+            Ok(()) => return PageResponse::redirect(link_of(details).with("saved", true)),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let present = details.process.weight.unwrap_or_default();

@@ -93,7 +93,7 @@ fn sign_of_life(request: &PageRequest, details: &InstanceDetails) -> Figure {
     };
     // The lease of a remote instance is that of its link.
     let label = match details.process.site {
-        Some(_) => request.say("sites-last-answer"),
+        Some(_) => request.say("sites-last-response"),
         None => request.say("instances-heartbeat"),
     };
     Figure {

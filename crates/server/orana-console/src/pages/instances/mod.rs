@@ -17,7 +17,7 @@ use orana_api::services::ChangeInstance;
 
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult};
+use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 
@@ -41,10 +41,10 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
                 "disable" => actions::switch(request, &details, false).await,
                 "check" => actions::change_check(request, &details).await,
                 "delete" => actions::remove(request, &details).await,
-                _ => PageAnswer::not_found(),
+                _ => PageResponse::not_found(),
             }
         }
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

@@ -10,7 +10,7 @@ use super::metadata_form::MetadataForm;
 use super::{link_of, service_name};
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
 
 #[derive(Template)]
@@ -48,8 +48,8 @@ pub(super) async fn review(request: &PageRequest, service: Option<&str>) -> Page
     let mut problem = None;
     if request.is_confirmed() {
         match add(request, service, &metadata).await {
-            Ok(added) => return PageAnswer::redirect(link_of(&added).with("saved", true)),
-            Err(refusal) => problem = Some(refusal),
+            Ok(added) => return PageResponse::redirect(link_of(&added).with("saved", true)),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let title = match service {

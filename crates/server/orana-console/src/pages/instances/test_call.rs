@@ -130,8 +130,8 @@ pub(super) async fn show(request: &PageRequest, service: &str) -> PageResult {
     let mut problem = None;
     if request.action() == "call" {
         match call(request, id).await {
-            Ok(answer) => outcome = Some(answer),
-            Err(refusal) => problem = Some(refusal),
+            Ok(response) => outcome = Some(response),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let template = TestCallTemplate {

@@ -81,7 +81,7 @@ impl Measure {
                 step: series.step_ms,
             },
             lines: Vec::new(),
-            marks: series.marks.iter().map(|mark| labelled(request, mark)).collect(),
+            marks: series.marks.iter().map(|mark| labeled(request, mark)).collect(),
             is_tall: false,
         }
     }
@@ -99,7 +99,7 @@ fn changed_name(subject: &str) -> &str {
     }
 }
 
-fn labelled(request: &PageRequest, mark: &SeriesMark) -> ChartMark {
+fn labeled(request: &PageRequest, mark: &SeriesMark) -> ChartMark {
     let address = mark.subject.split('@').next().unwrap_or_default();
     let drained = drained_name(request, address);
     let label = match mark.kind.as_str() {

@@ -12,7 +12,7 @@ use orana_api::{PointInTime, Side};
 use super::instances::service_name;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 use crate::words::Sentence;
@@ -51,7 +51,7 @@ struct Shortcut {
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     if !path.is_empty() {
-        return PageAnswer::not_found();
+        return PageResponse::not_found();
     }
     let top = read_filters(request)?;
     let series = request.call(&series_of(&top)).await?;

@@ -8,7 +8,7 @@ use orana_api::services::{DEFAULT_NAMESPACE, ListNamespaces, Namespace};
 use super::overview::level_of;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{Page, PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -77,9 +77,9 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         [id, action] => match (find(id), *action) {
             (Some(namespace), "edit") => edit(request, namespace).await,
             (Some(namespace), "delete") => delete(request, namespace).await,
-            _ => PageAnswer::not_found(),
+            _ => PageResponse::not_found(),
         },
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 
@@ -121,8 +121,8 @@ async fn create(request: &PageRequest) -> PageResult {
             description: shown.description.clone(),
         };
         match request.call(&creation).await {
-            Ok(_) => return PageAnswer::redirect(request.link("/namespaces")),
-            Err(refusal) => problem = Some(refusal),
+            Ok(_) => return PageResponse::redirect(request.link("/namespaces")),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let fields = FieldsTemplate {
@@ -152,8 +152,8 @@ async fn edit(request: &PageRequest, namespace: &Namespace) -> PageResult {
             description: Some(shown.description.clone()),
         };
         match request.call(&change).await {
-            Ok(_) => return PageAnswer::redirect(request.link("/namespaces")),
-            Err(refusal) => problem = Some(refusal),
+            Ok(_) => return PageResponse::redirect(request.link("/namespaces")),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let fields = FieldsTemplate {
@@ -189,7 +189,7 @@ async fn delete(request: &PageRequest, namespace: &Namespace) -> PageResult {
         } else {
             request.link("/namespaces")
         };
-        return PageAnswer::redirect(list);
+        return PageResponse::redirect(list);
     }
     let badge = request.namespace_badge(&namespace.id);
     let mut review = Review {

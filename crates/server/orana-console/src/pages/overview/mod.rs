@@ -12,7 +12,7 @@ use self::problems::ProblemRow;
 pub(super) use self::problems::level_of;
 use super::{changes, cluster, monitor};
 use crate::html::Html;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -142,7 +142,7 @@ pub(super) async fn counts(request: &PageRequest) -> PageResult {
             });
         }
     }
-    Ok(PageAnswer::Fragment(Html::of(&CountsTemplate { counts })))
+    Ok(PageResponse::Fragment(Html::of(&CountsTemplate { counts })))
 }
 
 /// A problem without namespaces concerns all.

@@ -23,7 +23,7 @@ pub(super) fn cause(request: &PageRequest, rule: &BlockingRule) -> Html {
     let action = rule.clause.as_ref().map(|clause| &clause.action);
     let author = if rule.by.is_some() { "by" } else { "anonymous" };
     let sentence = match action {
-        Some(RuleAction::Route { then, .. }) if then.is_empty() => request.label("rules-blocks-refusal", author),
+        Some(RuleAction::Route { then, .. }) if then.is_empty() => request.label("rules-blocks-rejection", author),
         Some(RuleAction::Route { then, .. }) => {
             let sentence = match (&rule.other_values, then.first()) {
                 (Some(_), Some(wanted)) => request.label("rules-blocks-value", author).with("key", &wanted.key),

@@ -15,14 +15,14 @@ pub(super) use rows::{RuleContext, edit_link, rule_rows};
 pub(super) use sentences::{change_sentence, clause_sentence, code_list};
 
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult};
+use crate::page::{PageResponse, PageResult};
 use crate::request::PageRequest;
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match path {
         [] => list::show(request).await,
         [key, "switch"] => switch::review(request, key).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

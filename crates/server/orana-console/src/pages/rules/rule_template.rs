@@ -10,7 +10,7 @@ use super::effect::{is_accepted, outcome};
 use crate::form::FormValues;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::pages::services::short_name;
 use crate::request::{ApiResult, PageRequest};
 
@@ -229,7 +229,7 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
     let choices = ServiceChoices::read(request, scope.services.first().cloned()).await?;
     if request.value("template") == "compare" {
         let comparison = Link::service(choices.service_id()).segment("compare");
-        return PageAnswer::redirect(comparison.with("address", chosen_addresses(request).join(",")));
+        return PageResponse::redirect(comparison.with("address", chosen_addresses(request).join(",")));
     }
     let kind = request.term("template")?.unwrap_or(RuleTemplateKind::Timeout);
     let mut review = Review {
@@ -244,7 +244,7 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
     let is_confirmed = request.is_confirmed() && !request.flag("chooses_service");
     let mut effect = Html::default();
     match submit(request, kind, is_confirmed).await {
-        Ok(ChangeResult { id: Some(id), .. }) => return PageAnswer::redirect(review.back.with("change", id)),
+        Ok(ChangeResult { id: Some(id), .. }) => return PageResponse::redirect(review.back.with("change", id)),
         Ok(tried) => effect = outcome(request, &tried),
         Err(problem) if is_confirmed => review.problem = Some(problem),
         Err(problem) => {

@@ -48,7 +48,7 @@ fn route(request: &PageRequest, when: &[RuleMatch], then: &[RuleMatch], force: b
         _ => ui::code(condition_text(when)),
     };
     let kind = match (then.is_empty(), force) {
-        (true, _) => "rules-refuse",
+        (true, _) => "rules-reject",
         (false, true) => "rules-force",
         (false, false) => "rules-prefer",
     };

@@ -5,7 +5,7 @@ use orana_api::rules::SwitchRule;
 use super::effect::{is_accepted, outcome};
 use super::rows::subject_name;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::request::PageRequest;
 
 pub(super) async fn review(request: &PageRequest, key: &str) -> PageResult {
@@ -38,7 +38,7 @@ pub(super) async fn review(request: &PageRequest, key: &str) -> PageResult {
     if request.is_confirmed() && is_accepted(request, &tried) {
         switch.dry_run = false;
         match request.call(&switch).await {
-            Ok(made) => return PageAnswer::redirect(back.with("change", made.id.unwrap_or_default())),
+            Ok(made) => return PageResponse::redirect(back.with("change", made.id.unwrap_or_default())),
             Err(problem) => review.problem = Some(problem),
         }
     }

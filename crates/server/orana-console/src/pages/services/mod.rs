@@ -16,7 +16,7 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{Service, ServiceState};
 
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult};
+use crate::page::{PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui::{self, Level};
 
@@ -28,7 +28,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         [id, "remove"] => Box::pin(removal::review(request, id)).await,
         [id, "site-policy"] => Box::pin(sites::review(request, id)).await,
         [id, tab] => Box::pin(service::show(request, id, tab)).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 

@@ -4,7 +4,7 @@ use orana_api::services::RemoveService;
 
 use super::{service, short_name};
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::PageRequest;
 
 pub(super) async fn review(request: &PageRequest, id: &str) -> PageResult {
@@ -33,7 +33,7 @@ pub(super) async fn review(request: &PageRequest, id: &str) -> PageResult {
             ..RemoveService::default()
         };
         match request.call(&removal).await {
-            Ok(_) => return PageAnswer::redirect(request.link("/services")),
+            Ok(_) => return PageResponse::redirect(request.link("/services")),
             Err(problem) => review.problem = Some(problem),
         }
     }

@@ -7,7 +7,7 @@ use orana_api::services::{GetService, Service, ServiceDetails, ServiceKind};
 use super::{consumers, headline, notices, protocol_names, routing, short_name, summary, tabs};
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 
@@ -151,7 +151,7 @@ pub(super) async fn show(request: &PageRequest, id: &str, tab: &str) -> PageResu
         "calls" if is_interface => tabs::calls(request, service).await?,
         "methods" if is_interface => tabs::methods(request, &details),
         "events" => tabs::events(request, service).await?,
-        _ => return PageAnswer::not_found(),
+        _ => return PageResponse::not_found(),
     };
     let name = short_name(&service.name);
     let (level, state) = headline(request, service);

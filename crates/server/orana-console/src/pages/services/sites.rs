@@ -11,7 +11,7 @@ use orana_api::sites::LinkState;
 use super::short_name;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review};
+use crate::page::{PageResponse, PageResult, Review};
 use crate::pages::rules::code_list;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
@@ -172,7 +172,7 @@ pub(super) async fn review(request: &PageRequest, id: &str) -> PageResult {
             ..SetSitePolicy::default()
         };
         match request.call(&change).await {
-            Ok(_) => return PageAnswer::redirect(Link::service(service)),
+            Ok(_) => return PageResponse::redirect(Link::service(service)),
             Err(problem) => review.problem = Some(problem),
         }
     }

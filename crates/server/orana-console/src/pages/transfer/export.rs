@@ -11,7 +11,7 @@ use orana_api::{Problem, ProblemCode, encode_segment};
 use super::plan::SkippedTemplate;
 use super::selected_configs;
 use crate::html::Html;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::PageRequest;
 
 #[derive(Template)]
@@ -37,7 +37,7 @@ fn download(request: &PageRequest, exported: ExportedConfigs) -> PageResult {
         (header::CONTENT_TYPE, "application/zip".to_owned()),
         (header::CONTENT_DISPOSITION, disposition),
     ];
-    Ok(PageAnswer::Raw((headers, bytes).into_response()))
+    Ok(PageResponse::Raw((headers, bytes).into_response()))
 }
 
 pub(super) async fn show(request: &PageRequest) -> PageResult {

@@ -15,7 +15,7 @@ use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, Transfer
 use self::plan::PlanReview;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{PageAnswer, PageResult, Review, ReviewWidth};
+use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
 
 #[derive(Template)]
@@ -73,7 +73,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["clone"] => clone(request).await,
         ["export"] => export::show(request).await,
         ["compare"] => comparison::show(request).await,
-        _ => PageAnswer::not_found(),
+        _ => PageResponse::not_found(),
     }
 }
 
@@ -84,7 +84,7 @@ fn selected_configs(request: &PageRequest) -> Vec<String> {
 
 fn show_result(namespace: &str, done: &TransferPlan) -> PageResult {
     let change = done.change.id.as_deref().unwrap_or_default();
-    PageAnswer::redirect(Link::new("/configs").in_namespace(namespace).with("change", change))
+    PageResponse::redirect(Link::new("/configs").in_namespace(namespace).with("change", change))
 }
 
 /// The step before the plan.
@@ -133,7 +133,7 @@ async fn import(request: &PageRequest) -> PageResult {
                 let first = done.configs.first().map(|config| &config.name.namespace);
                 return show_result(first.unwrap_or(&request.namespace), &done);
             }
-            Err(refusal) => problem = Some(refusal),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let dry_run = ImportConfigs {
@@ -144,7 +144,7 @@ async fn import(request: &PageRequest) -> PageResult {
     };
     let plan = match request.call_quietly(&dry_run).await {
         Ok(plan) => plan,
-        Err(refusal) => return ask_for_file(Some(refusal)),
+        Err(rejection) => return ask_for_file(Some(rejection)),
     };
     let stays_here = plan
         .configs
@@ -196,7 +196,7 @@ async fn clone(request: &PageRequest) -> PageResult {
         clone.planned_at = Some(decision.planned_at);
         match request.call(&clone).await {
             Ok(done) => return show_result(&to, &done),
-            Err(refusal) => problem = Some(refusal),
+            Err(rejection) => problem = Some(rejection),
         }
     }
     let dry_run = CloneConfigs {
@@ -207,7 +207,7 @@ async fn clone(request: &PageRequest) -> PageResult {
     };
     let plan = match request.call(&dry_run).await {
         Ok(plan) => plan,
-        Err(refusal) => return ask_for_target(Some(refusal)),
+        Err(rejection) => return ask_for_target(Some(rejection)),
     };
     let title = request.say("clone-plan-title").markup("from", &source);
     let review = PlanReview {

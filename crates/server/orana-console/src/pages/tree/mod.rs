@@ -11,7 +11,7 @@ use orana_core::ServiceUrl;
 use super::clients;
 use crate::html::Html;
 use crate::link::Link;
-use crate::page::{Page, PageAnswer, PageResult};
+use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
 use crate::ui;
 
@@ -40,12 +40,12 @@ struct NodeTemplate<'a> {
 
 pub(super) async fn open(request: &PageRequest, segments: &[&str]) -> PageResult {
     if !segments.is_empty() {
-        return PageAnswer::not_found();
+        return PageResponse::not_found();
     }
     // One field takes a path, or words for the children of the selected node.
     let typed = request.value("q").trim();
     if typed.starts_with('/') {
-        return PageAnswer::redirect(request.link("/tree").with("path", typed));
+        return PageResponse::redirect(request.link("/tree").with("path", typed));
     }
     let path = format!("/{}", request.value("path").trim_matches('/'));
     let found = request

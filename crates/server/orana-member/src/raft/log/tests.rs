@@ -239,14 +239,14 @@ async fn the_cache_stays_within_its_limit_and_all_entries_are_readable() -> Test
 }
 
 #[tokio::test]
-async fn a_write_after_a_failure_is_refused() -> TestResult {
+async fn a_write_after_a_failure_is_rejected() -> TestResult {
     let directory = TempDir::new()?;
     let mut log = open(&directory)?;
     log.blocking_append([entry(1, 0)]).await?;
     // The store rejects a gap between entries.
     assert!(log.blocking_append([entry(1, 5)]).await.is_err());
-    let refused = log.save_vote(&Vote::new(9, 1)).await.expect_err("the log is broken");
-    assert!(refused.to_string().contains("after a failure"), "{refused}");
+    let rejected = log.save_vote(&Vote::new(9, 1)).await.expect_err("the log is broken");
+    assert!(rejected.to_string().contains("after a failure"), "{rejected}");
     Ok(())
 }
 

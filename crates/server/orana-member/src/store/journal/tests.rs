@@ -66,7 +66,7 @@ fn all_items_are_returned_in_order() -> TestResult {
 }
 
 #[test]
-fn the_scan_stops_before_the_damaged_batch() -> TestResult {
+fn the_scan_stops_before_the_corrupt_batch() -> TestResult {
     let (_directory, journal) = written()?;
     let file = std::fs::OpenOptions::new().write(true).open(&journal)?;
     file.write_all_at(b"?", 450_000)?;
@@ -81,7 +81,7 @@ fn the_scan_stops_before_the_damaged_batch() -> TestResult {
 }
 
 #[test]
-fn a_damaged_length_does_not_allocate_gigabytes() -> TestResult {
+fn a_corrupt_length_does_not_allocate_gigabytes() -> TestResult {
     let directory = TempDir::new()?;
     let path = directory.path().join("0.jnl");
     let mut bytes = vec![super::TAG_START];

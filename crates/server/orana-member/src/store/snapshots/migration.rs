@@ -29,16 +29,16 @@ pub(in super::super) fn migrate(
         for (number, stored) in (0..header.blocks).zip(keyspace.prefix(prefix)) {
             let (_, framed) = stored.into_inner().context("read a snapshot in", path)?;
             let seed = snapshots.seed_of(header.number);
-            let block = frame::decode(seed, number, &framed).map_err(|fault| {
+            let block = frame::decode(seed, number, &framed).map_err(|error| {
                 let expected = format!("block {number} of snapshot {}", header.number);
-                StoreError::damaged(path, expected, fault.to_string())
+                StoreError::corrupt(path, expected, error.to_string())
             })?;
             writer.write_block(block)?;
         }
         let (copied, file) = writer.close()?;
         if copied.blocks != header.blocks {
             let expected = format!("{} blocks of snapshot {}", header.blocks, header.number);
-            return Err(StoreError::damaged(path, expected, copied.blocks.to_string()));
+            return Err(StoreError::corrupt(path, expected, copied.blocks.to_string()));
         }
         file.is_kept.store(true, Ordering::Release);
     }

@@ -41,9 +41,9 @@ impl SnapshotReader {
     }
 
     /// Creates the error for a snapshot with valid checksums that the caller cannot decode.
-    pub(crate) fn damaged(&self, found: impl std::fmt::Display) -> StoreError {
+    pub(crate) fn corrupt(&self, found: impl std::fmt::Display) -> StoreError {
         let expected = format!("snapshot {}", self.header.number);
-        StoreError::damaged(&self.file.path, expected, found.to_string())
+        StoreError::corrupt(&self.file.path, expected, found.to_string())
     }
 
     fn read_next(&mut self) -> Result<Vec<u8>, StoreError> {
@@ -56,15 +56,15 @@ impl SnapshotReader {
         };
         let framed = match read {
             Ok(Some(framed)) => framed,
-            Ok(None) => return Err(StoreError::damaged(path, expected(), "an impossible length")),
+            Ok(None) => return Err(StoreError::corrupt(path, expected(), "an impossible length")),
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => {
-                return Err(StoreError::damaged(path, expected(), "nothing"));
+                return Err(StoreError::corrupt(path, expected(), "nothing"));
             }
             Err(error) => return Err(error).context("read", path),
         };
         match frame::decode(self.seed, number, &framed) {
             Ok(block) => Ok(block.to_vec()),
-            Err(fault) => Err(StoreError::damaged(path, expected(), fault.to_string())),
+            Err(defect) => Err(StoreError::corrupt(path, expected(), defect.to_string())),
         }
     }
 }

@@ -3,7 +3,7 @@ use std::fs;
 
 use tempfile::TempDir;
 
-use super::damage::copy_consistently;
+use super::corruption::copy_consistently;
 use super::{TestResult, append, assert_holds, open};
 use crate::store::{MemberStore, StoreError, StoreOptions};
 
@@ -26,7 +26,7 @@ fn a_directory_is_opened_again_with_all_its_entries() -> TestResult {
 }
 
 #[test]
-fn a_directory_that_has_lost_flushed_entries_is_refused() -> TestResult {
+fn a_directory_that_has_lost_flushed_entries_is_rejected() -> TestResult {
     let (directory, earlier) = (TempDir::new()?, TempDir::new()?);
     let copied = earlier.path().join("copy");
     let (store, _) = open(directory.path())?;
@@ -37,8 +37,8 @@ fn a_directory_that_has_lost_flushed_entries_is_refused() -> TestResult {
     store.flush()?;
     let durable = store.durable_content();
     drop(store);
-    let refused = MemberStore::reopen(&copied, StoreOptions::default(), &durable).err();
-    assert!(matches!(refused, Some(StoreError::Damaged { .. })), "{refused:?}");
+    let rejected = MemberStore::reopen(&copied, StoreOptions::default(), &durable).err();
+    assert!(matches!(rejected, Some(StoreError::Corrupt { .. })), "{rejected:?}");
     // Without that knowledge, nothing is wrong with it.
     assert_holds(&open(&copied)?.0, 0..5)
 }
@@ -48,15 +48,15 @@ fn nothing_is_created_where_the_disk_is_not_mounted() -> TestResult {
     let (directory, other) = (TempDir::new()?, TempDir::new()?);
     let durable = open(directory.path())?.0.durable_content();
     for missing in [other.path().to_owned(), other.path().join("data")] {
-        let refused = MemberStore::reopen(&missing, StoreOptions::default(), &durable).err();
-        assert!(matches!(refused, Some(StoreError::Damaged { .. })), "{refused:?}");
+        let rejected = MemberStore::reopen(&missing, StoreOptions::default(), &durable).err();
+        assert!(matches!(rejected, Some(StoreError::Corrupt { .. })), "{rejected:?}");
     }
     assert_eq!(fs::read_dir(other.path())?.count(), 0);
     drop(open(other.path())?);
-    let refused = MemberStore::reopen(other.path(), StoreOptions::default(), &durable).err();
+    let rejected = MemberStore::reopen(other.path(), StoreOptions::default(), &durable).err();
     assert!(
-        matches!(refused, Some(StoreError::Damaged { .. })),
-        "another directory: {refused:?}"
+        matches!(rejected, Some(StoreError::Corrupt { .. })),
+        "another directory: {rejected:?}"
     );
     Ok(())
 }

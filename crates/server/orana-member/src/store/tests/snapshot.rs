@@ -93,7 +93,7 @@ fn an_unfinished_snapshot_is_ignored_and_deleted() -> TestResult {
         }
         assert_current(&store, b"finished", 3)?;
         // The state after a kill.
-        super::damage::copy_consistently(directory.path(), image.path())?;
+        super::corruption::copy_consistently(directory.path(), image.path())?;
     }
     let (store, _) = open(image.path())?;
     assert_current(&store, b"finished", 3)?;
@@ -147,7 +147,7 @@ fn the_snapshot_started_later_wins_if_two_are_written_at_once() -> TestResult {
 }
 
 #[test]
-fn a_block_that_is_too_large_is_refused() -> TestResult {
+fn a_block_that_is_too_large_is_rejected() -> TestResult {
     let directory = TempDir::new()?;
     let (store, _) = open(directory.path())?;
     let mut writer = store.start_snapshot(Vec::new())?;

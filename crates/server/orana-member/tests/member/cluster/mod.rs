@@ -252,10 +252,10 @@ fn the_log_format_of_imports_is_chosen_on_demand_and_only_with_all_members() {
     };
     let leader = leader_index(&members);
     let (follower, stopped) = ((leader + 1) % 3, (leader + 2) % 3);
-    let refused = import(&members[follower]);
+    let rejected = import(&members[follower]);
     assert!(
-        matches!(refused, Err(orana_member::MemberError::OldLogFormat(4))),
-        "{refused:?}"
+        matches!(rejected, Err(orana_member::MemberError::OldLogFormat(4))),
+        "{rejected:?}"
     );
 
     let peers: Vec<String> = members.iter().map(|member| member.address.clone()).collect();

@@ -4,7 +4,7 @@
 use orana_member::membership::MemberAddresses;
 use orana_member::peer::{ConnectionPurpose, MemberId, PROTOCOL_VERSION, PeerConnection, PeerHello, TcpTransport};
 use orana_member::{MemberError, TrackedConnection};
-use orana_state::RefusalReason;
+use orana_state::RejectionReason;
 
 use super::*;
 
@@ -127,15 +127,15 @@ fn clients_leave_an_isolated_member_in_time_for_their_lease() {
 }
 
 #[test]
-fn a_member_that_has_lost_its_quorum_refuses_writes_and_every_second_poll() {
+fn a_member_that_has_lost_its_quorum_rejects_writes_and_every_second_poll() {
     let members = start_all(3);
     let cut = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let lease = cut.lease(Duration::from_secs(600));
     cut.test_link.partition();
     eventually("the majority is lost", || cut.handle().has_lost_quorum());
     let revoke = Command::of_server(CommandAction::Revoke(lease));
-    let refused = runtime_of(cut).block_on(cut.handle().propose(revoke));
-    assert!(matches!(refused, Err(MemberError::NoQuorum)), "{refused:?}");
+    let rejected = runtime_of(cut).block_on(cut.handle().propose(revoke));
+    assert!(matches!(rejected, Err(MemberError::NoQuorum)), "{rejected:?}");
     let poll = || cut.handle().admit_poll("client");
     eventually("the client is sent away", || poll().is_err());
     assert!(poll().is_ok() && poll().is_err());
@@ -276,8 +276,8 @@ fn a_member_with_a_full_disk_does_not_lead() {
     assert!(members[2].create("/written").result.is_ok());
     let full = members[0].handle().status().member;
     let change = members[2].handle().change_members(ChangeRequest::Transfer(full));
-    let refused = runtime_of(&members[2]).block_on(change).expect_err("a full disk");
-    assert!(refused.contains("free space"), "{refused}");
+    let rejected = runtime_of(&members[2]).block_on(change).expect_err("a full disk");
+    assert!(rejected.contains("free space"), "{rejected}");
     eventually("the others read", || {
         members.iter().all(|member| member.has("/written"))
     });
@@ -306,7 +306,7 @@ fn a_session_of_a_removed_member_continues_at_the_only_one_that_remains() {
             .propose(Some(lease), create("/session", NodeLifetime::Ephemeral))
             .result
     };
-    assert_eq!(write(), Err(RefusalReason::LeaseMoved));
+    assert_eq!(write(), Err(RejectionReason::LeaseMoved));
     let _second = Client::attach(leader, lease);
     leader.handle().claim_lease(lease);
     eventually("the client has moved back", || attachments() == 2);
@@ -345,14 +345,14 @@ fn a_learner_without_data_cannot_vote() {
         cluster: None,
         member: learner,
         incarnation: 1,
-        program_version: "test".to_owned(),
+        binary_version: "test".to_owned(),
         purpose: Some(ConnectionPurpose::Control),
     };
     let addresses = MemberAddresses {
         peer: "127.0.0.1:1".to_owned(),
         client: None,
     };
-    let refused = runtime_of(leader).block_on(async {
+    let rejected = runtime_of(leader).block_on(async {
         let limit = WAIT_LIMIT;
         let connection = PeerConnection::open(&TcpTransport, &leader.address, &hello, limit).await;
         let request = postcard::to_allocvec(&(learner, addresses)).expect("a request");
@@ -360,8 +360,8 @@ fn a_learner_without_data_cannot_vote() {
         joined.expect("the learner is added");
         leader.handle().change_members(ChangeRequest::Promote(learner)).await
     });
-    let refused = refused.expect_err("it would delay all writes");
-    assert!(refused.contains("has not received the data"), "{refused}");
+    let rejected = rejected.expect_err("it would delay all writes");
+    assert!(rejected.contains("has not received the data"), "{rejected}");
 }
 
 #[test]

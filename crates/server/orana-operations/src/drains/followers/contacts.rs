@@ -13,7 +13,7 @@ use crate::governance::dry_run::MAX_LISTED;
 use crate::sites::printable;
 
 /// A follower that has an open drain reports several times in each second.
-const ANSWER_MS: i64 = 5_000;
+const RESPONSE_MS: i64 = 5_000;
 /// An answer from before the drain can be on its way to the follower for this time.
 const TRANSIT_MS: i64 = 5_000;
 const MAX_CONSUMERS: usize = 10_000_000;
@@ -114,8 +114,8 @@ pub(super) fn evaluate(
         FollowerDrainState::Notified
     } else if now >= waits_until {
         FollowerDrainState::Expired
-    } else if silent_ms > ANSWER_MS {
-        FollowerDrainState::NoAnswer
+    } else if silent_ms > RESPONSE_MS {
+        FollowerDrainState::NoResponse
     } else {
         FollowerDrainState::Notifying
     };
@@ -133,7 +133,7 @@ mod tests {
     use std::time::Duration;
 
     use orana_api::drains::DrainConsumers;
-    use orana_api::site_drains::FollowerDrainState::{Expired, NoAnswer, Notified, Notifying};
+    use orana_api::site_drains::FollowerDrainState::{Expired, NoResponse, Notified, Notifying};
 
     use super::*;
 
@@ -162,15 +162,15 @@ mod tests {
     fn a_drain_waits_until_a_follower_confirms_or_its_copies_must_have_gone() {
         for (reports, now, expected) in [
             (&[][..], 100, Notifying),
-            (&[], 5_001, NoAnswer),
-            (&[], 64_999, NoAnswer),
+            (&[], 5_001, NoResponse),
+            (&[], 64_999, NoResponse),
             (&[], 65_000, Expired),
             (&[("own", 9_000, false)], 10_000, Notifying),
-            (&[("own", 1_000, false)], 10_000, NoAnswer),
+            (&[("own", 1_000, false)], 10_000, NoResponse),
             (&[("own", 1_000, false), ("own", 9_000, false)], 10_000, Notifying),
             (&[("own", 65_000, false)], 65_000, Expired),
             (&[("own", 1_000, true), ("own", 9_000, false)], 99_000, Notified),
-            (&[("other", 9_000, true)], 10_000, NoAnswer),
+            (&[("other", 9_000, true)], 10_000, NoResponse),
         ] {
             let mut heard = Vec::new();
             for &(account, at, is_notified) in reports {

@@ -32,7 +32,7 @@ use crate::sites::MAX_KEEP;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// How long a question waits for a new drain.
-pub(super) const QUESTION_WAIT: Duration = Duration::from_secs(20);
+pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// A follower works on no more drains at a time.
 pub(super) const MAX_OPEN_DRAINS: usize = 256;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -75,7 +75,7 @@ impl Operations {
 
         let reported: BTreeSet<i64> = request.reports.iter().map(|report| report.revision).collect();
         let mut reports = request.reports;
-        let deadline = Instant::now() + QUESTION_WAIT;
+        let deadline = Instant::now() + QUERY_TIMEOUT;
         loop {
             let (sequence, mut drains) = self
                 .member
@@ -195,7 +195,7 @@ impl Operations {
             SiteFollower {
                 name: follower.site,
                 account: Some(follower.account).filter(|account| sees_accounts && !account.is_empty()),
-                answers: now - last_contact_at < SILENCE_MS,
+                responsive: now - last_contact_at < SILENCE_MS,
                 last_contact_at,
                 keep: TimeSpan(follower.keep),
             }
@@ -209,8 +209,8 @@ impl Operations {
         if followers.is_empty() || !drain.concerns_followers() {
             return Vec::new();
         }
-        let question = MemberQuery::Followers(Some(drain.created.0));
-        let heard: Vec<HeardFollower> = self.ask_members(&question).await;
+        let query = MemberQuery::Followers(Some(drain.created.0));
+        let heard: Vec<HeardFollower> = self.ask_members(&query).await;
         let now = unix_ms();
         followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
     }

@@ -69,9 +69,9 @@ impl FollowingSite {
     }
 
     /// For each service that loses an instance: `refused`, the site that takes over, or nothing.
-    fn evaluations(&self, address: &str, is_answering: bool) -> Vec<String> {
+    fn evaluations(&self, address: &str, is_responding: bool) -> Vec<String> {
         let target = DrainTarget::parse_existing(address, None).unwrap();
-        let answering = BTreeSet::from_iter(is_answering.then(|| "west".to_owned()));
+        let answering = BTreeSet::from_iter(is_responding.then(|| "west".to_owned()));
         let forecast = DrainForecast::new(&Snapshot::of_state(self.state.clone()), vec![target], &answering);
         let decision = |service: &Arc<Service>| {
             if forecast.empties(service) {
@@ -87,7 +87,7 @@ impl FollowingSite {
 #[test]
 fn a_site_takes_over_only_with_a_usable_copy_of_that_very_service() {
     let fallback = SitePolicy::Fallback;
-    for (remote, policy, is_answering, expected) in [
+    for (remote, policy, is_responding, expected) in [
         (REMOTE, fallback, true, "west"),
         (REMOTE, SitePolicy::Both, true, "west"),
         (REMOTE, SitePolicy::Local, true, "refused"),
@@ -104,8 +104,8 @@ fn a_site_takes_over_only_with_a_usable_copy_of_that_very_service() {
         site.copy_provider(remote);
         site.write(policy.write(id.directory(), id.key()));
         for address in ["east:1", "east", "*"] {
-            let evaluations = site.evaluations(address, is_answering);
-            assert_eq!(evaluations, [expected], "{address} {remote} {policy:?} {is_answering}");
+            let evaluations = site.evaluations(address, is_responding);
+            assert_eq!(evaluations, [expected], "{address} {remote} {policy:?} {is_responding}");
         }
     }
 }

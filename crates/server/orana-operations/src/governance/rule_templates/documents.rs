@@ -129,10 +129,10 @@ impl<'a> DocumentEditor<'a> {
         if let Some(force) = self.force
             && edit.kind != RuleKind::Override
         {
-            text = set_field(&text, "force", &force.to_string()).map_err(|refusal| refusal.into_error(&key))?;
+            text = set_field(&text, "force", &force.to_string()).map_err(|rejection| rejection.into_error(&key))?;
         }
         let text = replace_items(&text, edit.kind.list(), edit.is_replaced, &edit.added);
-        let text = text.map_err(|refusal| refusal.into_error(&key))?;
+        let text = text.map_err(|rejection| rejection.into_error(&key))?;
         self.edited.insert(key, text);
         Ok(())
     }

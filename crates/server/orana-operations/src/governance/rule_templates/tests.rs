@@ -75,7 +75,7 @@ fn each_rule_template_writes_one_rule_that_its_removal_deletes() {
 }
 
 #[test]
-fn a_refusal_names_the_field() {
+fn a_rejection_names_the_field() {
     for (fields, wrong) in [
         (r#""template":"weight","address":"10.0.0.1""#, "weight"),
         (r#""template":"weight","weight":1"#, "addresses"),
@@ -106,8 +106,8 @@ fn a_document_that_would_ignore_the_rule_template_is_not_edited() {
         "key: a.B\nconfigs: [{side: consumer}]\n",
     ] {
         let stored = BTreeMap::from([(OVERRIDES.to_owned(), text.to_owned())]);
-        let refusal = plan(r#""template":"retries","retries":1"#, &stored).unwrap_err();
-        assert_eq!(refusal.code(), ProblemCode::Conflict, "{text}");
+        let rejection = plan(r#""template":"retries","retries":1"#, &stored).unwrap_err();
+        assert_eq!(rejection.code(), ProblemCode::Conflict, "{text}");
     }
 }
 

@@ -87,7 +87,7 @@ impl Operations {
     ) -> OperationResult<NamespaceComparison> {
         for namespace in [&request.namespace, &request.with] {
             if !caller.may_use_namespace(namespace) {
-                return Err(caller.refuse_foreign(namespace).into());
+                return Err(caller.reject_foreign(namespace).into());
             }
         }
         self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])

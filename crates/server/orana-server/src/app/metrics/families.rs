@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Metric, Registry, Unit};
 use rustix::process::{Resource, getrlimit};
 
-use super::labelled::{ConstHistogram, LabelledMetric};
+use super::labeled::{ConstHistogram, LabeledMetric};
 use super::{MetricEntry, MetricsPage};
 use crate::app::adapters::ConnectedAdapters;
 
@@ -35,8 +35,8 @@ fn count(value: usize) -> ConstGauge<u64> {
     ConstGauge::new(value as u64)
 }
 
-fn by_protocol<M: EncodeMetric + TypedMetric>(read: impl Fn(ProtocolKind) -> M) -> LabelledMetric<M> {
-    LabelledMetric {
+fn by_protocol<M: EncodeMetric + TypedMetric>(read: impl Fn(ProtocolKind) -> M) -> LabeledMetric<M> {
+    LabeledMetric {
         label: "protocol",
         series: ProtocolKind::ALL
             .map(|protocol| (protocol.name(), read(protocol)))
@@ -74,7 +74,7 @@ impl MetricEntry<'_> {
 
 impl MetricsPage<'_> {
     pub(super) fn add_version(&mut self) {
-        let version = LabelledMetric {
+        let version = LabeledMetric {
             label: "version",
             series: vec![(env!("CARGO_PKG_VERSION"), count(1))],
         };
@@ -132,7 +132,7 @@ impl MetricsPage<'_> {
         }
         self.about("Services in all namespaces. All members have the same number")
             .gauge("services", snapshot.services.len() as u64);
-        let instances = LabelledMetric {
+        let instances = LabeledMetric {
             label: "health",
             series: HEALTH_LABELS.into_iter().zip(instances.map(count)).collect(),
         };
@@ -153,7 +153,7 @@ impl MetricsPage<'_> {
     }
 
     /// Certificates and backups.
-    pub(super) fn add_upkeep(&mut self, server: &ConnectedAdapters) {
+    pub(super) fn add_maintenance(&mut self, server: &ConnectedAdapters) {
         if let Some(identity) = &server.identity {
             let expiry = identity.expiry();
             let times = [
@@ -164,7 +164,7 @@ impl MetricsPage<'_> {
             let known = times
                 .into_iter()
                 .filter_map(|(name, at)| Some((name, ConstGauge::new(at?))));
-            let times = LabelledMetric {
+            let times = LabeledMetric {
                 label: "certificate",
                 series: known.collect(),
             };

@@ -50,11 +50,11 @@ pub(super) async fn get_backup(
     State(source): State<BackupSource>,
     Extension(caller): Extension<Caller>,
 ) -> Result<Response, ApiError> {
-    let refusal = "this server is sending another backup; try again when it is complete";
+    let rejection = "this server is sending another backup; try again when it is complete";
     let permit = source
         .permit
         .try_acquire_owned()
-        .map_err(|_| ApiError::unavailable(refusal))?;
+        .map_err(|_| ApiError::unavailable(rejection))?;
     let backup = source.member.back_up().await;
     caller.audit(BACK_UP, &format!("up to zxid {}", backup.header().zxid));
     Ok(stream(backup, permit))

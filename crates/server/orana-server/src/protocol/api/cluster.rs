@@ -15,7 +15,7 @@ use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
 use orana_operations::{describe_member_role, describe_provisional};
 
-use super::routing::{AnswerHead, ApiRouter, RouteAccess, RouteContext, route};
+use super::routing::{ApiRouter, ResponseHead, RouteAccess, RouteContext, route};
 use crate::http::ApiError;
 
 /// Maximum time for which `add` waits until a learner has received the data.
@@ -28,9 +28,9 @@ impl RouteContext for MemberHandle {}
 pub(super) fn add_routes(router: ApiRouter, member: &MemberHandle, administrators: &RouteAccess) -> ApiRouter {
     let add = route(administrators.clone(), add_member)
         .or_status(StatusCode::ACCEPTED)
-        .head(|addition| AnswerHead {
+        .head(|addition| ResponseHead {
             has_other_status: matches!(addition, MemberAddition::NotRunning(_)),
-            ..AnswerHead::default()
+            ..ResponseHead::default()
         });
     router
         .add(member, route(Role::Viewer, get_cluster))
@@ -58,7 +58,7 @@ async fn describe_cluster(own: &MemberHandle) -> Cluster {
         connections: member.load.map(|load| load.connections),
         disk: member.load.map(|load| MemberDisk {
             free: load.free_bytes,
-            writes_refused: load.refuses_writes,
+            writes_rejected: load.rejects_writes,
             failed: load.has_disk_failed,
         }),
     });

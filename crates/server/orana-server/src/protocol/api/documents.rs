@@ -16,7 +16,7 @@ use orana_catalog::{Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWr
 use orana_member::MemberHandle;
 use orana_state::audit::AuditNote;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RefusalReason, State, WriteOp, path};
+use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RejectionReason, State, WriteOp, path};
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, PathName, decode_path};
@@ -186,7 +186,7 @@ async fn write_node(
     data: Vec<u8>,
     expected: Option<i32>,
 ) -> Result<(), ApiError> {
-    let mut written = Err(RefusalReason::NodeExists);
+    let mut written = Err(RejectionReason::NodeExists);
     if expected.map_or_else(|| revision(server.member(), &path) == 0, |version| version == ABSENT) {
         let create = WriteOp::CreateWithParents {
             path: path.clone(),
@@ -197,7 +197,7 @@ async fn write_node(
         };
         written = server.propose(CommandAction::Write(create)).await?;
     }
-    if written == Err(RefusalReason::NodeExists) && expected != Some(ABSENT) {
+    if written == Err(RejectionReason::NodeExists) && expected != Some(ABSENT) {
         let set = WriteOp::SetData {
             path,
             data: Some(data),
@@ -207,7 +207,7 @@ async fn write_node(
     }
     match written {
         Ok(_) => Ok(()),
-        Err(RefusalReason::NodeExists | RefusalReason::NoNode | RefusalReason::BadVersion) => {
+        Err(RejectionReason::NodeExists | RejectionReason::NoNode | RejectionReason::BadVersion) => {
             Err(changed_by_another_client())
         }
         Err(reason) => Err(reason.into()),
@@ -221,7 +221,7 @@ async fn delete_node(server: &InstanceServer, path: Arc<str>) -> Result<(), ApiE
     };
     let mut deleted = server.propose(CommandAction::Write(delete)).await?;
     // Other documents lie below it. For Dubbo, an empty text does not exist.
-    if deleted == Err(RefusalReason::NotEmpty) {
+    if deleted == Err(RejectionReason::NotEmpty) {
         let clear = WriteOp::SetData {
             path,
             data: None,

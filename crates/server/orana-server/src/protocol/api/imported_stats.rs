@@ -3,11 +3,11 @@
 
 use axum::http::StatusCode;
 use orana_access::Caller;
-use orana_api::imports::{ConfigTimes, ImportStats, ImportedStats, NodeStatCopy, RefusedCopy};
+use orana_api::imports::{ConfigTimes, ImportStats, ImportedStats, NodeStatCopy, RejectedCopy};
 use orana_catalog::{CatalogError, ConfigId};
 use orana_member::{MemberError, MemberHandle};
 use orana_state::stat_import::{self, ImportedStat, ImportedTimes, ImportedVersions, StatImport};
-use orana_state::{CommandAction, CommandEffect, RefusalReason, State, Zxid};
+use orana_state::{CommandAction, CommandEffect, RejectionReason, State, Zxid};
 
 use crate::http::ApiError;
 
@@ -28,7 +28,7 @@ pub(super) async fn import_stats(
         }
         chosen => chosen?,
     }
-    let mut answer = ImportedStats::default();
+    let mut response = ImportedStats::default();
     let mut names: Vec<String> = request.nodes.iter().map(|node| node.path.clone()).collect();
     let mut stats: Vec<ImportedStat> = request.nodes.iter().map(of_node).collect();
     if !request.configs.is_empty() {
@@ -43,7 +43,7 @@ pub(super) async fn import_stats(
                     names.push(name);
                     stats.push(stat);
                 }
-                Err(error) => answer.refused.push(RefusedCopy {
+                Err(error) => response.rejected.push(RejectedCopy {
                     name,
                     reason: error.to_string(),
                 }),
@@ -51,7 +51,7 @@ pub(super) async fn import_stats(
         }
     }
     if stats.is_empty() {
-        return Ok(answer);
+        return Ok(response);
     }
 
     let source = request.source;
@@ -61,14 +61,14 @@ pub(super) async fn import_stats(
     let CommandEffect::StatsImported(results) = outcome.result? else {
         return Err(ApiError::internal("the command had another effect than an import"));
     };
-    answer.zxid = Some(outcome.zxid.0);
+    response.zxid = Some(outcome.zxid.0);
     for (name, result) in names.into_iter().zip(results) {
-        if let Err(refusal) = result {
-            let reason = describe(refusal);
-            answer.refused.push(RefusedCopy { name, reason });
+        if let Err(rejection) = result {
+            let reason = describe(rejection);
+            response.rejected.push(RejectedCopy { name, reason });
         }
     }
-    Ok(answer)
+    Ok(response)
 }
 
 fn check(request: &ImportStats) -> Result<(), ApiError> {
@@ -114,11 +114,11 @@ fn of_config(state: &State, config: &ConfigTimes) -> Result<Option<ImportedStat>
     ConfigId::new(&config.namespace, &config.group, &config.key)?.import_times(state, &config.md5, times)
 }
 
-fn describe(refusal: RefusalReason) -> String {
-    match refusal {
-        RefusalReason::NoNode => "a client has deleted it here during the import".to_owned(),
-        RefusalReason::BadVersion => "a client has changed it here during the import".to_owned(),
-        RefusalReason::BadArguments => "it belongs to a session or to the server, or a value is invalid".to_owned(),
+fn describe(rejection: RejectionReason) -> String {
+    match rejection {
+        RejectionReason::NoNode => "a client has deleted it here during the import".to_owned(),
+        RejectionReason::BadVersion => "a client has changed it here during the import".to_owned(),
+        RejectionReason::BadArguments => "it belongs to a session or to the server, or a value is invalid".to_owned(),
         other => other.to_string(),
     }
 }

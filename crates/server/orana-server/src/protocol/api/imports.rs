@@ -6,11 +6,11 @@ use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
-use orana_api::imports::{CopyRequest, CopyResponse, RefusedCopy, RegistrationCopy};
+use orana_api::imports::{CopyRequest, CopyResponse, RegistrationCopy, RejectedCopy};
 use orana_catalog::{Author, CatalogError, NewRegistration, copied_node_details, read_tree_node};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
-    ClientProtocol, CommandAction, LeaseId, RecordWrite, RefusalReason, RegistrationKey, RegistrationOwner, path,
+    ClientProtocol, CommandAction, LeaseId, RecordWrite, RegistrationKey, RegistrationOwner, RejectionReason, path,
 };
 use orana_wire::eureka::{DocumentFormat, InstanceInfo, decode_registration};
 use orana_wire::nacos::Instance;
@@ -38,7 +38,7 @@ enum CopyOutcome {
     Registered,
     /// Its client has registered the instance here.
     NotNeeded,
-    Refused(String),
+    Rejected(String),
 }
 
 /// Registers and removes copies of the instances in another registry.
@@ -67,7 +67,7 @@ pub(super) async fn copy(server: InstanceServer, body: Body) -> Result<Json<Copy
         match outcome? {
             CopyOutcome::Registered => response.copied += 1,
             CopyOutcome::NotNeeded => {}
-            CopyOutcome::Refused(reason) => response.refused.push(RefusedCopy {
+            CopyOutcome::Rejected(reason) => response.rejected.push(RejectedCopy {
                 name: copy.name(),
                 reason,
             }),
@@ -83,13 +83,13 @@ async fn register_copy(
 ) -> Result<CopyOutcome, CatalogError> {
     let registration = match server.api.translators.translate(copy, lease) {
         Ok(registration) => registration,
-        Err(reason) => return Ok(CopyOutcome::Refused(reason)),
+        Err(reason) => return Ok(CopyOutcome::Rejected(reason)),
     };
     match server.catalog().register(&server.caller, registration).await {
         Ok(_) => Ok(CopyOutcome::Registered),
-        Err(CatalogError::Refused(RefusalReason::NodeExists)) => Ok(CopyOutcome::NotNeeded),
-        Err(error @ (CatalogError::Refused(_) | CatalogError::Protected(_))) => {
-            Ok(CopyOutcome::Refused(error.to_string()))
+        Err(CatalogError::Rejected(RejectionReason::NodeExists)) => Ok(CopyOutcome::NotNeeded),
+        Err(error @ (CatalogError::Rejected(_) | CatalogError::Protected(_))) => {
+            Ok(CopyOutcome::Rejected(error.to_string()))
         }
         Err(error) => Err(error),
     }
@@ -188,7 +188,7 @@ pub(super) async fn write_checkpoint(
         expected: None,
     };
     match server.propose(CommandAction::WriteRecord(write)).await? {
-        Ok(_) | Err(RefusalReason::NoNode) => Ok(StatusCode::NO_CONTENT),
+        Ok(_) | Err(RejectionReason::NoNode) => Ok(StatusCode::NO_CONTENT),
         Err(reason) => Err(reason.into()),
     }
 }

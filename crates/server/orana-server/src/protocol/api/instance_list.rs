@@ -78,7 +78,7 @@ pub(super) async fn list(
         server.record_read(0, &directory, complete, None);
     }
     if server.is_news(known, listing.revision) {
-        return Ok(answer(catalog, &listing));
+        return Ok(respond(catalog, &listing));
     }
     let known_tag = tag(known.unwrap_or(listing.revision));
     let unchanged = (StatusCode::NOT_MODIFIED, [(header::ETAG, known_tag)]).into_response();
@@ -101,7 +101,7 @@ pub(super) async fn list(
         }
     };
     tokio::select! {
-        listing = changed => Ok(answer(catalog, &listing)),
+        listing = changed => Ok(respond(catalog, &listing)),
         () = tokio::time::sleep(wait) => Ok(unchanged),
         () = server.member().shed((server.client.ip(), directory.clone())) => Err(MemberError::NoQuorum.into()),
         () = server.stopped() => Err(ApiError::unavailable("stopping")),
@@ -119,7 +119,7 @@ fn tag(revision: i64) -> String {
     format!("W/\"{revision}\"")
 }
 
-fn answer(catalog: &Catalog, listing: &Listing) -> Response {
+fn respond(catalog: &Catalog, listing: &Listing) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "application/json".to_owned()),
         (header::ETAG, tag(listing.revision)),
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn the_known_revision_is_in_the_tag_of_an_earlier_answer() {
+    fn the_known_revision_is_in_the_tag_of_an_earlier_response() {
         let known = |tag: &str| {
             let headers = [(header::IF_NONE_MATCH, tag.parse().expect("a value"))];
             known_revision(&headers.into_iter().collect())

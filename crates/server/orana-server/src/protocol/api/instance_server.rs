@@ -13,7 +13,7 @@ use orana_access::{AccessDenied, Caller, Role};
 use orana_catalog::{Catalog, ClientLabel, ListRead};
 use orana_member::MemberHandle;
 use orana_operations::Operations;
-use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, ServiceDirectory, is_provisional_revision};
+use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason, ServiceDirectory, is_provisional_revision};
 use tokio::sync::watch;
 
 use super::granted_leases::GrantedLeases;
@@ -102,7 +102,7 @@ impl InstanceServer {
     pub(super) async fn propose(
         &self,
         action: CommandAction,
-    ) -> Result<Result<CommandEffect, RefusalReason>, ApiError> {
+    ) -> Result<Result<CommandEffect, RejectionReason>, ApiError> {
         self.member().wait_for_capacity().await;
         Ok(self.member().propose(self.caller.command(action)).await?.result)
     }
@@ -111,7 +111,7 @@ impl InstanceServer {
     pub(super) async fn propose_for_lease(
         &self,
         action: CommandAction,
-    ) -> Result<Result<CommandEffect, RefusalReason>, ApiError> {
+    ) -> Result<Result<CommandEffect, RejectionReason>, ApiError> {
         let command = self.caller.command(action);
         Ok(self.member().propose_for_instance(command).await?.result)
     }

@@ -52,7 +52,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
     let instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
     let names = [&*instance.service_name, &instance.id].map(encode_segment);
     let location = format!("/v1/instances/{}", names.join("/"));
-    let mut answer = RegisteredInstance {
+    let mut response = RegisteredInstance {
         id: instance.id,
         lease: None,
         ttl: None,
@@ -61,21 +61,21 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
     let mut client = None;
     let owner = match instance.owner {
         InstanceOwner::Ttl(ttl) => {
-            answer.lease = Some(format!("{location}/lease"));
-            answer.ttl = Some(format_duration(ttl));
+            response.lease = Some(format!("{location}/lease"));
+            response.ttl = Some(format_duration(ttl));
             RegistrationOwner::OwnLease {
                 period_ms: ttl.as_millis() as u32,
                 secret: rand::random(),
             }
         }
         InstanceOwner::SharedLease(path, token) => {
-            answer.lease = Some(path);
+            response.lease = Some(path);
             RegistrationOwner::Lease(*client.insert(token.find(&server).await?))
         }
         InstanceOwner::Persistent => RegistrationOwner::Persistent,
     };
     let registration = NewRegistration {
-        key: registration_key(instance.directory, &answer.id, client),
+        key: registration_key(instance.directory, &response.id, client),
         kind: instance.kind,
         record: instance.record,
         owner,
@@ -86,7 +86,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
     }
     let is_new = server.catalog().register(&server.caller, registration).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, [(header::LOCATION, location)], Json(answer)).into_response())
+    Ok((status, [(header::LOCATION, location)], Json(response)).into_response())
 }
 
 /// Renews the lease of an instance.

@@ -56,8 +56,8 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: false,
     access: path_access,
     only_reads: |method, _| is_read(method),
-    refuse,
-    answer_when_down,
+    reject,
+    respond_when_down,
 };
 
 /// Reads the state of the member and its protocol adapters.
@@ -89,14 +89,14 @@ fn path_access(_: &Method, path: &str) -> PathAccess {
     }
 }
 
-fn refuse(denial: AccessDenied, uri: &Uri) -> Response {
+fn reject(denial: AccessDenied, uri: &Uri) -> Response {
     if matches!(denial, AccessDenied::Anonymous(_)) && orana_console::is_page(uri.path()) {
         return orana_console::ask_for_login(uri);
     }
     ApiError::from(denial).at(uri.path()).into_response()
 }
 
-fn answer_when_down(path: &str, reason: &str) -> Response {
+fn respond_when_down(path: &str, reason: &str) -> Response {
     if path == "/health/live" {
         LIVE.into_response()
     } else if path.starts_with("/v1/instances") {

@@ -12,7 +12,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_api::instances::{GrantedLease, INSTANCES_HEADER, LeaseRequest, MEMBERS_HEADER, PROVISIONAL_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
-use orana_state::{CommandAction, CommandEffect, LeaseId, RefusalReason, Zxid};
+use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason, Zxid};
 use serde_json::{Map, Value};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
@@ -305,8 +305,8 @@ pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<St
     let lease = token_in(path)?.find_to_end(&server).await?;
     match server.propose_for_lease(CommandAction::Revoke(lease)).await? {
         Ok(_) => Ok(StatusCode::NO_CONTENT),
-        Err(RefusalReason::LeaseGone) => Err(unknown_lease()),
-        Err(refusal) => Err(refusal.into()),
+        Err(RejectionReason::LeaseGone) => Err(unknown_lease()),
+        Err(rejection) => Err(rejection.into()),
     }
 }
 

@@ -136,7 +136,7 @@ impl ClientSession {
         }
         let written = self.write_registration(&node).await;
         if written.is_err() && self.adapter.member.has_lost_quorum() {
-            self.tracked.note_refused_write();
+            self.tracked.note_rejected_write();
         }
         if written.is_err() && fresh {
             // The outcome may be unknown. In that case the node is removed with the lease.

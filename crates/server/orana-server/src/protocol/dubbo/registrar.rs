@@ -9,7 +9,7 @@ use std::time::Duration;
 use orana_member::{MemberError, MemberHandle};
 use orana_state::{
     AclEntry, ClientIdentities, ClientIdentity, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId,
-    NodeLifetime, RefusalReason, State, WriteOp,
+    NodeLifetime, RejectionReason, State, WriteOp,
 };
 
 use super::layout::RegistrationNode;
@@ -24,8 +24,8 @@ pub(super) enum RegisterError {
     #[error("the registry cannot write now: {0}; retry later")]
     Node(#[from] MemberError),
     /// The state rejected the write.
-    #[error("the registry refused to write `{path}`: {refusal}")]
-    Refused { path: Arc<str>, refusal: RefusalReason },
+    #[error("the registry refused to write `{path}`: {rejection}")]
+    Rejected { path: Arc<str>, rejection: RejectionReason },
     /// Other clients changed the same nodes at every attempt.
     #[error("other clients keep changing `{0}`; retry later")]
     Contested(Arc<str>),
@@ -66,7 +66,7 @@ impl RegistrationWriter {
         match outcome.result {
             Ok(CommandEffect::Granted(lease)) => Ok(lease),
             Ok(_) => Err(MemberError::OutcomeUnknown("the grant returned no lease".into()).into()),
-            Err(refusal) => Err(refused_error("a lease", refusal)),
+            Err(rejection) => Err(rejected_error("a lease", rejection)),
         }
     }
 
@@ -84,11 +84,11 @@ impl RegistrationWriter {
             let Some(action) = self.member.read(next_write) else {
                 return Ok(());
             };
-            match first_refusal(self.propose(issuer, action).await?) {
+            match first_rejection(self.propose(issuer, action).await?) {
                 Ok(()) => return Ok(()),
                 // Another client changed the tree. Read it again.
-                Err(RefusalReason::NodeExists | RefusalReason::NoNode) => {}
-                Err(refusal) => return Err(refused_error(&node.path, refusal)),
+                Err(RejectionReason::NodeExists | RejectionReason::NoNode) => {}
+                Err(rejection) => return Err(rejected_error(&node.path, rejection)),
             }
         }
         Err(RegisterError::Contested(node.path.clone()))
@@ -100,9 +100,9 @@ impl RegistrationWriter {
             return Ok(());
         }
         let outcome = self.propose(None, CommandAction::Write(delete(path))).await?;
-        match first_refusal(outcome) {
-            Ok(()) | Err(RefusalReason::NoNode) => Ok(()),
-            Err(refusal) => Err(refused_error(path, refusal)),
+        match first_rejection(outcome) {
+            Ok(()) | Err(RejectionReason::NoNode) => Ok(()),
+            Err(rejection) => Err(rejected_error(path, rejection)),
         }
     }
 
@@ -124,9 +124,9 @@ fn delete(path: &Arc<str>) -> WriteOp {
     }
 }
 
-fn refused_error(path: &str, refusal: RefusalReason) -> RegisterError {
+fn rejected_error(path: &str, rejection: RejectionReason) -> RegisterError {
     let path = path.into();
-    RegisterError::Refused { path, refusal }
+    RegisterError::Rejected { path, rejection }
 }
 
 /// Decides the write that creates the node for `owner`, or for no lease if it is persistent. `None` if the
@@ -148,12 +148,13 @@ fn next_write(state: &State, node: &RegistrationNode, owner: Option<LeaseId>, da
 }
 
 /// Returns the first rejection of a write, or of the operations of a multi.
-fn first_refusal(outcome: CommandOutcome) -> Result<(), RefusalReason> {
+fn first_rejection(outcome: CommandOutcome) -> Result<(), RejectionReason> {
     let CommandEffect::Multi(parts) = outcome.result? else {
         return Ok(());
     };
     let reasons = parts.into_iter().filter_map(Result::err);
-    let mut own = reasons.filter(|refusal| !matches!(refusal, RefusalReason::RolledBack | RefusalReason::NotAttempted));
+    let mut own =
+        reasons.filter(|rejection| !matches!(rejection, RejectionReason::RolledBack | RejectionReason::NotAttempted));
     own.next().map_or(Ok(()), Err)
 }
 
@@ -206,7 +207,7 @@ mod tests {
         let (mine, other) = (lease(&mut state), lease(&mut state));
         for owner in [Some(other), Some(mine)] {
             let write = next_write(&state, &node, owner, b"h").expect("the node has another owner");
-            assert_eq!(first_refusal(apply(&mut state, owner, write)), Ok(()));
+            assert_eq!(first_rejection(apply(&mut state, owner, write)), Ok(()));
             assert_eq!(next_write(&state, &node, owner, b"h"), None);
         }
         assert!(next_write(&state, &node, None, b"h").is_some());
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_refused_operation_of_a_multi_gives_the_reason() {
+    fn the_rejected_operation_of_a_multi_gives_the_reason() {
         let mut state = State::new();
         let delete = WriteOp::Delete {
             path: "/none".into(),
@@ -227,6 +228,6 @@ mod tests {
             unreachable!()
         };
         let outcome = apply(&mut state, None, CommandAction::Multi(vec![create, delete]));
-        assert_eq!(first_refusal(outcome), Err(RefusalReason::NoNode));
+        assert_eq!(first_rejection(outcome), Err(RejectionReason::NoNode));
     }
 }

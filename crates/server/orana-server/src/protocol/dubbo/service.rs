@@ -118,8 +118,8 @@ impl RegistryService {
                 }
             }
             _ => {
-                let answer = isolate("a lookup of a dubbo:// client", || self.lookup(&url));
-                return answer.map_err(|panicked| RpcError::new(RpcErrorCode::Unknown, panicked.to_string()))?;
+                let response = isolate("a lookup of a dubbo:// client", || self.lookup(&url));
+                return response.map_err(|panicked| RpcError::new(RpcErrorCode::Unknown, panicked.to_string()))?;
             }
         }
         Ok(RpcReply::null())
@@ -153,7 +153,7 @@ impl Service for RegistryService {
                 None => Err(RpcError::new(RpcErrorCode::MethodNotFound, "no such method")),
             };
             if let Err(error) = &result {
-                stats.refused.fetch_add(1, Relaxed);
+                stats.rejected.fetch_add(1, Relaxed);
                 if let Some(peer) = Context::current().and_then(|context| context.caller()) {
                     self.adapter
                         .log_client_error(peer, format_args!("request rejected: {error}"));

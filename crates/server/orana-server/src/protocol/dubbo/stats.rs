@@ -8,7 +8,7 @@ use orana_member::DurationHistogram;
 #[derive(Debug, Default)]
 pub(crate) struct DubboCounters {
     pub(crate) requests: AtomicU64,
-    pub(crate) refused: AtomicU64,
+    pub(crate) rejected: AtomicU64,
     pub(crate) pushes: AtomicU64,
     /// From a new list until its subscriber has accepted it.
     pub(crate) push_delays: DurationHistogram,

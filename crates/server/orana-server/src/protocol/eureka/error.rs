@@ -60,7 +60,7 @@ impl From<CatalogError> for EurekaError {
             | CatalogError::Unavailable(_)
             | CatalogError::OverShare(_)
             | CatalogError::Overloaded(_) => EurekaError::Unavailable(reason),
-            CatalogError::Damaged(_) | CatalogError::Refused(_) => EurekaError::Failed(reason),
+            CatalogError::Corrupt(_) | CatalogError::Rejected(_) => EurekaError::Failed(reason),
         }
     }
 }

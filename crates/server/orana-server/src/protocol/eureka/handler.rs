@@ -32,7 +32,7 @@ const MAX_BATCH_BYTES: usize = 16 << 20;
 /// The directory of all applications.
 const ALL_APPLICATIONS: &str = "/services";
 
-type Answer = Result<Response, EurekaError>;
+type HandlerResult = Result<Response, EurekaError>;
 
 pub(super) struct RequestHandler<'r> {
     adapter: &'r EurekaAdapter,
@@ -56,7 +56,7 @@ impl<'r> RequestHandler<'r> {
         }
     }
 
-    pub(super) async fn answer(&self, request: EurekaRequest, body: Body) -> Answer {
+    pub(super) async fn respond(&self, request: EurekaRequest, body: Body) -> HandlerResult {
         if self.is_limited() {
             match &request {
                 // Its handler checks the names in the body.
@@ -134,7 +134,7 @@ impl<'r> RequestHandler<'r> {
         Ok(self.caller.check_path(&usual.namespace, &usual.path)?)
     }
 
-    async fn list(&self, only_changes: bool) -> Answer {
+    async fn list(&self, only_changes: bool) -> HandlerResult {
         // A client keeps polling one member, wherever its renewals go. One that starts needs the whole list at once.
         if only_changes {
             let client = ("eureka", self.caller.origin().address);
@@ -156,7 +156,7 @@ impl<'r> RequestHandler<'r> {
         Ok(response)
     }
 
-    async fn list_selected(&self, select: impl Fn(&ApplicationEntry<'_>) -> Option<InstanceInfo>) -> Answer {
+    async fn list_selected(&self, select: impl Fn(&ApplicationEntry<'_>) -> Option<InstanceInfo>) -> HandlerResult {
         let revision = self.adapter.catalog.revision();
         let list = self.adapter.lists.current().await?;
         self.record_poll(revision);
@@ -180,7 +180,7 @@ impl<'r> RequestHandler<'r> {
         });
     }
 
-    async fn get_application(&self, name: &str) -> Answer {
+    async fn get_application(&self, name: &str) -> HandlerResult {
         let list = self.adapter.lists.current().await?;
         let application = list.application(name).ok_or(EurekaError::NotFound)?;
         let style = self.client.style;
@@ -191,7 +191,7 @@ impl<'r> RequestHandler<'r> {
         Ok(self.client.document(style.format.application(as_text(&encoded))))
     }
 
-    fn get_visible_part(&self, application: &Application) -> Answer {
+    fn get_visible_part(&self, application: &Application) -> HandlerResult {
         let visible = application
             .entries()
             .into_iter()
@@ -208,7 +208,7 @@ impl<'r> RequestHandler<'r> {
         Ok(self.client.document(style.format.application(&encoded)))
     }
 
-    async fn get_instance(&self, name: &InstanceName) -> Answer {
+    async fn get_instance(&self, name: &InstanceName) -> HandlerResult {
         let list = self.adapter.lists.current().await?;
         let listed = list
             .application(&name.app)
@@ -220,13 +220,13 @@ impl<'r> RequestHandler<'r> {
         Ok(self.client.instance(&instance))
     }
 
-    async fn find_instance(&self, id: &str) -> Answer {
+    async fn find_instance(&self, id: &str) -> HandlerResult {
         let list = self.adapter.lists.current().await?;
         let entry = list.applications().find_map(|application| application.entry(id));
         Ok(self.client.instance(&entry.ok_or(EurekaError::NotFound)?.info()))
     }
 
-    async fn register(&self, app: &str, body: Body) -> Answer {
+    async fn register(&self, app: &str, body: Body) -> HandlerResult {
         let body = match read_limited_body(body, MAX_INSTANCE_BYTES).await {
             Ok(body) => body,
             Err(error) => return Ok(error.into_response()),
@@ -255,7 +255,7 @@ impl<'r> RequestHandler<'r> {
         Ok(StatusCode::NO_CONTENT.into_response())
     }
 
-    async fn renew(&self, name: &InstanceName) -> Answer {
+    async fn renew(&self, name: &InstanceName) -> HandlerResult {
         let renewal = Renewal {
             last_dirty: self.client.last_dirty()?,
             overridden_status: self.client.status("overriddenstatus")?,
@@ -316,7 +316,7 @@ impl<'r> RequestHandler<'r> {
         self.registrar.set_metadata(name, entries).await
     }
 
-    async fn replicate(&self, body: Body) -> Answer {
+    async fn replicate(&self, body: Body) -> HandlerResult {
         let body = match read_limited_body(body, MAX_BATCH_BYTES).await {
             Ok(body) => body,
             Err(error) => return Ok(error.into_response()),
@@ -326,7 +326,7 @@ impl<'r> RequestHandler<'r> {
         Ok((content_type, encode_replication_results(&results)).into_response())
     }
 
-    async fn list_status_overrides(&self) -> Answer {
+    async fn list_status_overrides(&self) -> HandlerResult {
         let list = self.adapter.lists.current().await?;
         let mut statuses = BTreeMap::new();
         for entry in list.applications().flat_map(Application::entries) {

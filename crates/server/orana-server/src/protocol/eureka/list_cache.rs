@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_reused_after_a_change_only_if_it_was_expensive() {
+    fn a_response_is_reused_after_a_change_only_if_it_was_expensive() {
         let t0 = Instant::now();
         let key = |only_changes| ListKey {
             only_changes,

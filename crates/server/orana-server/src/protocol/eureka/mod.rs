@@ -44,8 +44,8 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: false,
     access: |method, _| PathAccess::Role(if is_read(method) { Role::Viewer } else { Role::Client }),
     only_reads: |method, _| is_read(method),
-    refuse: |denial, uri| ApiError::from(denial).at(uri.path()).into_response(),
-    answer_when_down: |_, reason| unavailable(reason),
+    reject: |denial, uri| ApiError::from(denial).at(uri.path()).into_response(),
+    respond_when_down: |_, reason| unavailable(reason),
 };
 
 /// The protocol adapter of one member.
@@ -87,6 +87,6 @@ async fn serve(
     let (head, body) = request.into_parts();
     let request = EurekaRequest::parse(&head.method, head.uri.path())?;
     RequestHandler::new(&adapter, &caller, &head)
-        .answer(request, body)
+        .respond(request, body)
         .await
 }

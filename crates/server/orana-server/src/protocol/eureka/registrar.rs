@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, DamagedRecord, NewRegistration, ServiceId, SettingChange, application_directory};
+use orana_catalog::{Author, Catalog, CorruptRecord, NewRegistration, ServiceId, SettingChange, application_directory};
 use orana_member::unix_ms;
 use orana_state::setting::{InstanceKey, StatusOverride};
 use orana_state::{
@@ -63,11 +63,11 @@ pub(super) enum RenewalResult {
 }
 
 impl StoredInstance {
-    fn read(state: &State, directory: ServiceDirectory, name: &InstanceName) -> Result<Option<Self>, DamagedRecord> {
+    fn read(state: &State, directory: ServiceDirectory, name: &InstanceName) -> Result<Option<Self>, CorruptRecord> {
         let Some(registration) = state.registration(&registration_key(&directory, &name.id)) else {
             return Ok(None);
         };
-        let damaged = || DamagedRecord {
+        let corrupt = || CorruptRecord {
             name: format!("{}/{}", directory.path, name.id),
             reason: "its format is unknown".to_owned(),
         };
@@ -75,11 +75,11 @@ impl StoredInstance {
             registered_at: registration.registered_at,
             changed_at: registration.changed_at,
         };
-        let record = InstanceRecord::decode(registration.record).ok_or_else(damaged)?;
+        let record = InstanceRecord::decode(registration.record).ok_or_else(corrupt)?;
         let key = instance_key(&record);
         let setting = state.setting(&directory, &key).and_then(|stored| stored.setting);
         Ok(Some(StoredInstance {
-            instance: from_record(&name.app, &name.id, record, times).ok_or_else(damaged)?,
+            instance: from_record(&name.app, &name.id, record, times).ok_or_else(corrupt)?,
             status_override: setting
                 .and_then(|setting| setting.override_for(Some(ClientProtocol::Eureka), &name.id).cloned()),
             lease: registration.lease,

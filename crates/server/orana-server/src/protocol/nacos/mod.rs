@@ -47,8 +47,8 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: true,
     access,
     only_reads,
-    refuse: |denial, _| refuse(&denial),
-    answer_when_down: |_, reason| http::server_down(reason).into_response(),
+    reject: |denial, _| reject(&denial),
+    respond_when_down: |_, reason| http::server_down(reason).into_response(),
 };
 
 /// The protocol adapter of one member.
@@ -88,13 +88,13 @@ impl NacosAdapter {
     pub(crate) fn routes(self: &Arc<Self>, operations: &Arc<Operations>) -> Router {
         http::routes(operations)
             .merge(config::routes(operations))
-            .method_not_allowed_fallback(unsupported::refuse_path)
-            .route("/nacos/{*path}", any(unsupported::refuse_path))
+            .method_not_allowed_fallback(unsupported::reject_path)
+            .route("/nacos/{*path}", any(unsupported::reject_path))
             .with_state(self.clone())
     }
 }
 
-fn refuse(denial: &AccessDenied) -> Response {
+fn reject(denial: &AccessDenied) -> Response {
     let reason = match denial {
         AccessDenied::Anonymous(_) => format!(
             "{denial}; send `accessToken`, or `username` and `password`, in the query or in a form of at most {} MiB",

@@ -80,7 +80,7 @@ fn switches_of(path: &str) -> &'static [FunctionSwitch] {
 }
 
 /// The rejection of a request whose parameters select a function that does not exist.
-pub(super) fn refuse_function(method: &Method, uri: &Uri, parameters: &RequestParameters) -> Option<Response> {
+pub(super) fn reject_function(method: &Method, uri: &Uri, parameters: &RequestParameters) -> Option<Response> {
     let verb = if method == Method::HEAD { "GET" } else { method.as_str() };
     let unknown = switches_of(uri.path()).iter().find(|switch| {
         let value = parameters.text(switch.parameter);
@@ -89,17 +89,17 @@ pub(super) fn refuse_function(method: &Method, uri: &Uri, parameters: &RequestPa
     })?;
     let name = unknown.parameter;
     let reason = format!("`{name}={}` is not supported here", parameters.text(name));
-    Some(refuse(method, uri, &reason))
+    Some(reject(method, uri, &reason))
 }
 
 /// The handler of all unknown paths and methods.
-pub(super) async fn refuse_path(method: Method, uri: Uri) -> Response {
+pub(super) async fn reject_path(method: Method, uri: Uri) -> Response {
     let known = REASONS.iter().find(|(part, _)| uri.path().contains(part));
-    refuse(&method, &uri, known.map_or(OTHER, |(_, reason)| reason))
+    reject(&method, &uri, known.map_or(OTHER, |(_, reason)| reason))
 }
 
 /// Version 1 answers with a text, the later ones with JSON.
-fn refuse(method: &Method, uri: &Uri, reason: &str) -> Response {
+fn reject(method: &Method, uri: &Uri, reason: &str) -> Response {
     // The beginning is that of Nacos.
     let text = shorten(&format!("no such api:{method}:{}; {reason}", uri.path()));
     if uri.path().starts_with("/nacos/v1/") {

@@ -136,10 +136,10 @@ impl ClientConnection {
             self.adapter.config.super_digest.as_deref(),
         );
         let Some(identities) = auth::authenticate(&known, request.scheme.as_deref(), request.auth, super_digest) else {
-            return self.answer_login(xid, Err(AccessDenied::WrongCredentials));
+            return self.handle_login(xid, Err(AccessDenied::WrongCredentials));
         };
         if let Err(limit) = limits::check_identities(&identities) {
-            return self.answer_login(xid, Err(AccessDenied::Forbidden(limit.to_string())));
+            return self.handle_login(xid, Err(AccessDenied::Forbidden(limit.to_string())));
         }
         let (caller, proof) = (
             self.permissions.caller(),
@@ -153,7 +153,7 @@ impl ClientConnection {
             || self.adapter.access.ignores(caller.origin(), &credentials)
         {
             self.queue.lock().identities = identities;
-            return self.answer_login(xid, Ok(()));
+            return self.handle_login(xid, Ok(()));
         }
         self.permissions.is_checking.store(true, Release);
         let connection = self.clone();
@@ -164,7 +164,7 @@ impl ClientConnection {
                 .access
                 .authenticate(caller.origin(), credentials)
                 .await;
-            connection.answer_login(xid, checked.map(|caller| connection.accept(caller, &identities)));
+            connection.handle_login(xid, checked.map(|caller| connection.accept(caller, &identities)));
             connection.permissions.is_checking.store(false, Release);
             connection.wakeup.notify();
         });
@@ -189,7 +189,7 @@ impl ClientConnection {
     }
 
     /// A failure closes the connection.
-    fn answer_login(&self, xid: i32, result: Result<(), AccessDenied>) {
+    fn handle_login(&self, xid: i32, result: Result<(), AccessDenied>) {
         if let Err(denial) = &result {
             self.adapter.stats.auth_failed.fetch_add(1, Relaxed);
             self.log_client_error(format_args!("authentication failed: {denial}"));
@@ -242,7 +242,7 @@ impl ClientConnection {
                 .queue
                 .lock()
                 .reply(xid, 0, |body| token_body(body, Some(text.as_bytes()))),
-            Err(denial) => self.answer_login(xid, Err(denial)),
+            Err(denial) => self.handle_login(xid, Err(denial)),
         }
     }
 }

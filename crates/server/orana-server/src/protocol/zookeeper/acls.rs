@@ -100,7 +100,7 @@ pub(super) fn audited(action: CommandAction) -> CommandAction {
             action: SET_ACL.to_owned(),
             subject: crate::http::shorten(&path),
             reason: entries.join(", "),
-            is_refusal: false,
+            is_rejection: false,
         },
         writes: vec![WriteOp::SetAcl { path, acl, version }],
         ..AuditedChange::default()

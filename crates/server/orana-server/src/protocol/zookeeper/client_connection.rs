@@ -13,7 +13,7 @@ use orana_member::{
 };
 use orana_state::acl::permits;
 use orana_state::ensemble::CONFIG_PATH;
-use orana_state::{ClientIdentities, CommandEffect, CommandOutcome, Permission, RefusalReason, State};
+use orana_state::{ClientIdentities, CommandEffect, CommandOutcome, Permission, RejectionReason, State};
 use orana_wire::zookeeper::request::decode_request;
 use orana_wire::zookeeper::response::data_body;
 use orana_wire::zookeeper::{ClientRequest, ErrorCode};
@@ -201,7 +201,7 @@ impl ClientConnection {
                     identities,
                     since,
                 }) => {
-                    self.answer_deferred_read(state, queue, &frame, &identities);
+                    self.handle_deferred_read(state, queue, &frame, &identities);
                     self.record_latency(since.elapsed(), 1);
                 }
                 Some(DeferredRequest::Ready { xid, zxid, code }) => {
@@ -266,7 +266,7 @@ impl ClientConnection {
             }
             // The session ended or moved before the request was applied. ZooKeeper drops such a request and
             // closes the connection.
-            (_, Err(RefusalReason::LeaseGone | RefusalReason::LeaseMoved)) => queue.close(CloseState::AfterFlush),
+            (_, Err(RejectionReason::LeaseGone | RejectionReason::LeaseMoved)) => queue.close(CloseState::AfterFlush),
             (ReplyKind::Members, Ok(_)) => {
                 if let Some(node) = state.node(CONFIG_PATH) {
                     let stat = command::wire_stat(&node.stat());
@@ -278,7 +278,7 @@ impl ClientConnection {
     }
 
     /// Queues the connect response for a resumed session.
-    pub(super) fn answer_resumed(&self, state: &State, resumed: ResumedSession, queue: &mut ResponseQueue) {
+    pub(super) fn respond_resumed(&self, state: &State, resumed: ResumedSession, queue: &mut ResponseQueue) {
         let ResumedSession { session, read_only, .. } = resumed;
         match session::find_secret(state, session.lease, Some(&session.deadline)) {
             Some(secret) => {
@@ -291,7 +291,7 @@ impl ClientConnection {
             }
             // The session ended in the meantime.
             None => {
-                queue.push_frame(&session::refused_response(read_only));
+                queue.push_frame(&session::rejected_response(read_only));
                 queue.close(CloseState::AfterFlush);
             }
         }
@@ -317,12 +317,12 @@ impl ClientConnection {
         self.adapter.member.read(|state| {
             let resumed = self.unclaimed.lock().take();
             if let Some(resumed) = resumed {
-                self.answer_resumed(state, resumed, &mut self.queue.lock());
+                self.respond_resumed(state, resumed, &mut self.queue.lock());
             }
         });
     }
 
-    fn answer_deferred_read(
+    fn handle_deferred_read(
         &self,
         state: &State,
         queue: &mut ResponseQueue,
@@ -334,11 +334,11 @@ impl ClientConnection {
         };
         let request = decode_request(header.op, record);
         let request = request.as_ref().map_err(|_| ErrorCode::MarshallingError);
-        self.answer(state, queue, header.xid, request, identities);
+        self.respond(state, queue, header.xid, request, identities);
     }
 
     /// Answers a read immediately.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &self,
         state: &State,
         queue: &mut ResponseQueue,
@@ -364,7 +364,7 @@ impl ClientConnection {
         match request {
             Ok(request) => {
                 let answered = isolate("a read of a ZooKeeper client", || {
-                    reader.answer(xid, request, queue);
+                    reader.respond(xid, request, queue);
                     self.record_list_read(state, request);
                     if self.adapter.config.dubbo_directories {
                         self.track_missing_directory(state, watcher, request);
@@ -375,12 +375,12 @@ impl ClientConnection {
                     queue.close(CloseState::Now);
                 }
             }
-            Err(code) => reader.refuse(xid, code, queue),
+            Err(code) => reader.reject(xid, code, queue),
         }
     }
 
     /// Rejects a deferred write that was not submitted.
-    pub(super) fn refuse(&self, tag: u64, code: ErrorCode) {
+    pub(super) fn reject(&self, tag: u64, code: ErrorCode) {
         let mut queue = self.queue.lock();
         queue.resolve(tag, WriteResult::Failed(Some(code)));
         queue.needs_advance = true;
@@ -459,7 +459,7 @@ impl Completion for ClientConnection {
 
     fn failed(&self, tag: u64, error: &MemberError, _: &mut PendingWakeups) {
         if let (MemberError::NoQuorum, Some(tracked)) = (error, self.tracked.get()) {
-            tracked.note_refused_write();
+            tracked.note_rejected_write();
         }
         // ZooKeeper's protocol has no place for the reason.
         if matches!(error, MemberError::TooLarge(_) | MemberError::QuotaExceeded { .. }) {
@@ -518,7 +518,7 @@ impl LeaseHolder for ClientConnection {
         };
         let mut queue = self.queue.lock();
         if queue.close_state == CloseState::Open {
-            self.answer_resumed(state, resumed, &mut queue);
+            self.respond_resumed(state, resumed, &mut queue);
             self.notify_task(&mut queue, wakeups);
         }
     }

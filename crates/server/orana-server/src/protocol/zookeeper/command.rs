@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use orana_core::Category;
 use orana_core::registry::tree::{category_of_directory, is_application_directory};
 use orana_state::{
-    AclEntry, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, NodeStat, RefusalReason, WriteOp,
+    AclEntry, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, NodeStat, RejectionReason, WriteOp,
     is_registration_node, path,
 };
 use orana_wire::zookeeper as wire;
@@ -14,7 +14,7 @@ use orana_wire::zookeeper::request::{CreateRequest, PathAndVersion, SetDataReque
 use orana_wire::zookeeper::response::{number_body, path_body, path_stat_body, stat_body};
 use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, OpCode, multi};
 
-use super::error::refusal_code;
+use super::error::rejection_code;
 use super::response_queue::ResponseQueue;
 
 /// The format of the reply to a write.
@@ -71,7 +71,7 @@ pub(super) fn to_action(request: &ClientRequest<'_>, dubbo_directories: bool) ->
         ClientRequest::Delete(delete) => single_write(delete_write(delete), ReplyKind::Header),
         ClientRequest::SetData(set) => single_write(set_data_write(set), ReplyKind::Stat),
         ClientRequest::SetAcl(set) => single_write(
-            with_path(&set.path, RefusalReason::BadArguments, |path| WriteOp::SetAcl {
+            with_path(&set.path, RejectionReason::BadArguments, |path| WriteOp::SetAcl {
                 path,
                 acl: acl(set.acl.as_deref()),
                 version: set.version,
@@ -80,7 +80,7 @@ pub(super) fn to_action(request: &ClientRequest<'_>, dubbo_directories: bool) ->
         ),
         ClientRequest::Multi(ops) => Some(multi_action(ops)),
         ClientRequest::Reconfig(_) => Some((
-            CommandAction::Refuse(RefusalReason::BadArguments),
+            CommandAction::Reject(RejectionReason::BadArguments),
             ReplyKind::Code(ErrorCode::ReconfigDisabled),
         )),
         _ => None,
@@ -90,7 +90,7 @@ pub(super) fn to_action(request: &ClientRequest<'_>, dubbo_directories: bool) ->
 fn multi_action(ops: &[MultiOp<'_>]) -> (CommandAction, ReplyKind) {
     if ops.iter().any(|op| op.path().is_none()) {
         let reply_kind = ReplyKind::EmptyMulti(ErrorCode::MarshallingError);
-        return (CommandAction::Refuse(RefusalReason::Malformed), reply_kind);
+        return (CommandAction::Reject(RejectionReason::Malformed), reply_kind);
     }
     let mut writes = Vec::with_capacity(ops.len());
     for op in ops {
@@ -100,13 +100,13 @@ fn multi_action(ops: &[MultiOp<'_>]) -> (CommandAction, ReplyKind) {
             MultiOp::CreateTtl(create) => create_write(create, CreateMode::Ttl),
             MultiOp::Delete(delete) => delete_write(delete),
             MultiOp::SetData(set) => set_data_write(set),
-            MultiOp::Check(check) => with_path(&check.path, RefusalReason::Malformed, |path| WriteOp::Check {
+            MultiOp::Check(check) => with_path(&check.path, RejectionReason::Malformed, |path| WriteOp::Check {
                 path,
                 version: check.version,
             }),
             MultiOp::GetData(_) | MultiOp::GetChildren(_) => {
                 return (
-                    CommandAction::Refuse(RefusalReason::Malformed),
+                    CommandAction::Reject(RejectionReason::Malformed),
                     ReplyKind::Code(ErrorCode::MarshallingError),
                 );
             }
@@ -144,13 +144,13 @@ fn create_write(create: &CreateRequest<'_>, mode: CreateMode) -> WriteOp {
         (CreateMode::Container, 4) => (NodeLifetime::Container, false),
         (CreateMode::Ttl, 5) => (NodeLifetime::Ttl(ttl), false),
         (CreateMode::Ttl, 6) => (NodeLifetime::Ttl(ttl), true),
-        _ => return WriteOp::Refuse(RefusalReason::BadArguments),
+        _ => return WriteOp::Reject(RejectionReason::BadArguments),
     };
     // ZooKeeper checks the TTL before the path.
     if lifetime == NodeLifetime::Ttl(0) || matches!(lifetime, NodeLifetime::Ttl(ms) if ms > MAX_TTL_MS) {
-        return WriteOp::Refuse(RefusalReason::BadArguments);
+        return WriteOp::Reject(RejectionReason::BadArguments);
     }
-    with_path(&create.path, RefusalReason::Malformed, |path| WriteOp::Create {
+    with_path(&create.path, RejectionReason::Malformed, |path| WriteOp::Create {
         path,
         data: create.data.map(<[u8]>::to_vec),
         acl: acl(create.acl.as_deref()),
@@ -160,14 +160,14 @@ fn create_write(create: &CreateRequest<'_>, mode: CreateMode) -> WriteOp {
 }
 
 fn delete_write(delete: &PathAndVersion<'_>) -> WriteOp {
-    with_path(&delete.path, RefusalReason::Malformed, |path| WriteOp::Delete {
+    with_path(&delete.path, RejectionReason::Malformed, |path| WriteOp::Delete {
         path,
         version: delete.version,
     })
 }
 
 fn set_data_write(set: &SetDataRequest<'_>) -> WriteOp {
-    with_path(&set.path, RefusalReason::BadArguments, |path| WriteOp::SetData {
+    with_path(&set.path, RejectionReason::BadArguments, |path| WriteOp::SetData {
         path,
         data: set.data.map(<[u8]>::to_vec),
         version: set.version,
@@ -229,10 +229,14 @@ fn dubbo_siblings(node: &str, data: &[u8]) -> Option<Vec<Arc<str>>> {
     }
 }
 
-fn with_path(path: &wire::NullableString<'_>, null: RefusalReason, write: impl FnOnce(Arc<str>) -> WriteOp) -> WriteOp {
+fn with_path(
+    path: &wire::NullableString<'_>,
+    null: RejectionReason,
+    write: impl FnOnce(Arc<str>) -> WriteOp,
+) -> WriteOp {
     match path {
         Some(path) => write(Arc::from(&**path)),
-        None => WriteOp::Refuse(null),
+        None => WriteOp::Reject(null),
     }
 }
 
@@ -266,7 +270,7 @@ pub(super) fn reply(queue: &mut ResponseQueue, xid: i32, reply_kind: &ReplyKind,
         (_, ReplyKind::EmptyMulti(code)) => {
             queue.reply_code_with(xid, zxid, *code, multi::put_end_of_results);
         }
-        (Err(refusal), _) => queue.reply_code(xid, zxid, refusal_code(*refusal)),
+        (Err(rejection), _) => queue.reply_code(xid, zxid, rejection_code(*rejection)),
         (Ok(CommandEffect::Created { path, .. }), ReplyKind::Path) => {
             queue.reply(xid, zxid, |body| path_body(body, path))
         }
@@ -296,7 +300,7 @@ pub(super) fn sync_reply(queue: &mut ResponseQueue, xid: i32, zxid: i64, path: O
     }
 }
 
-fn multi_result<'a>(result: &'a Result<CommandEffect, RefusalReason>, op: OpCode) -> MultiResult<'a> {
+fn multi_result<'a>(result: &'a Result<CommandEffect, RejectionReason>, op: OpCode) -> MultiResult<'a> {
     match result {
         Ok(CommandEffect::Created { path, .. }) if op == OpCode::Create => {
             MultiResult::Create { path: (&**path).into() }
@@ -308,7 +312,7 @@ fn multi_result<'a>(result: &'a Result<CommandEffect, RefusalReason>, op: OpCode
         Ok(CommandEffect::DataSet(stat)) => MultiResult::SetData(wire_stat(stat)),
         Ok(CommandEffect::Checked) => MultiResult::Check,
         Ok(_) => MultiResult::Delete,
-        Err(refusal) => MultiResult::Error(refusal_code(*refusal).as_i32()),
+        Err(rejection) => MultiResult::Error(rejection_code(*rejection).as_i32()),
     }
 }
 

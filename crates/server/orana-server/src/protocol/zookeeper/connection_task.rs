@@ -455,7 +455,7 @@ impl ConnectionTask {
         if !self.handshake_done {
             if let Some(word) = four_letter::parse_word(bytes) {
                 self.handshake_done = true;
-                four_letter::answer(&self.connection, word);
+                four_letter::respond(&self.connection, word);
                 return Ok(bytes.len());
             }
             if !self.login.admit_connect(&self.connection, bytes) {

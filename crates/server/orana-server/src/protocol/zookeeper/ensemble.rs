@@ -143,7 +143,7 @@ mod tests {
                     file_bytes: None,
                     free_bytes: None,
                 },
-                writes_refused: false,
+                writes_rejected: false,
                 disk_failure: None,
                 uptime: Duration::from_secs(2),
             },

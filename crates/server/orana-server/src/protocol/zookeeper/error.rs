@@ -1,28 +1,28 @@
 //! Maps rejections and failures of the member to ZooKeeper's error codes.
 
 use orana_member::MemberError;
-use orana_state::RefusalReason;
+use orana_state::RejectionReason;
 use orana_wire::zookeeper::ErrorCode;
 
 /// The error code of a rejected write.
-pub(super) fn refusal_code(refusal: RefusalReason) -> ErrorCode {
-    match refusal {
-        RefusalReason::NoNode => ErrorCode::NoNode,
-        RefusalReason::NodeExists => ErrorCode::NodeExists,
-        RefusalReason::NotEmpty => ErrorCode::NotEmpty,
-        RefusalReason::BadVersion => ErrorCode::BadVersion,
-        RefusalReason::NoAuth => ErrorCode::NoAuth,
-        RefusalReason::NoChildrenForEphemerals => ErrorCode::NoChildrenForEphemerals,
-        RefusalReason::InvalidAcl => ErrorCode::InvalidAcl,
-        RefusalReason::BadArguments => ErrorCode::BadArguments,
-        RefusalReason::Malformed => ErrorCode::MarshallingError,
-        RefusalReason::LeaseGone => ErrorCode::SessionExpired,
-        RefusalReason::LeaseMoved => ErrorCode::SessionMoved,
+pub(super) fn rejection_code(rejection: RejectionReason) -> ErrorCode {
+    match rejection {
+        RejectionReason::NoNode => ErrorCode::NoNode,
+        RejectionReason::NodeExists => ErrorCode::NodeExists,
+        RejectionReason::NotEmpty => ErrorCode::NotEmpty,
+        RejectionReason::BadVersion => ErrorCode::BadVersion,
+        RejectionReason::NoAuth => ErrorCode::NoAuth,
+        RejectionReason::NoChildrenForEphemerals => ErrorCode::NoChildrenForEphemerals,
+        RejectionReason::InvalidAcl => ErrorCode::InvalidAcl,
+        RejectionReason::BadArguments => ErrorCode::BadArguments,
+        RejectionReason::Malformed => ErrorCode::MarshallingError,
+        RejectionReason::LeaseGone => ErrorCode::SessionExpired,
+        RejectionReason::LeaseMoved => ErrorCode::SessionMoved,
         // Only the leader receives it.
-        RefusalReason::LeaseRenewed => ErrorCode::SystemError,
+        RejectionReason::LeaseRenewed => ErrorCode::SystemError,
         // ZooKeeper returns these codes for the operations of a multi before and after the failed one.
-        RefusalReason::RolledBack => ErrorCode::Ok,
-        RefusalReason::NotAttempted => ErrorCode::RuntimeInconsistency,
+        RejectionReason::RolledBack => ErrorCode::Ok,
+        RejectionReason::NotAttempted => ErrorCode::RuntimeInconsistency,
     }
 }
 

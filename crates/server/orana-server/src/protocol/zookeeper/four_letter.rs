@@ -32,7 +32,7 @@ pub(super) fn parse_word(bytes: &[u8]) -> Option<&'static str> {
 }
 
 /// Queues the reply and closes the connection after it.
-pub(super) fn answer(asking: &ClientConnection, word: &'static str) {
+pub(super) fn respond(asking: &ClientConnection, word: &'static str) {
     let config = &asking.adapter.config;
     // The words have no credentials.
     let caller = asking.permissions.caller();
@@ -237,7 +237,7 @@ impl FourLetterReport<'_> {
         row("log_bytes", &status.disk.log_bytes);
         row("snapshot_bytes", &status.disk.snapshot_bytes);
         row("disk_free_bytes", &status.disk.free_bytes.unwrap_or(0));
-        row("writes_refused_for_disk", &u8::from(status.writes_refused));
+        row("writes_rejected_for_disk", &u8::from(status.writes_rejected));
         row("disk_failed", &u8::from(status.disk_failure.is_some()));
         if let Some(ensemble) = ensemble {
             row("quorum_size", &ensemble.quorum_size());

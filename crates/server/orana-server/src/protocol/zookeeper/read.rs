@@ -44,7 +44,7 @@ pub(super) struct ReadContext<'a> {
 
 impl ReadContext<'_> {
     /// Answers one read request.
-    pub(super) fn answer(&self, xid: i32, request: &ClientRequest<'_>, queue: &mut ResponseQueue) {
+    pub(super) fn respond(&self, xid: i32, request: &ClientRequest<'_>, queue: &mut ResponseQueue) {
         match request {
             ClientRequest::Ping => {
                 let zxid = queue.header_zxid(self.state.zxid(), None);
@@ -77,16 +77,16 @@ impl ReadContext<'_> {
                 watch::restore(self, xid, &request.one_shot, Some(persistent), queue);
             }
             // All other requests are handled before this point.
-            _ => self.refuse(xid, ErrorCode::Unimplemented, queue),
+            _ => self.reject(xid, ErrorCode::Unimplemented, queue),
         }
     }
 
-    pub(super) fn refuse(&self, xid: i32, code: ErrorCode, queue: &mut ResponseQueue) {
+    pub(super) fn reject(&self, xid: i32, code: ErrorCode, queue: &mut ResponseQueue) {
         let zxid = queue.header_zxid(self.state.zxid(), None);
         queue.reply_code(xid, zxid, code);
     }
 
-    fn refuse_at(&self, xid: i32, code: ErrorCode, path: &str, queue: &mut ResponseQueue) {
+    fn reject_at(&self, xid: i32, code: ErrorCode, path: &str, queue: &mut ResponseQueue) {
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         queue.reply_code(xid, zxid, code);
     }
@@ -117,14 +117,14 @@ impl ReadContext<'_> {
 
     fn exists(&self, xid: i32, request: &PathAndWatch<'_>, queue: &mut ResponseQueue) {
         let Some(path) = request.path.as_deref() else {
-            return self.refuse(xid, ErrorCode::MarshallingError, queue);
+            return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
         if path.contains('\0') {
-            return self.refuse(xid, ErrorCode::BadArguments, queue);
+            return self.reject(xid, ErrorCode::BadArguments, queue);
         }
         let node = self.state.node(path);
         if node.is_some_and(|node| !node.permits(Permission::Read, self.identities)) {
-            return self.refuse_at(xid, ErrorCode::NoAuth, path, queue);
+            return self.reject_at(xid, ErrorCode::NoAuth, path, queue);
         }
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         // `exists` also watches nodes that do not exist yet.
@@ -141,12 +141,12 @@ impl ReadContext<'_> {
 
     fn get_data(&self, xid: i32, request: &PathAndWatch<'_>, queue: &mut ResponseQueue) {
         let Some(path) = request.path.as_deref() else {
-            return self.refuse(xid, ErrorCode::MarshallingError, queue);
+            return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
         let node = self.readable_and_watch(path, request.watch, WatchKind::Data);
         let node = match node.and_then(|node| self.check_size(node)) {
             Ok(node) => node,
-            Err(code) => return self.refuse_at(xid, code, path, queue),
+            Err(code) => return self.reject_at(xid, code, path, queue),
         };
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         if let Some(data) = self.registration_data(path, &node) {
@@ -166,11 +166,11 @@ impl ReadContext<'_> {
 
     fn get_children(&self, xid: i32, request: &PathAndWatch<'_>, kind: ResponseKind, queue: &mut ResponseQueue) {
         let Some(path) = request.path.as_deref() else {
-            return self.refuse(xid, ErrorCode::MarshallingError, queue);
+            return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
         let node = match self.readable_and_watch(path, request.watch, WatchKind::Child) {
             Ok(node) => node,
-            Err(code) => return self.refuse_at(xid, code, path, queue),
+            Err(code) => return self.reject_at(xid, code, path, queue),
         };
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         let encode = |body: &mut BytesMut| {
@@ -204,14 +204,14 @@ impl ReadContext<'_> {
 
     fn get_acl(&self, xid: i32, path: &NullableString<'_>, queue: &mut ResponseQueue) {
         let Some(path) = path.as_deref() else {
-            return self.refuse(xid, ErrorCode::MarshallingError, queue);
+            return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
         let Some(node) = self.state.node(path) else {
-            return self.refuse_at(xid, ErrorCode::NoNode, path, queue);
+            return self.reject_at(xid, ErrorCode::NoNode, path, queue);
         };
         let admin = node.permits(Permission::Admin, self.identities);
         if !admin && !node.permits(Permission::Read, self.identities) {
-            return self.refuse_at(xid, ErrorCode::NoAuth, path, queue);
+            return self.reject_at(xid, ErrorCode::NoAuth, path, queue);
         }
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
         // Clients without the admin permission do not see the hash of a digest.
@@ -311,7 +311,7 @@ impl ReadContext<'_> {
 
     fn count_descendants(&self, xid: i32, path: &NullableString<'_>, queue: &mut ResponseQueue) {
         let Some(path) = path.as_deref() else {
-            return self.refuse(xid, ErrorCode::MarshallingError, queue);
+            return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
         match self.readable(path) {
             Ok(node) => {
@@ -322,7 +322,7 @@ impl ReadContext<'_> {
                 queue.release_held_events();
                 queue.reply(xid, self.state.zxid().0, |body| number_body(body, count as i32));
             }
-            Err(code) => self.refuse_at(xid, code, path, queue),
+            Err(code) => self.reject_at(xid, code, path, queue),
         }
     }
 

@@ -43,7 +43,7 @@ struct MemberPlan {
 }
 
 /// The error code for the client, and the reason for the log.
-type ReconfigRefusal = (ErrorCode, String);
+type ReconfigRejection = (ErrorCode, String);
 
 impl ClientConnection {
     /// Changes the members in the background and answers the request afterwards.
@@ -66,7 +66,7 @@ impl ClientConnection {
                 Ok(()) => member.synchronize(connection.clone(), tag),
                 Err((code, reason)) => {
                     connection.log_client_error(format_args!("reconfig rejected: {reason}"));
-                    connection.refuse(tag, code);
+                    connection.reject(tag, code);
                 }
             }
         });
@@ -75,7 +75,7 @@ impl ClientConnection {
 
 impl ReconfigTask {
     /// The checks have the order of ZooKeeper, because the client sees the first rejection.
-    async fn run(&self, member: &MemberHandle) -> Result<(), ReconfigRefusal> {
+    async fn run(&self, member: &MemberHandle) -> Result<(), ReconfigRejection> {
         if !member.has_other_members() {
             return Err((ErrorCode::Unimplemented, "this server is the only member".to_owned()));
         }
@@ -105,7 +105,7 @@ impl ReconfigTask {
         }
     }
 
-    fn plan(&self, members: &[MemberSummary]) -> Result<MemberPlan, ReconfigRefusal> {
+    fn plan(&self, members: &[MemberSummary]) -> Result<MemberPlan, ReconfigRejection> {
         let invalid = |reason: String| (ErrorCode::BadArguments, reason);
         let listed = self.new_members.as_ref().or(self.joining.as_ref());
         let listed: Vec<_> = entries(listed)
@@ -177,7 +177,7 @@ impl ReconfigTask {
 }
 
 impl MemberPlan {
-    async fn carry_out(self, member: &MemberHandle, report: &ClusterReport) -> Result<(), ReconfigRefusal> {
+    async fn carry_out(self, member: &MemberHandle, report: &ClusterReport) -> Result<(), ReconfigRejection> {
         let votes = |one: &&MemberSummary| one.role != MemberRole::Learner || self.promoted.contains(&one.member);
         let voters: Vec<_> = report.members.iter().filter(votes).map(|one| one.member).collect();
         // This member comes last, because the others no longer talk to it afterwards.
@@ -197,7 +197,7 @@ impl MemberPlan {
 }
 
 /// Gives a member a vote. New members get theirs without a request, and both can happen at the same time.
-async fn promote(member: &MemberHandle, promoted: MemberId) -> Result<(), ReconfigRefusal> {
+async fn promote(member: &MemberHandle, promoted: MemberId) -> Result<(), ReconfigRejection> {
     let start = Instant::now();
     loop {
         let Err(reason) = member.change_members(ChangeRequest::Promote(promoted)).await else {
@@ -211,7 +211,7 @@ async fn promote(member: &MemberHandle, promoted: MemberId) -> Result<(), Reconf
 }
 
 /// Waits for the end of a change of the members that this request has not started.
-async fn wait_for_change(is_complete: impl Fn() -> bool) -> Result<(), ReconfigRefusal> {
+async fn wait_for_change(is_complete: impl Fn() -> bool) -> Result<(), ReconfigRejection> {
     let start = Instant::now();
     while !is_complete() {
         if start.elapsed() > PROMOTION_TIMEOUT {
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_refused_with_the_code_of_zookeeper() {
+    fn a_request_is_rejected_with_the_code_of_zookeeper() {
         for text in [
             "",
             "server.1",
@@ -350,8 +350,8 @@ mod tests {
             "server.1=a:1;3",
             "server.1=a:1:2:boss;3",
         ] {
-            let refused = plan(Some(&format!("{},{text}x", server(1))), None, None);
-            assert_eq!(refused, Err(ErrorCode::BadArguments), "{text}");
+            let rejected = plan(Some(&format!("{},{text}x", server(1))), None, None);
+            assert_eq!(rejected, Err(ErrorCode::BadArguments), "{text}");
         }
         assert_eq!(plan(None, Some("one"), None), Err(ErrorCode::BadArguments));
         assert_eq!(plan(None, Some("1"), Some(&server(1))), Err(ErrorCode::BadArguments));

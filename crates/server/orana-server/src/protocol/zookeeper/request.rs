@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::{Duration, Instant};
 
 use orana_state::acl::limits;
-use orana_state::{Command, CommandAction, LeaseId, RefusalReason};
+use orana_state::{Command, CommandAction, LeaseId, RejectionReason};
 use orana_wire::zookeeper::frame::{FrameLengthError, next_frame};
 use orana_wire::zookeeper::record::RecordReader;
 use orana_wire::zookeeper::request::{RequestDecodeError, decode_request};
@@ -121,12 +121,12 @@ impl ClientConnection {
                 );
                 self.queue.lock().close(CloseState::Now);
             }
-            refused @ (ConnectDecision::SessionExpired | ConnectDecision::WrongPassword) => {
-                if matches!(refused, ConnectDecision::WrongPassword) {
+            rejected @ (ConnectDecision::SessionExpired | ConnectDecision::WrongPassword) => {
+                if matches!(rejected, ConnectDecision::WrongPassword) {
                     self.log_client_error(format_args!("wrong password for session 0x{:x}", request.session_id));
                 }
                 let mut queue = self.queue.lock();
-                queue.push_frame(&session::refused_response(request.read_only));
+                queue.push_frame(&session::rejected_response(request.read_only));
                 queue.close(CloseState::AfterFlush);
             }
             ConnectDecision::Resumed(session) => self.resume(ResumedSession {
@@ -160,7 +160,7 @@ impl ClientConnection {
         if (member.has_other_members() && member.has_quorum()) || member.lease_needs_claim(lease) {
             *self.unclaimed.lock() = Some(resumed);
         } else {
-            member.read(|state| self.answer_resumed(state, resumed, &mut self.queue.lock()));
+            member.read(|state| self.respond_resumed(state, resumed, &mut self.queue.lock()));
         }
         member.claim_lease(lease);
     }
@@ -247,7 +247,7 @@ impl ClientConnection {
             Ok(())
         };
         let result = handle_frames();
-        self.answer_reads(&mut pending_reads, now);
+        self.handle_reads(&mut pending_reads, now);
         self.adapter.stats.received.fetch_add(taken, Relaxed);
         self.stats.received.fetch_add(taken, Relaxed);
         result.map(|()| used)
@@ -266,17 +266,17 @@ impl ClientConnection {
         let known = OpCode::try_from(op).ok();
         let request = match decode_request(op, record) {
             Ok(ClientRequest::Auth(auth)) => {
-                self.answer_reads(pending_reads, now);
+                self.handle_reads(pending_reads, now);
                 self.authenticate(xid, &auth);
                 return Ok(true);
             }
             Ok(ClientRequest::Sasl(token)) if self.offers_sasl() => {
-                self.answer_reads(pending_reads, now);
+                self.handle_reads(pending_reads, now);
                 self.continue_sasl(xid, token.unwrap_or_default());
                 return Ok(true);
             }
             decoded if !self.permits(decoded.as_ref().ok()) => {
-                self.answer_reads(pending_reads, now);
+                self.handle_reads(pending_reads, now);
                 self.queue.lock().defer(DeferredRequest::Ready {
                     xid,
                     zxid: 0,
@@ -291,7 +291,7 @@ impl ClientConnection {
                     // These operations are allowed only inside a multi or only between servers.
                     || matches!(known, Some(OpCode::Check | OpCode::DeleteContainer | OpCode::CreateSession)) =>
             {
-                self.answer_reads(pending_reads, now);
+                self.handle_reads(pending_reads, now);
                 self.adapter.stats.malformed.fetch_add(1, Relaxed);
                 self.log_client_error(format_args!("unknown operation {op}"));
                 self.queue.lock().defer(DeferredRequest::Ready {
@@ -308,8 +308,8 @@ impl ClientConnection {
                 self.adapter.stats.malformed.fetch_add(1, Relaxed);
                 self.log_client_error(format_args!("malformed request of operation {op}"));
                 if known.is_some_and(command::consumes_zxid) {
-                    self.answer_reads(pending_reads, now);
-                    let action = CommandAction::Refuse(RefusalReason::Malformed);
+                    self.handle_reads(pending_reads, now);
+                    let action = CommandAction::Reject(RejectionReason::Malformed);
                     self.submit(xid, action, ReplyKind::Code(code), frame.len(), now);
                     return Ok(true);
                 }
@@ -321,7 +321,7 @@ impl ClientConnection {
         if let ClientRequest::Sync(path) = &request
             && self.adapter.member.has_other_members()
         {
-            self.answer_reads(pending_reads, now);
+            self.handle_reads(pending_reads, now);
             let reply_kind = ReplyKind::Sync(path.as_deref().map(Box::from));
             let tag = self.defer_write(xid, reply_kind, now);
             self.adapter.member.synchronize(self.clone(), tag);
@@ -330,12 +330,12 @@ impl ClientConnection {
         if let ClientRequest::Reconfig(reconfig) = &request
             && self.adapter.config.reconfig
         {
-            self.answer_reads(pending_reads, now);
+            self.handle_reads(pending_reads, now);
             self.reconfigure(xid, reconfig, now);
             return Ok(true);
         }
         if matches!(request, ClientRequest::CloseSession) && self.has_unwritten_session() {
-            self.answer_reads(pending_reads, now);
+            self.handle_reads(pending_reads, now);
             self.close_unwritten_session(xid);
             return Ok(false);
         }
@@ -348,7 +348,7 @@ impl ClientConnection {
         let is_write = write.is_some();
         match write {
             Some((action, reply_kind)) => {
-                self.answer_reads(pending_reads, now);
+                self.handle_reads(pending_reads, now);
                 self.submit(xid, action, reply_kind, frame.len(), now);
             }
             None => {
@@ -382,7 +382,7 @@ impl ClientConnection {
 
     /// Answers reads immediately, or defers them: behind earlier writes, or until the client has read its
     /// queued replies.
-    fn answer_reads(&self, pending_reads: &mut Vec<PendingRead<'_>>, now: Instant) {
+    fn handle_reads(&self, pending_reads: &mut Vec<PendingRead<'_>>, now: Instant) {
         if pending_reads.is_empty() {
             return;
         }
@@ -395,7 +395,7 @@ impl ClientConnection {
                     break;
                 }
                 if queue.deferred.is_empty() && !queue.is_backlogged() {
-                    self.answer(
+                    self.respond(
                         state,
                         &mut queue,
                         read.xid,
@@ -433,7 +433,7 @@ impl ClientConnection {
         {
             self.adapter.member.submit_and_forget(before);
         }
-        if let Some(limit) = limits::refuse_oversized_lists(&mut command.action, &command.identities) {
+        if let Some(limit) = limits::reject_oversized_lists(&mut command.action, &command.identities) {
             self.log_client_error(format_args!("write rejected: {limit}"));
         }
         command.action = acls::audited(command.action);

@@ -161,7 +161,7 @@ impl RequestPermissions<'_> {
             let locks_others_out =
                 resources::is_top_directory(path) || (resources::is_config_text(path) && !is_open(node));
             return if locks_others_out {
-                Err(self.refuse_lock(path))
+                Err(self.reject_lock(path))
             } else {
                 Ok(())
             };
@@ -207,16 +207,16 @@ impl RequestPermissions<'_> {
             Some(path)
                 if self.caller.is_guest() && (resources::is_top_directory(path) || resources::is_config_text(path)) =>
             {
-                Err(self.refuse_lock(path))
+                Err(self.reject_lock(path))
             }
             _ => Ok(()),
         }
     }
 
-    fn refuse_lock(&self, path: &str) -> AccessDenied {
+    fn reject_lock(&self, path: &str) -> AccessDenied {
         let reason = "an anonymous client must leave Dubbo's top directories and all configurations open to other \
                       clients; log in as a user of this server (`addauth digest USER:PASSWORD`) to protect the node";
         self.caller
-            .refuse("protect", path, AccessDenied::Forbidden(reason.to_owned()))
+            .reject("protect", path, AccessDenied::Forbidden(reason.to_owned()))
     }
 }

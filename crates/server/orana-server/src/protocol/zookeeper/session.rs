@@ -128,9 +128,9 @@ pub(super) fn connect_response(lease: LeaseId, secret: [u8; 16], timeout_ms: u32
 }
 
 /// Encodes the connect response for an expired session.
-pub(super) fn refused_response(read_only: Option<bool>) -> BytesMut {
+pub(super) fn rejected_response(read_only: Option<bool>) -> BytesMut {
     let mut frame = BytesMut::new();
-    ConnectResponse::refused(read_only.map(|_| false)).encode(&mut frame);
+    ConnectResponse::rejected(read_only.map(|_| false)).encode(&mut frame);
     frame
 }
 

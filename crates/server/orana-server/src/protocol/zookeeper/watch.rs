@@ -15,14 +15,14 @@ pub(super) fn add(reader: &ReadContext<'_>, xid: i32, request: &AddWatchRequest<
     let kind = match request.mode {
         0 => WatchKind::Persistent,
         1 => WatchKind::Recursive,
-        _ => return reader.refuse(xid, ErrorCode::MarshallingError, queue),
+        _ => return reader.reject(xid, ErrorCode::MarshallingError, queue),
     };
     // ZooKeeper never closes a connection that sends a null path here. We do not copy this.
     let Some(path) = request.path.as_deref() else {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
     if let Err(code) = reader.add_watch(path, kind) {
-        return reader.refuse(xid, code, queue);
+        return reader.reject(xid, code, queue);
     }
     let zxid = queue.header_zxid(reader.state.zxid(), None);
     queue.reply(xid, zxid, |body| number_body(body, 0));
@@ -31,25 +31,25 @@ pub(super) fn add(reader: &ReadContext<'_>, xid: i32, request: &AddWatchRequest<
 /// `checkWatches`: checks whether the connection has such a watch.
 pub(super) fn check(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRequest<'_>, queue: &mut ResponseQueue) {
     let Some(kind) = kind(request.kind) else {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
     let Some(path) = request.path.as_deref() else {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
     let found = reader.watcher.contains(path, kind);
-    reader.refuse(xid, if found { ErrorCode::Ok } else { ErrorCode::NoWatcher }, queue);
+    reader.reject(xid, if found { ErrorCode::Ok } else { ErrorCode::NoWatcher }, queue);
 }
 
 /// `removeWatches`: removes watches of a kind.
 pub(super) fn remove(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRequest<'_>, queue: &mut ResponseQueue) {
     let Some(kind) = kind(request.kind) else {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
     let found = request
         .path
         .as_deref()
         .is_some_and(|path| reader.watcher.remove(path, kind));
-    reader.refuse(xid, if found { ErrorCode::Ok } else { ErrorCode::NoWatcher }, queue);
+    reader.reject(xid, if found { ErrorCode::Ok } else { ErrorCode::NoWatcher }, queue);
 }
 
 /// Converts the number of a watch kind; `Some(None)` means any kind.
@@ -75,24 +75,24 @@ pub(super) fn restore(
 ) {
     let lists = [&request.data, &request.exist, &request.child].map(Option::as_deref);
     let [Some(data), Some(exist), Some(child)] = lists else {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
     let [Some(persistent), Some(recursive)] = persistent.unwrap_or([Some(&[]), Some(&[])]) else {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
     // A single null path rejects the whole request.
     if [data, exist, child, persistent, recursive]
         .iter()
         .any(|list| list.iter().any(Option::is_none))
     {
-        return reader.refuse(xid, ErrorCode::MarshallingError, queue);
+        return reader.reject(xid, ErrorCode::MarshallingError, queue);
     }
     let seen = Zxid(request.relative_zxid);
     let now = reader.state.zxid();
     let mut code = ErrorCode::Ok;
     let mut arm = |path: &str, kind| {
-        if let Err(refused) = reader.add_watch(path, kind) {
-            code = refused;
+        if let Err(rejected) = reader.add_watch(path, kind) {
+            code = rejected;
         }
     };
     for path in paths(data) {

@@ -41,7 +41,7 @@ fn a_long_history_with_a_large_tree_agrees_with_the_model() {
 
 /// Checks that the scripts cover all effects and rejections. Otherwise the comparisons would prove little.
 #[test]
-fn the_scripts_cover_every_effect_and_every_refusal() {
+fn the_scripts_cover_every_effect_and_every_rejection() {
     let mut runner = TestRunner::deterministic();
     let mut seen: BTreeMap<String, u32> = BTreeMap::new();
     let (mut deepest, mut widest, mut most) = (0, 0, 0);
@@ -90,18 +90,18 @@ fn the_scripts_cover_every_effect_and_every_refusal() {
 
 fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &CommandOutcome) {
     let mut count = |what: &str, result: Result<(), String>| {
-        let result = result.map_or_else(|refusal| refusal, |()| "Ok".into());
+        let result = result.map_or_else(|rejection| rejection, |()| "Ok".into());
         *seen.entry(format!("{what} {result}")).or_default() += 1;
     };
-    let result = outcome.result.as_ref().map_err(|refusal| format!("{refusal:?}"));
+    let result = outcome.result.as_ref().map_err(|rejection| format!("{rejection:?}"));
     match (action, result) {
         (CommandAction::Multi(writes), Ok(CommandEffect::Multi(results))) => {
-            let refused = results.iter().any(Result::is_err);
-            count("Multi", if refused { Err("refused".into()) } else { Ok(()) });
+            let rejected = results.iter().any(Result::is_err);
+            count("Multi", if rejected { Err("refused".into()) } else { Ok(()) });
             for (write, result) in writes.iter().zip(results) {
                 count(
                     name(write),
-                    result.as_ref().map(drop).map_err(|refusal| format!("{refusal:?}")),
+                    result.as_ref().map(drop).map_err(|rejection| format!("{rejection:?}")),
                 );
             }
         }
@@ -112,7 +112,7 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::Reap(_), result) => count("Reap", result.map(drop)),
         (CommandAction::Expire { .. }, result) => count("Expire", result.map(drop)),
         (CommandAction::Attach { .. }, result) => count("Attach", result.map(drop)),
-        (CommandAction::Refuse(_), result) => count("Refuse", result.map(drop)),
+        (CommandAction::Reject(_), result) => count("Reject", result.map(drop)),
         (CommandAction::UseLogFormat(_), result) => count("UseLogFormat", result.map(drop)),
         (CommandAction::Register(_), result) => count("Register", result.map(drop)),
         (CommandAction::Deregister { .. }, result) => count("Deregister", result.map(drop)),
@@ -138,7 +138,7 @@ fn name(write: &WriteOp) -> &'static str {
         WriteOp::SetData { .. } => "SetData",
         WriteOp::SetAcl { .. } => "SetAcl",
         WriteOp::Check { .. } => "Check",
-        WriteOp::Refuse(_) => "Refuse",
+        WriteOp::Reject(_) => "Reject",
         WriteOp::CreateWithParents { .. } => "CreateWithParents",
     }
 }

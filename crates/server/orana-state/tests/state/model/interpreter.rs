@@ -1,7 +1,7 @@
 //! Turns the steps of a script into log entries, depending on the current content of the model.
 
 use orana_state::{
-    AclEntry, ClientIdentity, Command, CommandAction, CommandOutcome, LeaseId, LogEntry, NodeLifetime, RefusalReason,
+    AclEntry, ClientIdentity, Command, CommandAction, CommandOutcome, LeaseId, LogEntry, NodeLifetime, RejectionReason,
     WriteOp,
 };
 
@@ -82,7 +82,7 @@ impl History {
                 let reapable = self.model.reapable(self.model.at);
                 server_command(CommandAction::Reap(reapable.first().map_or("/", String::as_str).into()))
             }
-            Step::Refuse => server_command(CommandAction::Refuse(RefusalReason::Malformed)),
+            Step::Reject => server_command(CommandAction::Reject(RejectionReason::Malformed)),
             Step::Write(by, write_step) => {
                 self.client_command(by, CommandAction::Write(self.write(&self.known_paths(), write_step)))
             }
@@ -210,7 +210,7 @@ impl History {
                 let path = path.into();
                 WriteOp::Check { path, version }
             }
-            WriteStep::Refuse => WriteOp::Refuse(RefusalReason::BadArguments),
+            WriteStep::Reject => WriteOp::Reject(RejectionReason::BadArguments),
         }
     }
 

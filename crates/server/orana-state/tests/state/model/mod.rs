@@ -3,7 +3,7 @@
 //! the shortest script that reproduces it. `PROPTEST_CASES=10000` runs more cases.
 
 mod compare;
-mod damage;
+mod corruption;
 mod history;
 mod interpreter;
 mod naive;

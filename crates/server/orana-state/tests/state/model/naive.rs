@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use orana_state::{
     AclEntry, ChangeKind, ClientIdentity, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime,
-    NodeStat, Permission, RefusalReason, WriteOp, Zxid,
+    NodeStat, Permission, RejectionReason, WriteOp, Zxid,
 };
 
-use super::rules::{is_permitted, is_valid_path, normalised_acl, open};
+use super::rules::{is_permitted, is_valid_path, normalized_acl, open};
 
 #[derive(Clone)]
 pub(crate) struct Model {
@@ -96,14 +96,14 @@ impl Model {
         self.zxid += 1;
         let mut changes = Vec::new();
         let result = match command.issuer {
-            Some(lease) if !self.leases.contains_key(&lease) => Err(RefusalReason::LeaseGone),
+            Some(lease) if !self.leases.contains_key(&lease) => Err(RejectionReason::LeaseGone),
             _ => self.execute(command, &mut changes),
         };
         let zxid = Zxid(self.zxid);
         (CommandOutcome { zxid, result }, changes)
     }
 
-    fn execute(&mut self, by: &Command, changes: &mut Vec<ObservedChange>) -> Result<CommandEffect, RefusalReason> {
+    fn execute(&mut self, by: &Command, changes: &mut Vec<ObservedChange>) -> Result<CommandEffect, RejectionReason> {
         match &by.action {
             CommandAction::Grant { period_ms, secret } => {
                 let id = LeaseId(self.zxid);
@@ -138,7 +138,7 @@ impl Model {
                 unreachable!("the histories contain only commands of ZooKeeper clients")
             }
             CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } => {
-                self.leases.remove(lease).ok_or(RefusalReason::LeaseGone)?;
+                self.leases.remove(lease).ok_or(RejectionReason::LeaseGone)?;
                 for path in self.owned(*lease) {
                     self.remove_node(&path, changes);
                 }
@@ -148,14 +148,14 @@ impl Model {
             CommandAction::Multi(writes) => Ok(CommandEffect::Multi(self.multi(by, writes, changes))),
             CommandAction::Reap(path) => {
                 let path = if path.is_empty() { "/" } else { path };
-                let node = self.nodes.get(path).ok_or(RefusalReason::NoNode)?;
+                let node = self.nodes.get(path).ok_or(RejectionReason::NoNode)?;
                 if !self.is_reapable(path, node, self.at) {
-                    return Err(RefusalReason::NotEmpty);
+                    return Err(RejectionReason::NotEmpty);
                 }
                 self.remove_node(path, changes);
                 Ok(CommandEffect::Deleted)
             }
-            CommandAction::Refuse(refusal) => Err(*refusal),
+            CommandAction::Reject(rejection) => Err(*rejection),
         }
     }
 
@@ -164,17 +164,17 @@ impl Model {
         by: &Command,
         writes: &[WriteOp],
         changes: &mut Vec<ObservedChange>,
-    ) -> Vec<Result<CommandEffect, RefusalReason>> {
+    ) -> Vec<Result<CommandEffect, RejectionReason>> {
         let mut copy = self.clone();
         let mut results = Vec::new();
         for write in writes {
             results.push(copy.write(by, write, changes));
-            if let Some(Err(refusal)) = results.last().cloned() {
+            if let Some(Err(rejection)) = results.last().cloned() {
                 changes.clear();
-                let refused = results.len() - 1;
-                let mut all = vec![Err(RefusalReason::RolledBack); refused];
-                all.push(Err(refusal));
-                all.resize(writes.len(), Err(RefusalReason::NotAttempted));
+                let rejected = results.len() - 1;
+                let mut all = vec![Err(RejectionReason::RolledBack); rejected];
+                all.push(Err(rejection));
+                all.resize(writes.len(), Err(RejectionReason::NotAttempted));
                 return all;
             }
         }
@@ -187,7 +187,7 @@ impl Model {
         by: &Command,
         write: &WriteOp,
         changes: &mut Vec<ObservedChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         match write {
             WriteOp::Create {
                 path,
@@ -202,16 +202,16 @@ impl Model {
             WriteOp::Delete { path, version } => {
                 let parent = match path.rfind('/') {
                     Some(at) if !path.contains('\0') => &path[..at],
-                    _ => return Err(RefusalReason::BadArguments),
+                    _ => return Err(RejectionReason::BadArguments),
                 };
                 if ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"].contains(&&**path) {
-                    return Err(RefusalReason::BadArguments);
+                    return Err(RejectionReason::BadArguments);
                 }
                 self.check_permission(parent, Permission::Delete, &by.identities)?;
-                let node = self.nodes.get(&**path).ok_or(RefusalReason::NoNode)?;
+                let node = self.nodes.get(&**path).ok_or(RejectionReason::NoNode)?;
                 check_version(*version, node.version)?;
                 if !self.children(path).is_empty() {
-                    return Err(RefusalReason::NotEmpty);
+                    return Err(RejectionReason::NotEmpty);
                 }
                 self.remove_node(path, changes);
                 Ok(CommandEffect::Deleted)
@@ -220,7 +220,7 @@ impl Model {
                 check_path(path)?;
                 self.check_permission(path, Permission::Write, &by.identities)?;
                 let (zxid, at) = (self.zxid, self.at);
-                let node = self.nodes.get_mut(&**path).ok_or(RefusalReason::NoNode)?;
+                let node = self.nodes.get_mut(&**path).ok_or(RejectionReason::NoNode)?;
                 check_version(*version, node.version)?;
                 node.data = data.clone();
                 node.version = next_version(node.version);
@@ -232,9 +232,9 @@ impl Model {
             }
             WriteOp::SetAcl { path, acl, version } => {
                 check_path(path)?;
-                let list = normalised_acl(acl, &by.identities)?;
+                let list = normalized_acl(acl, &by.identities)?;
                 self.check_permission(path, Permission::Admin, &by.identities)?;
-                let node = self.nodes.get_mut(&**path).ok_or(RefusalReason::NoNode)?;
+                let node = self.nodes.get_mut(&**path).ok_or(RejectionReason::NoNode)?;
                 check_version(*version, node.aversion)?;
                 node.acl = list;
                 node.aversion = next_version(node.aversion);
@@ -246,7 +246,7 @@ impl Model {
                 check_version(*version, self.nodes[&**path].version)?;
                 Ok(CommandEffect::Checked)
             }
-            WriteOp::Refuse(refusal) => Err(*refusal),
+            WriteOp::Reject(rejection) => Err(*rejection),
             WriteOp::CreateWithParents {
                 path,
                 data,
@@ -274,7 +274,7 @@ impl Model {
         acl: &[AclEntry],
         siblings: &[Arc<str>],
         changes: &mut Vec<ObservedChange>,
-    ) -> Result<(), RefusalReason> {
+    ) -> Result<(), RejectionReason> {
         let mut create = |model: &mut Model, directory: &str| {
             if model.nodes.contains_key(directory) {
                 return Ok(());
@@ -302,19 +302,19 @@ impl Model {
         acl: &[AclEntry],
         lifetime: NodeLifetime,
         path: &str,
-    ) -> Result<ModelNode, RefusalReason> {
+    ) -> Result<ModelNode, RejectionReason> {
         if let NodeLifetime::Ttl(ms) = lifetime
             && !(1..1 << 40).contains(&ms)
         {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
         if lifetime == NodeLifetime::Ephemeral && by.issuer.is_none() {
-            return Err(RefusalReason::LeaseGone);
+            return Err(RejectionReason::LeaseGone);
         }
         if !path.contains('/') || path.contains('\0') {
-            return Err(RefusalReason::BadArguments);
+            return Err(RejectionReason::BadArguments);
         }
-        let acl = normalised_acl(acl, &by.identities)?;
+        let acl = normalized_acl(acl, &by.identities)?;
         self.creation_order += 1;
         Ok(ModelNode {
             data: data.clone(),
@@ -337,7 +337,7 @@ impl Model {
         node: ModelNode,
         sequential: bool,
         changes: &mut Vec<ObservedChange>,
-    ) -> Result<CommandEffect, RefusalReason> {
+    ) -> Result<CommandEffect, RejectionReason> {
         let parent = &requested[..requested.rfind('/').unwrap_or(0)];
         self.check_permission(parent, Permission::Create, &by.identities)?;
         let parent = if parent.is_empty() { "/" } else { parent };
@@ -349,10 +349,10 @@ impl Model {
         };
         check_path(&path)?;
         if self.nodes.contains_key(&path) {
-            return Err(RefusalReason::NodeExists);
+            return Err(RejectionReason::NodeExists);
         }
         if up.owner.is_some() {
-            return Err(RefusalReason::NoChildrenForEphemerals);
+            return Err(RejectionReason::NoChildrenForEphemerals);
         }
         let acl = node.acl.clone();
         self.nodes.insert(path.clone(), node);
@@ -375,13 +375,13 @@ impl Model {
     }
 
     /// The empty path is the root.
-    fn check_permission(&self, path: &str, wanted: Permission, by: &[ClientIdentity]) -> Result<(), RefusalReason> {
+    fn check_permission(&self, path: &str, wanted: Permission, by: &[ClientIdentity]) -> Result<(), RejectionReason> {
         let path = if path.is_empty() { "/" } else { path };
-        let node = self.nodes.get(path).ok_or(RefusalReason::NoNode)?;
+        let node = self.nodes.get(path).ok_or(RejectionReason::NoNode)?;
         if is_permitted(&node.acl, wanted, by) {
             Ok(())
         } else {
-            Err(RefusalReason::NoAuth)
+            Err(RejectionReason::NoAuth)
         }
     }
 
@@ -455,19 +455,19 @@ impl Model {
     }
 }
 
-fn check_path(path: &str) -> Result<(), RefusalReason> {
+fn check_path(path: &str) -> Result<(), RejectionReason> {
     if is_valid_path(path) {
         Ok(())
     } else {
-        Err(RefusalReason::BadArguments)
+        Err(RejectionReason::BadArguments)
     }
 }
 
-fn check_version(expected: i32, current: i32) -> Result<(), RefusalReason> {
+fn check_version(expected: i32, current: i32) -> Result<(), RejectionReason> {
     match expected {
         -1 => Ok(()),
         _ if expected == current => Ok(()),
-        _ => Err(RefusalReason::BadVersion),
+        _ => Err(RejectionReason::BadVersion),
     }
 }
 

@@ -1,7 +1,7 @@
 //! A second implementation of ZooKeeper's rules for paths and access control lists, written from their
 //! description. It is slow but simple.
 
-use orana_state::{AclEntry, ClientIdentity, Permission, RefusalReason};
+use orana_state::{AclEntry, ClientIdentity, Permission, RejectionReason};
 
 /// Checks UTF-16 code units, like Java.
 pub(crate) fn is_valid_path(path: &str) -> bool {
@@ -67,7 +67,7 @@ fn bits(address: &str) -> Option<Vec<bool>> {
     Some(bytes.into_iter().flat_map(bits).collect())
 }
 
-pub(crate) fn normalised_acl(requested: &[AclEntry], by: &[ClientIdentity]) -> Result<Vec<AclEntry>, RefusalReason> {
+pub(crate) fn normalized_acl(requested: &[AclEntry], by: &[ClientIdentity]) -> Result<Vec<AclEntry>, RejectionReason> {
     let mut fixed = Vec::new();
     for entry in requested {
         match &*entry.scheme {
@@ -80,7 +80,7 @@ pub(crate) fn normalised_acl(requested: &[AclEntry], by: &[ClientIdentity]) -> R
                     .filter(|identity| !["ip", "super"].contains(&&*identity.scheme))
                     .collect();
                 if proved.is_empty() {
-                    return Err(RefusalReason::InvalidAcl);
+                    return Err(RejectionReason::InvalidAcl);
                 }
                 fixed.extend(proved.into_iter().map(|identity| AclEntry {
                     permissions: entry.permissions,
@@ -88,7 +88,7 @@ pub(crate) fn normalised_acl(requested: &[AclEntry], by: &[ClientIdentity]) -> R
                     id: identity.id.clone(),
                 }));
             }
-            _ => return Err(RefusalReason::InvalidAcl),
+            _ => return Err(RejectionReason::InvalidAcl),
         }
     }
     let mut once: Vec<AclEntry> = Vec::new();
@@ -98,7 +98,7 @@ pub(crate) fn normalised_acl(requested: &[AclEntry], by: &[ClientIdentity]) -> R
         }
     }
     if once.is_empty() {
-        Err(RefusalReason::InvalidAcl)
+        Err(RejectionReason::InvalidAcl)
     } else {
         Ok(once)
     }

@@ -21,7 +21,7 @@ pub(crate) enum Step {
     Reap(PathChoice),
     /// Reaps the first reapable node.
     Sweep,
-    Refuse,
+    Reject,
     Wait(u16),
 }
 
@@ -48,7 +48,7 @@ pub(crate) enum WriteStep {
     SetData(PathChoice, u8, VersionChoice),
     SetAcl(PathChoice, u8, VersionChoice),
     Check(PathChoice, VersionChoice),
-    Refuse,
+    Reject,
 }
 
 #[derive(Clone, Debug)]
@@ -103,7 +103,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (by(), parent(), 1..12u8).prop_map(|(by, at, many)| Step::Chain(by, at, many)),
         1 => place().prop_map(Step::Reap),
         2 => Just(Step::Sweep),
-        1 => Just(Step::Refuse),
+        1 => Just(Step::Reject),
         2 => (0..200u16).prop_map(Step::Wait),
     ]
 }
@@ -128,7 +128,7 @@ fn write_step() -> impl Strategy<Value = WriteStep> {
         3 => (place(), any::<u8>(), expected())
             .prop_map(|(place, list, expected)| WriteStep::SetAcl(place, list, expected)),
         2 => (place(), expected()).prop_map(|(place, expected)| WriteStep::Check(place, expected)),
-        1 => Just(WriteStep::Refuse),
+        1 => Just(WriteStep::Reject),
     ]
 }
 

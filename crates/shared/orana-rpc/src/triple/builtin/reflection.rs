@@ -23,12 +23,12 @@ const DESCRIPTORS: &[u8] = include_bytes!("reflection.binpb");
 struct ReflectionRequest {
     #[prost(string, tag = "1")]
     host: String,
-    #[prost(oneof = "Question", tags = "3, 4, 5, 6, 7")]
-    question: Option<Question>,
+    #[prost(oneof = "Query", tags = "3, 4, 5, 6, 7")]
+    query: Option<Query>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-enum Question {
+enum Query {
     #[prost(string, tag = "3")]
     FileByName(String),
     #[prost(string, tag = "4")]
@@ -55,12 +55,12 @@ struct ReflectionResponse {
     valid_host: String,
     #[prost(message, optional, tag = "2")]
     original_request: Option<ReflectionRequest>,
-    #[prost(oneof = "Answer", tags = "4, 6, 7")]
-    answer: Option<Answer>,
+    #[prost(oneof = "Reply", tags = "4, 6, 7")]
+    response: Option<Reply>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-enum Answer {
+enum Reply {
     #[prost(message, tag = "4")]
     Files(FileList),
     #[prost(message, tag = "6")]
@@ -182,7 +182,7 @@ impl Service for ReflectionService {
                 let request = request?;
                 Ok(ReflectionResponse {
                     valid_host: request.host.clone(),
-                    answer: Some(answer(&exporter, request.question.as_ref())),
+                    response: Some(respond(&exporter, request.query.as_ref())),
                     original_request: Some(request),
                 })
             })))
@@ -190,25 +190,25 @@ impl Service for ReflectionService {
     }
 }
 
-fn answer(exporter: &Exporter, question: Option<&Question>) -> Answer {
-    let (name, files) = match question {
-        Some(Question::ListServices(_)) => return Answer::Services(services(exporter)),
-        Some(Question::FileByName(name)) => (name, FileIndex::new(exporter).with_dependencies(name)),
-        Some(Question::FileContainingSymbol(symbol)) => {
+fn respond(exporter: &Exporter, query: Option<&Query>) -> Reply {
+    let (name, files) = match query {
+        Some(Query::ListServices(_)) => return Reply::Services(services(exporter)),
+        Some(Query::FileByName(name)) => (name, FileIndex::new(exporter).with_dependencies(name)),
+        Some(Query::FileContainingSymbol(symbol)) => {
             let index = FileIndex::new(exporter);
             let file = index.symbols.get(symbol).map(|name| index.with_dependencies(name));
             (symbol, file.unwrap_or_default())
         }
-        Some(Question::FileContainingExtension(_) | Question::ExtensionNumbers(_)) | None => {
-            return Answer::Error(ReflectionError {
+        Some(Query::FileContainingExtension(_) | Query::ExtensionNumbers(_)) | None => {
+            return Reply::Error(ReflectionError {
                 code: i32::from(GrpcStatus::UNIMPLEMENTED.0),
                 message: "extensions are not supported".to_owned(),
             });
         }
     };
     match files.is_empty() {
-        false => Answer::Files(FileList { files }),
-        true => Answer::Error(ReflectionError {
+        false => Reply::Files(FileList { files }),
+        true => Reply::Error(ReflectionError {
             code: i32::from(GrpcStatus::NOT_FOUND.0),
             message: format!("no compiled .proto file of `{name}` is known; services with Java types have none"),
         }),

@@ -188,7 +188,7 @@ fn an_invalid_item_that_is_repeated_by_reference_hides_no_other_url() {
 }
 
 #[test]
-fn a_damaged_list_is_an_error_or_has_as_many_items_as_before() {
+fn a_corrupt_list_is_an_error_or_has_as_many_items_as_before() {
     let urls: Vec<_> = (1..=4)
         .map(|port| ServiceUrl::parse(&format!("dubbo://h:{port}/demo.Hi?interface=demo.Hi&weight={port}")).unwrap())
         .collect();

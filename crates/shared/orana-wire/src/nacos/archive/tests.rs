@@ -65,7 +65,7 @@ fn files_that_are_no_configurations_are_reported() {
 }
 
 #[test]
-fn wrong_metadata_refuse_the_whole_archive() {
+fn wrong_metadata_reject_the_whole_archive() {
     for metadata in ["[", "other: 1", "metadata:\n- {dataId: a, group: G}"] {
         let content = to_configs(vec![file(".metadata.yml", metadata), file("G/a", "a")]);
         assert!(matches!(content, Err(ArchiveError::Metadata(_))), "{metadata}");

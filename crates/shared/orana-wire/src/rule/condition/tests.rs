@@ -20,7 +20,7 @@ fn one(condition: &str) -> Condition {
     rule(&text).conditions.remove(0)
 }
 
-fn refused(text: &str) -> String {
+fn rejected(text: &str) -> String {
     match parse_condition_rule(KEY, text) {
         Ok(parsed) => panic!("{parsed:?}"),
         Err(error) => error.to_string(),
@@ -237,25 +237,25 @@ fn an_error_contains_the_position_in_the_document() {
     let text =
         "force: true\nconditions:\n  - host=a => port=1\n  - '  consumer.host = a & provider.x == b => port=1'\n";
     assert_eq!(
-        refused(text),
+        rejected(text),
         "com.foo.Bar::.condition-router line 4, column 39: `==` before `b` is not a separator; use `=`, `!=`, `,` or `&`"
     );
     assert_eq!(
-        refused("conditions: ['=> a=b,,c']"),
+        rejected("conditions: ['=> a=b,,c']"),
         format!("{KEY} line 1, column 21: `,,` before `c` is not a separator; use `=`, `!=`, `,` or `&`")
     );
 }
 
 #[test]
 fn an_error_in_a_folded_string_contains_the_position_of_the_string() {
-    assert!(refused("conditions:\n  - >\n    a=b\n    && c=d => x=y\n").contains(" line 3, column"));
+    assert!(rejected("conditions:\n  - >\n    a=b\n    && c=d => x=y\n").contains(" line 3, column"));
 }
 
 #[test]
 fn one_invalid_condition_rejects_the_document() {
-    assert!(refused("conditions: ['=> a=b', '']").contains("the condition is empty"));
-    assert!(refused("conditions: ['=> a=b', ]\nforce: [1]").contains("`force` is a list"));
-    assert!(refused("conditions:\n  -\n").contains("a condition is empty"));
+    assert!(rejected("conditions: ['=> a=b', '']").contains("the condition is empty"));
+    assert!(rejected("conditions: ['=> a=b', ]\nforce: [1]").contains("`force` is a list"));
+    assert!(rejected("conditions:\n  -\n").contains("a condition is empty"));
 }
 
 #[test]
@@ -296,13 +296,14 @@ fn the_version_decides_how_conditions_are_parsed() {
         };
         assert_eq!(warning.location.line, 1);
     }
-    assert!(refused("configVersion: 3.0\nconditions: ['=> a=b']").contains("put it in quotes"));
+    assert!(rejected("configVersion: 3.0\nconditions: ['=> a=b']").contains("put it in quotes"));
 }
 
 #[test]
 fn a_mapping_among_strings_needs_version_3_1() {
     assert!(
-        refused("conditions:\n- from: {match: a=b}\n  to: [{match: c=d}]\n").contains("requires `configVersion: v3.1`")
+        rejected("conditions:\n- from: {match: a=b}\n  to: [{match: c=d}]\n")
+            .contains("requires `configVersion: v3.1`")
     );
 }
 
@@ -386,7 +387,7 @@ fn a_missing_weight_is_a_hundred_and_an_invalid_weight_is_rejected() {
         assert_eq!(destinations[0].weight, 100);
     }
     for weight in ["1.5", "heavy", "99999999999", "[1]"] {
-        assert!(refused(&text(weight)).contains("line 4, column"), "{weight}");
+        assert!(rejected(&text(weight)).contains("line 4, column"), "{weight}");
     }
 }
 
@@ -404,8 +405,8 @@ fn an_empty_side_of_version_3_1_equals_a_missing_side() {
 
 #[test]
 fn version_3_1_is_parsed_even_if_disabled() {
-    assert!(refused("configVersion: v3.1\nenabled: false\nconditions:\n- from: {match: a==b}\n").contains("`==`"));
-    assert!(refused("configVersion: v3.1\nconditions: ['=> a=b']\n").contains("it must be a mapping"));
+    assert!(rejected("configVersion: v3.1\nenabled: false\nconditions:\n- from: {match: a==b}\n").contains("`==`"));
+    assert!(rejected("configVersion: v3.1\nconditions: ['=> a=b']\n").contains("it must be a mapping"));
 }
 
 #[test]
@@ -427,7 +428,7 @@ fn sizes_of_condition_documents_are_limited() {
     let many = |n: usize| format!("conditions:\n{}", "- '=> a=b'\n".repeat(n));
     assert_eq!(rule(&many(limits::CONDITIONS)).conditions.len(), limits::CONDITIONS);
     assert!(
-        refused(&many(limits::CONDITIONS + 1))
+        rejected(&many(limits::CONDITIONS + 1))
             .contains("line 1002, column 3: `conditions` has 1001 entries, the limit is 1000")
     );
     let keys = |n: usize| (0..n).map(|n| format!("k{n}=v")).collect::<Vec<_>>().join(" & ");
@@ -436,16 +437,16 @@ fn sizes_of_condition_documents_are_limited() {
         limits::CLAUSES
     );
     assert!(
-        refused(&format!("conditions:\n- {} =>\n", keys(limits::CLAUSES + 1)))
+        rejected(&format!("conditions:\n- {} =>\n", keys(limits::CLAUSES + 1)))
             .contains("too many keys, the limit is 64")
     );
     let values = |n: usize| format!("k={}", vec!["v"; n].join(","));
     assert_eq!(one(&values(limits::VALUES)).when.len(), 0);
     assert!(
-        refused(&format!("conditions:\n- {}\n", values(limits::VALUES + 1)))
+        rejected(&format!("conditions:\n- {}\n", values(limits::VALUES + 1)))
             .contains("too many values of a key, the limit is 1000")
     );
-    assert!(refused(&format!("conditions:\n- {}\n", "a".repeat(limits::CONDITION_BYTES + 1))).contains("bytes"));
+    assert!(rejected(&format!("conditions:\n- {}\n", "a".repeat(limits::CONDITION_BYTES + 1))).contains("bytes"));
     let megabyte = format!("conditions:\n- {}\n", "host=a & ".repeat(120_000));
-    assert!(refused(&megabyte).contains("bytes, the limit is"));
+    assert!(rejected(&megabyte).contains("bytes, the limit is"));
 }

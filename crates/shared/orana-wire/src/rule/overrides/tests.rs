@@ -22,7 +22,7 @@ fn one(item: &str) -> Override {
     overrides.remove(0)
 }
 
-fn refused(text: &str) -> String {
+fn rejected(text: &str) -> String {
     match parse_override_rule(KEY, text) {
         Ok(parsed) => panic!("{parsed:?}"),
         Err(error) => error.to_string(),
@@ -273,12 +273,12 @@ fn an_invalid_match_rejects_the_document_instead_of_matching_everything() {
         "{param: [{key: a, value: {exact: }}]}",
         "{param: [{key: a, value: {equal: x}}]}",
     ] {
-        let error = refused(&text(bad));
+        let error = rejected(&text(bad));
         assert!(error.contains(" line 6, column "), "{bad}: {error}");
     }
     let long = "x".repeat(limits::REGEX_BYTES + 1);
     assert!(
-        refused(&text(&format!("{{app: {{oneof: [{{regex: {long}}}]}}}}")))
+        rejected(&text(&format!("{{app: {{oneof: [{{regex: {long}}}]}}}}")))
             .contains("the regular expression has 1025 bytes")
     );
 }
@@ -288,7 +288,7 @@ fn an_invalid_list_is_rejected_instead_of_matching_everything() {
     for key in ["addresses", "providerAddresses", "applications", "services"] {
         let text =
             format!("key: com.foo.Bar\nconfigs:\n- {{side: consumer, {key}: '10.0.0.1', parameters: {{a: b}}}}\n");
-        assert!(refused(&text).contains(&format!("`{key}` is a text; it must be a list")));
+        assert!(rejected(&text).contains(&format!("`{key}` is a text; it must be a list")));
     }
 }
 
@@ -337,7 +337,7 @@ fn invalid_arrays_are_rejected() {
         "- override://0.0.0.0/a?b=c",
         "[\"override://0.0.0.0/a?b=c&priority=high\"]",
     ] {
-        assert!(refused(bad).contains(" line 1, column "), "{bad}");
+        assert!(rejected(bad).contains(" line 1, column "), "{bad}");
     }
 }
 
@@ -349,13 +349,13 @@ fn addresses_and_applications_do_not_multiply_beyond_the_limits() {
         names("h", 5_000),
         names("a", 5_000)
     );
-    assert!(refused(&text).contains("line 3, column 3: the document expands to too many overrides"));
+    assert!(rejected(&text).contains("line 3, column 3: the document expands to too many overrides"));
     let long = format!(
         "key: com.foo.Bar\nconfigs:\n- {{side: provider, parameters: {{a: b}}, addresses: [{}], providerAddresses: [{}]}}\n",
         names("h", 5_000),
         names("h", 5_000)
     );
-    assert!(refused(&long).contains("too many overrides"));
+    assert!(rejected(&long).contains("too many overrides"));
 }
 
 #[test]
@@ -399,7 +399,7 @@ fn values_of_a_wrong_type_are_rejected_with_line_and_reason() {
             "`key` is missing; it must be the name of the application",
         ),
     ] {
-        let error = refused(bad);
+        let error = rejected(bad);
         assert!(error.contains(wanted), "{bad}: {error}");
     }
 }

@@ -14,7 +14,7 @@ fn rule(text: &str) -> TagRule {
     parsed(text).rule().unwrap().clone()
 }
 
-fn refused(text: &str) -> String {
+fn rejected(text: &str) -> String {
     match parse_tag_rule(KEY, text) {
         Ok(parsed) => panic!("{parsed:?}"),
         Err(error) => error.to_string(),
@@ -181,7 +181,7 @@ fn values_of_a_wrong_type_are_rejected_with_line_and_reason() {
         ("scope: [a]\ntags: []", "`scope` is a list; it must be a text"),
         ("tags: [", "invalid YAML"),
     ] {
-        let error = refused(bad);
+        let error = rejected(bad);
         assert!(
             error.starts_with(&format!("{KEY} line ")) && error.contains(wanted),
             "{bad}: {error}"
@@ -192,7 +192,7 @@ fn values_of_a_wrong_type_are_rejected_with_line_and_reason() {
 #[test]
 fn sizes_of_tag_documents_are_limited() {
     let many = |n: usize| format!("tags:\n{}", "- {name: a, addresses: [b]}\n".repeat(n));
-    assert!(refused(&many(limits::TAGS + 1)).contains("`tags` has 1001 entries"));
+    assert!(rejected(&many(limits::TAGS + 1)).contains("`tags` has 1001 entries"));
     let wide = format!("tags: [{{name: a, addresses: [{}]}}]", "b,".repeat(limits::NAMES + 1));
-    assert!(refused(&wide).contains("`addresses` has 10001 entries"));
+    assert!(rejected(&wide).contains("`addresses` has 10001 entries"));
 }

@@ -8,7 +8,7 @@ fn read(text: &str) -> Result<UrlRule, RuleError> {
     parse_url_rule(&ServiceUrl::parse(text).unwrap())
 }
 
-fn refused(text: &str) -> String {
+fn rejected(text: &str) -> String {
     match read(text) {
         Ok(rule) => panic!("{rule:?}"),
         Err(error) => error.to_string(),
@@ -88,12 +88,12 @@ fn a_route_of_2_6_has_neither_ranges_nor_attachments() {
 #[test]
 fn the_error_in_a_route_contains_the_position() {
     assert!(
-        refused(&route("host == a => b = c"))
+        rejected(&route("host == a => b = c"))
             .ends_with("`rule` at character 6: `==` before `a` is not a separator; use `=`, `!=`, `,` or `&`")
     );
-    assert!(refused(&route(" ")).contains("the condition is empty"));
-    assert!(refused("route://0.0.0.0/a?router=condition").contains("the condition is empty"));
-    assert!(refused("route://0.0.0.0/a?router=condition&rule=%zz").contains("cannot decode `rule`"));
+    assert!(rejected(&route(" ")).contains("the condition is empty"));
+    assert!(rejected("route://0.0.0.0/a?router=condition").contains("the condition is empty"));
+    assert!(rejected("route://0.0.0.0/a?router=condition&rule=%zz").contains("cannot decode `rule`"));
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn scripts_and_files_are_unsupported() {
     ] {
         assert!(matches!(read(text), Ok(UrlRule::Unsupported(_))), "{text}");
     }
-    assert!(refused("route://0.0.0.0/a?category=routers&rule=x").contains("router=condition"));
+    assert!(rejected("route://0.0.0.0/a?category=routers&rule=x").contains("router=condition"));
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn only_an_override_without_any_parameter_is_ignored() {
 }
 
 #[test]
-fn copies_for_old_clients_are_recognised() {
+fn copies_for_old_clients_are_recognized() {
     assert_eq!(
         read("override://0.0.0.0/a?timeout=1&compatible_config=true"),
         Ok(UrlRule::CompatibilityCopy)
@@ -187,10 +187,10 @@ fn an_empty_url_clears_the_category() {
 
 #[test]
 fn other_urls_are_rejected() {
-    assert!(refused("dubbo://10.0.0.1:20880/a?category=providers").contains("the url is not a rule"));
-    assert!(refused("dubbo://10.0.0.1:20880/a?category=configurators&b=c").contains("is not a configurator"));
-    assert!(refused("override://0.0.0.0/a?priority=high&b=c").contains("priority"));
-    assert!(refused("override://0.0.0.0?b=c").contains("has no service"));
+    assert!(rejected("dubbo://10.0.0.1:20880/a?category=providers").contains("the url is not a rule"));
+    assert!(rejected("dubbo://10.0.0.1:20880/a?category=configurators&b=c").contains("is not a configurator"));
+    assert!(rejected("override://0.0.0.0/a?priority=high&b=c").contains("priority"));
+    assert!(rejected("override://0.0.0.0?b=c").contains("has no service"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ fn read(text: &str) -> YamlDocument {
     parse(text).unwrap_or_else(|error| panic!("{error} in {text:?}"))
 }
 
-fn refused(text: &str) -> YamlError {
+fn rejected(text: &str) -> YamlError {
     match parse(text) {
         Ok(document) => panic!("{document:?}"),
         Err(error) => error,
@@ -32,7 +32,7 @@ fn plain_scalars_have_the_same_meaning_as_in_snakeyaml() {
         seen += 1;
         // `<<` is rejected as a key. As a value it is a text here.
         if wanted == "ERR" && written != "<<" {
-            refused(&text);
+            rejected(&text);
             continue;
         }
         if written == "<<" {
@@ -98,7 +98,7 @@ fn an_alias_is_replaced_by_a_copy_of_its_node() {
 
 #[test]
 fn a_cycle_is_rejected_at_the_alias() {
-    let error = refused("a: 1\nb: &x\n  c: *x\n");
+    let error = rejected("a: 1\nb: &x\n  c: *x\n");
     assert_eq!(
         error.to_string(),
         "line 3, column 6: the alias refers to a node that contains it"
@@ -107,7 +107,7 @@ fn a_cycle_is_rejected_at_the_alias() {
 
 #[test]
 fn an_alias_without_anchor_is_rejected() {
-    assert_eq!(refused("a: 1\nb: *unknown\n").at.line, 2);
+    assert_eq!(rejected("a: 1\nb: *unknown\n").at.line, 2);
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn an_alias_bomb_is_rejected_before_it_is_expanded() {
         let before = format!("*a{}, ", n - 1).repeat(10);
         text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
     }
-    let error = refused(&text);
+    let error = rejected(&text);
     assert!(error.reason.contains("the limit is"), "{error}");
     assert!(error.at.line > 3);
 }
@@ -125,7 +125,7 @@ fn an_alias_bomb_is_rejected_before_it_is_expanded() {
 #[test]
 fn an_alias_to_a_large_list_is_rejected_by_the_number_of_values() {
     let list = format!("a: &a [{}]\n", "x,".repeat(60_000));
-    let error = refused(&format!("{list}b: *a\n"));
+    let error = rejected(&format!("{list}b: *a\n"));
     assert_eq!(
         error.to_string(),
         format!("line 2, column 4: too many values, the limit is {MAX_NODES}")
@@ -140,14 +140,14 @@ fn copies_for_nested_anchors_are_limited() {
         "[x,x,x,x,x,x,x,x,x],".repeat(3_000),
         "]".repeat(30)
     );
-    assert!(refused(&deep).reason.contains("the limit is"));
+    assert!(rejected(&deep).reason.contains("the limit is"));
 }
 
 #[test]
 fn deep_nesting_is_rejected() {
     assert!(parse(&format!("{}{}", "[".repeat(MAX_DEPTH), "]".repeat(MAX_DEPTH))).is_ok());
     for open in ["[", "{a: ", "- ", "? "] {
-        let error = refused(&open.repeat(MAX_DEPTH + 1));
+        let error = rejected(&open.repeat(MAX_DEPTH + 1));
         assert_eq!(error.at.line, 1, "{open}");
         assert!(error.reason.contains("32 levels deep"), "{open}: {error}");
     }
@@ -155,8 +155,8 @@ fn deep_nesting_is_rejected() {
 
 #[test]
 fn too_many_bytes_and_values_are_rejected() {
-    assert!(refused(&"a".repeat(MAX_BYTES + 1)).reason.contains("bytes"));
-    let error = refused(&"- a\n".repeat(MAX_NODES + 1));
+    assert!(rejected(&"a".repeat(MAX_BYTES + 1)).reason.contains("bytes"));
+    let error = rejected(&"- a\n".repeat(MAX_NODES + 1));
     assert_eq!(error.at.line as usize, MAX_NODES);
     assert!(error.reason.contains("the limit is 100000"), "{error}");
 }
@@ -215,9 +215,9 @@ fn a_megabyte_of_any_pattern_is_parsed_or_rejected() {
 
 #[test]
 fn a_text_must_contain_exactly_one_document() {
-    assert_eq!(refused("a: 1\n---\nb: 2\n").at.line, 2);
+    assert_eq!(rejected("a: 1\n---\nb: 2\n").at.line, 2);
     for nothing in ["", "\n\n", "# only a comment\n"] {
-        assert_eq!(refused(nothing).reason, "the text is empty");
+        assert_eq!(rejected(nothing).reason, "the text is empty");
     }
 }
 
@@ -234,9 +234,9 @@ fn markers_and_comments_around_a_document_are_ignored() {
 
 #[test]
 fn keys_must_be_scalars_and_merge_keys_are_rejected() {
-    assert!(refused("[a]: b\n").reason.contains("a key is a list"));
+    assert!(rejected("[a]: b\n").reason.contains("a key is a list"));
     assert!(
-        refused("a: &x {k: 1}\nb:\n  <<: *x\n")
+        rejected("a: &x {k: 1}\nb:\n  <<: *x\n")
             .reason
             .contains("write all keys explicitly")
     );
@@ -251,14 +251,14 @@ fn custom_tags_are_rejected() {
         "a: !!int b",
         "!!binary aGk=",
     ] {
-        assert!(refused(text).reason.contains("tag"), "{text}");
+        assert!(rejected(text).reason.contains("tag"), "{text}");
     }
 }
 
 #[test]
-fn characters_that_yaml_does_not_have_are_refused() {
+fn characters_that_yaml_does_not_have_are_rejected() {
     assert_eq!(
-        refused("a: b\nc: \u{0}d\n").to_string(),
+        rejected("a: b\nc: \u{0}d\n").to_string(),
         "line 2, column 4: the character U+0000 is not allowed in YAML"
     );
 }

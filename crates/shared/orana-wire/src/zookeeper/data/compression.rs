@@ -48,7 +48,7 @@ impl SnapshotCompression {
 fn decompress_gzip(file: &[u8], max_bytes: u64) -> Result<Vec<u8>, DataError> {
     let mut content = Vec::new();
     let mut decoder = GzDecoder::new(file).take(max_bytes.saturating_add(1));
-    decoder.read_to_end(&mut content).map_err(damaged)?;
+    decoder.read_to_end(&mut content).map_err(corrupt)?;
     check_size(content.len(), max_bytes)?;
     Ok(content)
 }
@@ -61,20 +61,20 @@ fn decompress_snappy(file: &[u8], max_bytes: u64) -> Result<Vec<u8>, DataError> 
     let mut content = Vec::new();
     while !reader.rest().is_empty() {
         let block = reader.read::<NullableBytes<'_>>()?.unwrap_or_default();
-        let length = snap::raw::decompress_len(block).map_err(damaged)?;
+        let length = snap::raw::decompress_len(block).map_err(corrupt)?;
         check_size(content.len().saturating_add(length), max_bytes)?;
-        content.extend(decoder.decompress_vec(block).map_err(damaged)?);
+        content.extend(decoder.decompress_vec(block).map_err(corrupt)?);
     }
     Ok(content)
 }
 
 fn check_size(bytes: usize, max_bytes: u64) -> Result<(), DataError> {
     if bytes as u64 > max_bytes {
-        return Err(damaged(format_args!("its content exceeds {max_bytes} bytes")));
+        return Err(corrupt(format_args!("its content exceeds {max_bytes} bytes")));
     }
     Ok(())
 }
 
-fn damaged(reason: impl std::fmt::Display) -> DataError {
+fn corrupt(reason: impl std::fmt::Display) -> DataError {
     DataError::Compression(reason.to_string())
 }

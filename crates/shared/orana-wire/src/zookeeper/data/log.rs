@@ -45,14 +45,14 @@ impl<'a> LogReader<'a> {
     /// # Errors
     /// If a record is corrupted. The server has acknowledged such a record, so it must not be skipped.
     pub fn next_transaction(&mut self) -> Result<Option<Transaction<'a>>, DataError> {
-        let damaged = DataError::DamagedRecord(self.length - self.rest.len());
+        let corrupt = DataError::CorruptRecord(self.length - self.rest.len());
         match CompleteRecord::at_start_of(self.rest) {
             Some(record) if record.is_intact() => {
                 self.rest = record.after;
                 Transaction::decode(record.transaction).map(Some)
             }
-            Some(_) => Err(damaged),
-            None if has_intact_record(self.rest) => Err(damaged),
+            Some(_) => Err(corrupt),
+            None if has_intact_record(self.rest) => Err(corrupt),
             None => Ok(None),
         }
     }

@@ -46,7 +46,7 @@ pub enum DataError {
     MisplacedNode(String),
     /// A record of a log is corrupted, and is not the incomplete last one.
     #[error("the transaction at byte {0} is corrupted")]
-    DamagedRecord(usize),
+    CorruptRecord(usize),
     /// A transaction is of a kind that ZooKeeper 3.9 does not have.
     #[error("a transaction has the unknown type {0}")]
     UnknownTransaction(i32),

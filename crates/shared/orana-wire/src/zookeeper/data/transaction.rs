@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reconfiguration_writes_data_and_an_unknown_type_is_refused() {
+    fn a_reconfiguration_writes_data_and_an_unknown_type_is_rejected() {
         let bytes = encode(16, &[b"\0\0\0\x02/c", b"\0\0\0\x01x", b"\xff\xff\xff\xff"]);
         let expected = TreeEdit::SetData {
             path: "/c".into(),

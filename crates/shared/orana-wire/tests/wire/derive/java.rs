@@ -130,13 +130,13 @@ struct Refused {
 #[test]
 fn a_derived_exception_is_compatible_with_java_and_go() {
     let bytes = golden("exception-of-its-own");
-    let refused: Refused = from_bytes(&bytes).unwrap();
+    let rejected: Refused = from_bytes(&bytes).unwrap();
     let expected = Refused {
         exception: Exception::new("no"),
         detail: Some("because".into()),
         code: 7,
     };
-    assert_eq!(refused, expected);
+    assert_eq!(rejected, expected);
     let thrown: Throwable = from_bytes(&bytes).unwrap();
     assert_eq!(thrown.as_declared::<Refused>(), Some(Ok(expected.clone())));
     let ours = Throwable::of(&expected).unwrap();
@@ -161,16 +161,16 @@ fn a_derived_exception_keeps_cause_and_stack_trace() {
         file: None,
         line: 3,
     };
-    let mut refused = Refused {
+    let mut rejected = Refused {
         exception: Exception::new("outer"),
         detail: None,
         code: 1,
     };
-    refused.exception.stack.push(frame.clone());
-    refused.exception.cause = Some(Box::new(Throwable {
+    rejected.exception.stack.push(frame.clone());
+    rejected.exception.cause = Some(Box::new(Throwable {
         stack: vec![frame],
         ..Throwable::new("X", "inner")
     }));
-    refused.exception.suppressed.push(Throwable::new("Y", "beside"));
-    same(&refused);
+    rejected.exception.suppressed.push(Throwable::new("Y", "beside"));
+    same(&rejected);
 }

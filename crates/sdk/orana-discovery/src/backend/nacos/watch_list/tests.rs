@@ -212,11 +212,11 @@ fn an_interface_without_any_service_is_empty_when_the_names_are_known() {
 #[test]
 fn a_service_that_cannot_be_read_fails_only_its_direct_subscribers() {
     let mut list = list();
-    let error = RegistryError::new(RegistryErrorKind::Refused, "h:1", "no");
+    let error = RegistryError::new(RegistryErrorKind::Rejected, "h:1", "no");
     let (mut strict, _) = enter(&mut list, "consumer://h/com.a.B", 1);
     let (mut tolerant, _) = enter(&mut list, "admin://h/*", 1);
     let _ = list.apply_names(&names(&["providers:com.a.B::"]), 1);
-    let delta = list.service_refused("providers:com.a.B::", &error);
+    let delta = list.service_rejected("providers:com.a.B::", &error);
     assert_eq!(services(&delta.stop), ["providers:com.a.B::"]);
     list.notify();
     assert!(matches!(strict.ready.try_recv(), Ok(Err(_))));

@@ -61,7 +61,7 @@ impl RedisCommandClient {
                 if let Err(text) = fields.and_then(|fields| list.apply_reply(&key, &fields, time, report)) {
                     let error = self.settings.command_error("cannot read", &key, &text);
                     if !list.is_known(&key) {
-                        list.key_refused(&key, &error);
+                        list.key_rejected(&key, &error);
                     }
                     failures.push(error);
                 }

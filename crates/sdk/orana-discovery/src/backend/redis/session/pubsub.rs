@@ -20,11 +20,11 @@ impl RedisSession<'_> {
     pub(super) async fn update_channels(&mut self) -> Result<(), RedisConnectionError> {
         let settings = Arc::clone(&self.state.settings);
         let pattern = format!("{}*", escape_pattern(&settings.root));
-        let refusal = |channel: &str, text: String| settings.command_error("cannot subscribe", channel, &text);
+        let rejection = |channel: &str, text: String| settings.command_error("cannot subscribe", channel, &text);
         if self.state.watch_list.watches_all_interfaces() && !self.all_channels {
             match self.pubsub.send(PubSubCommand::SubscribePattern(&pattern)).await? {
                 Ok(()) => self.all_channels = true,
-                Err(text) => self.state.watch_list.search_failed(&refusal(&pattern, text), true),
+                Err(text) => self.state.watch_list.search_failed(&rejection(&pattern, text), true),
             }
         }
         let needs_all = self.state.watch_list.watches_all_interfaces();
@@ -47,7 +47,7 @@ impl RedisSession<'_> {
                     .await?
                 {
                     Ok(()) => drop(self.channels.insert(Arc::clone(channel))),
-                    Err(text) => self.state.watch_list.key_refused(channel, &refusal(channel, text)),
+                    Err(text) => self.state.watch_list.key_rejected(channel, &rejection(channel, text)),
                 }
             }
         }

@@ -176,10 +176,10 @@ fn an_unreadable_path_fails_its_direct_subscribers_but_not_those_of_all_interfac
     let (mut one, _) = harness.enter("consumer://h/i");
     let (mut every, _) = harness.enter("admin://h/*?category=providers,routers");
     let _ = harness.read(&WatchedPath::Root, Some(&["i"]));
-    let error = RegistryError::new(RegistryErrorKind::Refused, "z", "no");
-    let delta = harness.list.path_refused(&of("i", Providers), &error);
+    let error = RegistryError::new(RegistryErrorKind::Rejected, "z", "no");
+    let delta = harness.list.path_rejected(&of("i", Providers), &error);
     assert_eq!(delta.stop, [of("i", Providers)]);
-    assert!(matches!(one.ready.try_recv(), Ok(Err(error)) if error.kind() == RegistryErrorKind::Refused));
+    assert!(matches!(one.ready.try_recv(), Ok(Err(error)) if error.kind() == RegistryErrorKind::Rejected));
     let _ = harness.read(&of("i", Routers), Some(&[]));
     assert!(every.is_ready());
     let snapshot = every.watching.try_recv().unwrap();

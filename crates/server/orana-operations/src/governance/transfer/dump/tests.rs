@@ -61,7 +61,7 @@ fn every_dump_style_yields_the_same_config() {
 }
 
 #[test]
-fn a_damaged_dump_never_panics_and_a_truncated_one_never_yields_partial_content() {
+fn a_corrupt_dump_never_panics_and_a_truncated_one_never_yields_partial_content() {
     for script in styles() {
         for position in 0..script.len() {
             let truncated = NacosTables::parse(&script.as_bytes()[..position]).unwrap_or_default();
@@ -69,9 +69,9 @@ fn a_damaged_dump_never_panics_and_a_truncated_one_never_yields_partial_content(
                 assert!(row.content == b"a: 1\n" || row.content == b"old");
             }
             for byte in b"'\"`\\(),;\xff" {
-                let mut damaged = script.clone().into_bytes();
-                damaged[position] = *byte;
-                let _ = to_input(&damaged, None);
+                let mut corrupt = script.clone().into_bytes();
+                corrupt[position] = *byte;
+                let _ = to_input(&corrupt, None);
             }
         }
     }

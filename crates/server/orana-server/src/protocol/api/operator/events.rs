@@ -37,7 +37,7 @@ enum Topic {
 /// The answer behind a topic.
 #[derive(Clone, PartialEq, Serialize)]
 #[serde(untagged)]
-enum TopicAnswer {
+enum TopicResponse {
     Revision { revision: i64 },
     Overview(Overview),
     Services(ServiceList),
@@ -50,13 +50,13 @@ enum TopicAnswer {
 struct TopicEvent<'a> {
     topic: &'a str,
     #[serde(flatten)]
-    answer: &'a TopicAnswer,
+    response: &'a TopicResponse,
 }
 
 struct WatchedTopic {
     name: String,
     topic: Topic,
-    sent: Option<TopicAnswer>,
+    sent: Option<TopicResponse>,
 }
 
 struct TopicStream {
@@ -83,20 +83,22 @@ impl Topic {
         }
     }
 
-    async fn read(&self, operations: &Arc<Operations>, caller: &Caller) -> OperationResult<TopicAnswer> {
+    async fn read(&self, operations: &Arc<Operations>, caller: &Caller) -> OperationResult<TopicResponse> {
         operations.prepare_request(false).await?;
         Ok(match self.clone() {
-            Topic::Revision => TopicAnswer::Revision { revision: 0 },
-            Topic::Overview => TopicAnswer::Overview(operations.overview(caller, GetOverview::default()).await?),
-            Topic::Services => TopicAnswer::Services(operations.list_services(caller, ListServices::default()).await?),
+            Topic::Revision => TopicResponse::Revision { revision: 0 },
+            Topic::Overview => TopicResponse::Overview(operations.overview(caller, GetOverview::default()).await?),
+            Topic::Services => {
+                TopicResponse::Services(operations.list_services(caller, ListServices::default()).await?)
+            }
             Topic::Service(id) => {
                 let request = GetService {
                     id,
                     ..GetService::default()
                 };
-                TopicAnswer::Service(operations.get_service(caller, request).await?.into())
+                TopicResponse::Service(operations.get_service(caller, request).await?.into())
             }
-            Topic::Drain(address) => TopicAnswer::Drain(
+            Topic::Drain(address) => TopicResponse::Drain(
                 operations
                     .get_drain(
                         caller,
@@ -112,33 +114,33 @@ impl Topic {
     }
 }
 
-impl TopicAnswer {
+impl TopicResponse {
     fn set_revision(&mut self, new: i64) {
         match self {
-            TopicAnswer::Revision { revision } | TopicAnswer::Failure { revision, .. } => *revision = new,
-            TopicAnswer::Overview(overview) => overview.revision = new,
-            TopicAnswer::Services(list) => list.page.revision = new,
-            TopicAnswer::Service(service) => service.revision = new,
-            TopicAnswer::Drain(status) => status.drain.revision = new,
+            TopicResponse::Revision { revision } | TopicResponse::Failure { revision, .. } => *revision = new,
+            TopicResponse::Overview(overview) => overview.revision = new,
+            TopicResponse::Services(list) => list.page.revision = new,
+            TopicResponse::Service(service) => service.revision = new,
+            TopicResponse::Drain(status) => status.drain.revision = new,
         }
     }
 }
 
 impl WatchedTopic {
     /// The event for an answer, unless it differs from the previous one in its revision only.
-    fn update(&mut self, mut answer: TopicAnswer, revision: i64) -> Option<Event> {
-        answer.set_revision(revision);
+    fn update(&mut self, mut response: TopicResponse, revision: i64) -> Option<Event> {
+        response.set_revision(revision);
         if let Some(sent) = &mut self.sent {
             if self.topic != Topic::Revision {
                 sent.set_revision(revision);
             }
-            if *sent == answer {
+            if *sent == response {
                 return None;
             }
         }
         let data = TopicEvent {
             topic: &self.name,
-            answer: self.sent.insert(answer),
+            response: self.sent.insert(response),
         };
         Event::default().id(revision.to_string()).json_data(data).ok()
     }
@@ -175,13 +177,13 @@ impl TopicStream {
             if has_provisional_change && watched.topic == Topic::Revision {
                 watched.sent = None;
             }
-            let answer = watched.topic.read(&self.operations, &self.caller).await;
-            let answer = answer.unwrap_or_else(|error| TopicAnswer::Failure {
+            let response = watched.topic.read(&self.operations, &self.caller).await;
+            let response = response.unwrap_or_else(|error| TopicResponse::Failure {
                 status: error.code().status().as_u16(),
                 detail: error.to_string(),
                 revision,
             });
-            events.extend(watched.update(answer, revision));
+            events.extend(watched.update(response, revision));
         }
         Some((events, self))
     }

@@ -15,7 +15,7 @@ use orana_core::BoxFuture;
 use orana_operations::Operations;
 
 use super::routing::RouteAccess::{Public, RoleOrDrainer, ViewerButNoGuest};
-use super::routing::{AnswerHead, ApiRouter, RequestScope, RouteContext, route};
+use super::routing::{ApiRouter, RequestScope, ResponseHead, RouteContext, route};
 use crate::http::ApiError;
 
 impl RouteContext for Arc<Operations> {
@@ -99,13 +99,13 @@ fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
 }
 
 fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
-    let get = route(ViewerButNoGuest, Operations::get_config).head(|config| AnswerHead {
+    let get = route(ViewerButNoGuest, Operations::get_config).head(|config| ResponseHead {
         etag: Some(config.etag.clone()),
-        ..AnswerHead::default()
+        ..ResponseHead::default()
     });
     let put = route(Operator, Operations::put_config)
         .or_status(StatusCode::CREATED)
-        .head(|written| AnswerHead {
+        .head(|written| ResponseHead {
             has_other_status: written.created,
             etag: Some(written.etag.clone()),
             session_token: None,
@@ -204,10 +204,10 @@ fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         )
 }
 
-fn cookie(session_token: Option<&String>) -> AnswerHead {
-    AnswerHead {
+fn cookie(session_token: Option<&String>) -> ResponseHead {
+    ResponseHead {
         session_token: session_token.cloned(),
-        ..AnswerHead::default()
+        ..ResponseHead::default()
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) struct RouteSpec {
     pub(super) response: TypeSchema,
     /// The status of a success that is not a dry run.
     pub(super) status: StatusCode,
-    /// See [`AnswerHead::has_other_status`].
+    /// See [`ResponseHead::has_other_status`].
     pub(super) other_status: Option<StatusCode>,
     pub(super) can_export: bool,
     pub(super) max_json_bytes: usize,
@@ -86,14 +86,14 @@ pub(super) struct PendingCall<'a> {
 
 /// The result of a handler.
 pub(super) struct CallOutput {
-    pub(super) head: AnswerHead,
+    pub(super) head: ResponseHead,
     /// Encodes the body. This is deferred because a 304 has no body, and an export is encoded on a blocking thread.
     pub(super) encode: Box<dyn FnOnce() -> Result<Response, ApiError> + Send>,
 }
 
 /// The parts of a handler's result that also go into the status and headers of the response.
 #[derive(Default)]
-pub(in crate::protocol::api) struct AnswerHead {
+pub(in crate::protocol::api) struct ResponseHead {
     /// Whether the status is the one of [`TypedRoute::or_status`](super::TypedRoute::or_status).
     pub(in crate::protocol::api) has_other_status: bool,
     pub(in crate::protocol::api) etag: Option<String>,

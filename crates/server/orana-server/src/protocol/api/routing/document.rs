@@ -99,13 +99,13 @@ pub(super) fn frame() -> OpenApi {
 
 /// Adds the path of the document itself.
 pub(super) fn finish(document: &mut OpenApi, role: Option<Role>) {
-    let answer = ResponseBuilder::new()
+    let response = ResponseBuilder::new()
         .description("OpenAPI 3.1")
         .content(JSON_TYPE, Content::new(Some(Object::new())));
     let operation = OperationBuilder::new()
         .operation_id(Some("get_openapi"))
         .summary(Some("Shows this description."))
-        .response("200", answer);
+        .response("200", response);
     let mut paths = Paths::new();
     paths.add_path_operation(PATH, vec![HttpMethod::Get], operation);
     complete(&mut paths, role);
@@ -177,21 +177,21 @@ pub(super) fn describe(route: &RouteSpec, path: &str) -> (Schemas, Paths) {
         operation = operation.request_body(Some(body.build()));
     }
 
-    let mut answer = ResponseBuilder::new()
+    let mut response = ResponseBuilder::new()
         .description("The response.")
         .content(JSON_TYPE, Content::new(Some(route.response.reference(&mut schemas))));
     if route.can_export {
         for content_type in [JSON_LINES_TYPE, CSV_TYPE] {
-            answer = answer.content(content_type, Content::new(Some(String::schema())));
+            response = response.content(content_type, Content::new(Some(String::schema())));
         }
     }
-    let answer: Response = answer.build();
+    let response: Response = response.build();
     let of_dry_run = route.fields.has("dry_run").then_some(StatusCode::OK);
     for status in [Some(route.status), route.other_status, of_dry_run]
         .into_iter()
         .flatten()
     {
-        operation = operation.response(status.as_str(), answer.clone());
+        operation = operation.response(status.as_str(), response.clone());
     }
 
     let method = match route.method {

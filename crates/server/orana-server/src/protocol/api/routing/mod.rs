@@ -29,7 +29,7 @@ use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use self::dispatch::Route;
 use crate::http::{ApiError, RequestGuard};
 
-pub(super) use dispatch::{AnswerHead, RouteContext};
+pub(super) use dispatch::{ResponseHead, RouteContext};
 pub(super) use document::BinaryBody;
 pub(super) use scope::RequestScope;
 pub(super) use typed_route::{TypedRoute, route};
@@ -88,7 +88,7 @@ impl RouteAccess {
                 require(Role::Viewer)?;
                 if caller.is_guest() {
                     let denial = AccessDenied::Anonymous(Role::Viewer);
-                    return Err(caller.refuse(head.method.as_str(), head.uri.path(), denial).into());
+                    return Err(caller.reject(head.method.as_str(), head.uri.path(), denial).into());
                 }
             }
             RouteAccess::AdminOrServerUser(guard) => {
@@ -116,7 +116,7 @@ impl RouteAccess {
             async move {
                 match checked {
                     Ok(()) => next.run(Request::from_parts(head, body)).await,
-                    Err(refusal) => refusal.at(head.uri.path()).into_response(),
+                    Err(rejection) => rejection.at(head.uri.path()).into_response(),
                 }
             }
         }))
@@ -128,7 +128,7 @@ fn caller_of(head: &Parts) -> Result<&Caller, AccessDenied> {
     head.extensions.get().ok_or(AccessDenied::Anonymous(Role::Viewer))
 }
 
-fn refuse_unknown(head: &Parts, error: ApiError) -> ApiError {
+fn reject_unknown(head: &Parts, error: ApiError) -> ApiError {
     let checked = RouteAccess::Role(Role::Viewer).check(head);
     checked.err().unwrap_or(error).at(head.uri.path())
 }
@@ -178,17 +178,17 @@ impl ApiRouter {
         let (router, mut description) = self.0.split_for_parts();
         document::finish(&mut description, viewers.role());
         let description = Arc::new(description);
-        let answer = get(move || std::future::ready(Json(description)));
+        let response = get(move || std::future::ready(Json(description)));
         router
-            .route(document::PATH, viewers.protect(answer))
+            .route(document::PATH, viewers.protect(response))
             .method_not_allowed_fallback(async |head: Parts| {
                 let detail = "this path does not support the method; the header `Allow` lists the supported ones";
-                refuse_unknown(&head, ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail))
+                reject_unknown(&head, ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail))
             })
             .route(
                 "/v1/{*unknown}",
                 any(async |head: Parts| {
-                    refuse_unknown(
+                    reject_unknown(
                         &head,
                         ApiError::not_found("unknown path; `/v1/openapi.json` lists the known ones"),
                     )

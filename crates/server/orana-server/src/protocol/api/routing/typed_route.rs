@@ -12,7 +12,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RouteAccess;
-use super::dispatch::{AnswerHead, CallOutput, Operation, PendingCall, RawInput, Route, RouteContext, RouteSpec};
+use super::dispatch::{CallOutput, Operation, PendingCall, RawInput, ResponseHead, Route, RouteContext, RouteSpec};
 use super::document::TypeSchema;
 use super::export::ExportRows;
 use super::fields::FieldTable;
@@ -27,10 +27,10 @@ pub(in crate::protocol::api) trait EndpointHandler<'a, C: 'a, E: Endpoint>:
     fn handle(&self, context: &'a C, caller: &'a Caller, request: E) -> BoxFuture<'a, Result<E::Response, ApiError>>;
 }
 
-impl<'a, C: Sync + 'a, E: Endpoint, F, Answer, Error> EndpointHandler<'a, C, E> for F
+impl<'a, C: Sync + 'a, E: Endpoint, F, Reply, Error> EndpointHandler<'a, C, E> for F
 where
-    F: Fn(&'a C, &'a Caller, E) -> Answer + Copy + Send + Sync + 'static,
-    Answer: Future<Output = Result<E::Response, Error>> + Send + 'a,
+    F: Fn(&'a C, &'a Caller, E) -> Reply + Copy + Send + Sync + 'static,
+    Reply: Future<Output = Result<E::Response, Error>> + Send + 'a,
     Error: Into<ApiError>,
 {
     fn handle(&self, context: &'a C, caller: &'a Caller, request: E) -> BoxFuture<'a, Result<E::Response, ApiError>> {
@@ -48,7 +48,7 @@ pub(in crate::protocol::api) struct TypedRoute<C, E: Endpoint> {
 /// The parts of a declaration that depend on the request type.
 struct TypedSteps<C, E: Endpoint> {
     handler: Box<dyn for<'a> EndpointHandler<'a, C, E>>,
-    head: fn(&E::Response) -> AnswerHead,
+    head: fn(&E::Response) -> ResponseHead,
     export: Option<ListExport<E>>,
 }
 
@@ -88,7 +88,7 @@ pub(in crate::protocol::api) fn route<C: 'static, E: Endpoint<Response: ToSchema
         },
         steps: TypedSteps {
             handler: Box::new(handler),
-            head: |_| AnswerHead::default(),
+            head: |_| ResponseHead::default(),
             export: None,
         },
     }
@@ -107,13 +107,13 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
         self
     }
 
-    /// The status of a response for which [`AnswerHead::has_other_status`] is set.
+    /// The status of a response for which [`ResponseHead::has_other_status`] is set.
     pub(in crate::protocol::api) fn or_status(mut self, status: StatusCode) -> Self {
         self.spec.other_status = Some(status);
         self
     }
 
-    pub(in crate::protocol::api) fn head(mut self, head: fn(&E::Response) -> AnswerHead) -> Self {
+    pub(in crate::protocol::api) fn head(mut self, head: fn(&E::Response) -> ResponseHead) -> Self {
         self.steps.head = head;
         self
     }
@@ -187,7 +187,7 @@ impl<C, E: Endpoint> TypedSteps<C, E> {
 
 fn export_output(format: ExportFormat, rows: Box<dyn ExportRows>) -> CallOutput {
     CallOutput {
-        head: AnswerHead::default(),
+        head: ResponseHead::default(),
         encode: Box::new(move || super::export::respond(format, &*rows)),
     }
 }

@@ -20,7 +20,7 @@ const LISTENED: &str = "ConfigChangeBatchListenResponse";
 const NOT_FOUND: i64 = 300;
 
 /// Returns the request if it belongs to another service.
-pub(super) async fn answer(
+pub(super) async fn respond(
     context: &RequestContext<'_>,
     request: ClientRequest,
 ) -> Result<Payload, Box<ClientRequest>> {

@@ -152,7 +152,7 @@ impl Hash for FuzzyWatch {
 }
 
 /// Starts, repeats or ends a watch.
-pub(super) async fn answer(context: &RequestContext<'_>, request: FuzzyWatchRequest) -> Payload {
+pub(super) async fn respond(context: &RequestContext<'_>, request: FuzzyWatchRequest) -> Payload {
     let FuzzyWatchRequest { pattern, .. } = &request;
     let kind = match pattern.target {
         FuzzyTarget::Services => "NamingFuzzyWatchResponse",

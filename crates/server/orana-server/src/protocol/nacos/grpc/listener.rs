@@ -96,7 +96,7 @@ impl NacosGrpcListener {
             () = self.adapter.connections.supervise() => {}
             () = super::fuzzy_watch::watch_changes(&self.adapter) => {}
             () = super::rebalancing::move_surplus(&self.adapter) => {}
-            () = super::former_connections::remove_repeated_registrations(&self.adapter) => {}
+            () = super::previous_connections::remove_repeated_registrations(&self.adapter) => {}
             _ = stopping.wait_for(|stop| *stop) => {}
         }
         self.adapter.connections.stop();

@@ -21,10 +21,10 @@ mod client_stream;
 mod config_request;
 mod connection_lease;
 mod connection_table;
-mod former_connections;
 mod fuzzy_watch;
 mod listener;
 mod naming_request;
+mod previous_connections;
 mod push_queue;
 mod rebalancing;
 mod request;
@@ -46,8 +46,8 @@ use super::naming::NamingService;
 use crate::config::ServerConfig;
 use crate::traffic::TrafficCounters;
 use connection_table::ConnectionTable;
-use former_connections::FormerConnections;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
+use previous_connections::PreviousConnections;
 use push_queue::Push;
 pub(crate) use push_queue::push_counts;
 pub(crate) use request::connection_id;
@@ -60,7 +60,7 @@ pub(crate) struct NacosGrpcAdapter {
     access: Arc<AccessControl>,
     catalog: Arc<Catalog>,
     naming: Arc<NamingService>,
-    former: FormerConnections,
+    previous: PreviousConnections,
     connections: Arc<ConnectionTable>,
     topics: Arc<ServiceTopics>,
     /// Of all Nacos clients, also those with HTTP.
@@ -92,7 +92,7 @@ impl NacosGrpcAdapter {
         let adapter = Arc::new(NacosGrpcAdapter {
             connections: Arc::new(ConnectionTable::new(member.clone())),
             topics: ServiceTopics::new(naming.clone()),
-            former: FormerConnections::default(),
+            previous: PreviousConnections::default(),
             traffic: Arc::default(),
             member,
             config,
@@ -100,12 +100,12 @@ impl NacosGrpcAdapter {
             catalog,
             naming,
         });
-        rebalancing::answer_members(&adapter.connections);
+        rebalancing::handle_members(&adapter.connections);
         let weak = Arc::downgrade(&adapter);
         adapter.catalog.add_source(weak.clone() as Weak<dyn SubscriberSource>);
         adapter
             .member
-            .set_query_handler(former_connections::TOPIC, weak as Weak<dyn MemberQueryHandler>);
+            .set_query_handler(previous_connections::TOPIC, weak as Weak<dyn MemberQueryHandler>);
         adapter
     }
 

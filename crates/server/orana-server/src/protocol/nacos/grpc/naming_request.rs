@@ -53,7 +53,7 @@ impl From<LeaseError> for RequestFailure {
 }
 
 /// Answers a request. Those for other services were answered before.
-pub(super) async fn answer(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
+pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
     let (kind, result) = match request {
         ClientRequest::ChangeInstances {
             service,
@@ -149,7 +149,7 @@ async fn change_instances(
     if operation != RegisterOp::DeregisterInstance {
         let lease = context.connection.get_or_grant_lease().await?;
         let other_leases = naming.publish(caller, &service, instances, lease).await?;
-        context.adapter.former.review(other_leases);
+        context.adapter.previous.review(other_leases);
     } else if let Some(lease) = context.connection.lease() {
         naming.publish(caller, &service, &[], lease).await?;
     }

@@ -79,15 +79,15 @@ async fn ask_members(adapter: &NacosGrpcAdapter) -> Option<Vec<ConnectionLoad>> 
     if !adapter.member.has_other_members() || !adapter.member.has_stable_quorum() {
         return None;
     }
-    let answers = adapter.member.query_members(TOPIC, &[]).await;
-    let loads = answers.into_iter();
+    let responses = adapter.member.query_members(TOPIC, &[]).await;
+    let loads = responses.into_iter();
     loads
-        .map(|answer| serde_json::from_slice(&answer.result.ok()?).ok())
+        .map(|response| serde_json::from_slice(&response.result.ok()?).ok())
         .collect()
 }
 
 impl MemberQueryHandler for ConnectionTable {
-    fn answer(&self, _question: &[u8]) -> Result<Vec<u8>, String> {
+    fn respond(&self, _query: &[u8]) -> Result<Vec<u8>, String> {
         self.member.check_quorum().map_err(|error| error.to_string())?;
         let load = ConnectionLoad {
             connections: self.len(),
@@ -98,7 +98,7 @@ impl MemberQueryHandler for ConnectionTable {
 }
 
 /// Lets the table answer the other members.
-pub(super) fn answer_members(connections: &Arc<ConnectionTable>) {
+pub(super) fn handle_members(connections: &Arc<ConnectionTable>) {
     let handler = Arc::downgrade(connections);
     connections.member.set_query_handler(TOPIC, handler);
 }

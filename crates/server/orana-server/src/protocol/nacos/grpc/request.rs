@@ -50,7 +50,7 @@ pub(crate) fn connection_id(peer: SocketAddr) -> String {
 }
 
 /// Answers a request of the client at `peer`.
-pub(super) async fn answer(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
+pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
     let error = |code, message: &str| {
         let result = if code == BAD_REQUEST { BAD_REQUEST } else { FAILURE };
         encode_failure("ErrorResponse", result, code, message)
@@ -97,23 +97,23 @@ pub(super) async fn answer(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, pa
             }
         );
         let needs_quorum = !(is_leased && adapter.member.minorities_may_register());
-        let answer = dispatch(&context, request).await;
+        let response = dispatch(&context, request).await;
         if needs_quorum && adapter.member.has_lost_quorum() {
-            connection.tracked.note_refused_write();
+            connection.tracked.note_rejected_write();
         }
-        return answer;
+        return response;
     }
-    let answer = isolate_future("a read of a Nacos client", dispatch(&context, request)).await;
-    answer.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
+    let response = isolate_future("a read of a Nacos client", dispatch(&context, request)).await;
+    response.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
 }
 
 async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
     if let ClientRequest::FuzzyWatch(request) = request {
-        return Box::pin(fuzzy_watch::answer(context, request)).await;
+        return Box::pin(fuzzy_watch::respond(context, request)).await;
     }
-    match config_request::answer(context, request).await {
-        Ok(answer) => answer,
-        Err(request) => naming_request::answer(context, *request).await,
+    match config_request::respond(context, request).await {
+        Ok(response) => response,
+        Err(request) => naming_request::respond(context, *request).await,
     }
 }
 

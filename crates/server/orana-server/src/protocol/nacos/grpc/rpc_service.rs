@@ -89,9 +89,9 @@ impl Service for RequestService {
             let payload = Payload::read(arguments.bytes())
                 .inspect_err(|_| traffic.record_request(true))
                 .map_err(|error| RpcError::from_status(GrpcStatus::INVALID_ARGUMENT, error))?;
-            let answer = request::answer(&self.adapter, caller, &payload).await;
-            traffic.record_request(is_error(&answer));
-            Ok(RpcReply::protobuf(answer.write().into()))
+            let response = request::respond(&self.adapter, caller, &payload).await;
+            traffic.record_request(is_error(&response));
+            Ok(RpcReply::protobuf(response.write().into()))
         })
     }
 }

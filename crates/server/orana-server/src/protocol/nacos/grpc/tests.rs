@@ -98,7 +98,7 @@ impl TestClient {
 
     async fn call<R: NacosRequest>(&self, request: R) -> Result<R::Response, ResponseError> {
         let payload = encode_request(&request, HashMap::new()).expect("JSON");
-        decode_response(&request::answer(&self.adapter, self.peer, &payload).await)
+        decode_response(&request::respond(&self.adapter, self.peer, &payload).await)
     }
 
     async fn register(&self, port: u16) {
@@ -138,12 +138,12 @@ async fn only_connected_clients_are_answered() {
         .call(ServerCheckRequest {})
         .await
         .expect("this needs no connection");
-    let refused = client.call(HealthCheckRequest {}).await;
-    assert!(matches!(refused, Err(ResponseError::Refused { code: 301, .. })));
+    let rejected = client.call(HealthCheckRequest {}).await;
+    assert!(matches!(rejected, Err(ResponseError::Rejected { code: 301, .. })));
     let unknown = Payload::new("LockOperationRequest", "{}", HashMap::new());
-    let answer = request::answer(&adapter, client.peer, &unknown).await;
-    assert_eq!(answer.kind(), "ErrorResponse");
-    assert!(std::str::from_utf8(answer.body()).is_ok_and(|body| body.contains("302")));
+    let response = request::respond(&adapter, client.peer, &unknown).await;
+    assert_eq!(response.kind(), "ErrorResponse");
+    assert!(std::str::from_utf8(response.body()).is_ok_and(|body| body.contains("302")));
 }
 
 #[tokio::test]
@@ -263,8 +263,8 @@ async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
     let watch = async |pattern: &str, watch_type: &str| {
         let body = serde_json::json!({"groupKeyPattern": pattern, "watchType": watch_type, "initializing": true});
         let payload = Payload::new("NamingFuzzyWatchRequest", body.to_string(), HashMap::new());
-        let answer = request::answer(&adapter, peer, &payload).await;
-        serde_json::from_slice::<serde_json::Value>(answer.body()).expect("JSON")["errorCode"].take()
+        let response = request::respond(&adapter, peer, &payload).await;
+        serde_json::from_slice::<serde_json::Value>(response.body()).expect("JSON")["errorCode"].take()
     };
     let mut sent = || {
         let messages = std::iter::from_fn(|| client.stream.next().now_or_never()??.ok());
@@ -371,9 +371,9 @@ async fn every_kind_of_request_needs_a_user() {
                 body.to_string().into_bytes(),
                 [(name.to_owned(), value.to_owned())].into(),
             );
-            let answer = request::answer(&adapter, client.peer, &payload).await.write();
-            let answer = String::from_utf8_lossy(&answer);
-            assert!(answer.contains("\"errorCode\":403"), "{kind} with {name}: {answer}");
+            let response = request::respond(&adapter, client.peer, &payload).await.write();
+            let response = String::from_utf8_lossy(&response);
+            assert!(response.contains("\"errorCode\":403"), "{kind} with {name}: {response}");
         }
     }
 }

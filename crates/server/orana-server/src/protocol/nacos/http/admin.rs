@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use orana_catalog::{ServiceId, ServiceSettings};
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::{instance, is_same};
+use super::response::{HandlerResult, NamingRequest, Reply};
 use super::service::{cluster_names, instance_json, read, read_existing, select_page, service_summary};
 use crate::protocol::nacos::naming::{NamedInstance, NamingError};
 
@@ -40,13 +40,13 @@ fn service_details(service: &ServiceId, instances: &[NamedInstance], settings: &
     })
 }
 
-pub(super) async fn get_service(request: NamingRequest) -> Answered {
+pub(super) async fn get_service(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let (instances, settings) = read_existing(&request, &service)?;
-    Ok(Answer::Json(service_details(&service, &instances, &settings)))
+    Ok(Reply::Json(service_details(&service, &instances, &settings)))
 }
 
-pub(super) async fn list_services(request: NamingRequest) -> Answered {
+pub(super) async fn list_services(request: NamingRequest) -> HandlerResult {
     let page = select_page(&request).await?;
     let with_instances = request.parameters.flag(&["withInstances"]) == Some(true);
     let describe = if with_instances {
@@ -59,25 +59,25 @@ pub(super) async fn list_services(request: NamingRequest) -> Answered {
         let (instances, settings) = read(&request, service)?;
         items.push(describe(service, &instances, &settings));
     }
-    Ok(Answer::Json(page.describe(items)))
+    Ok(Reply::Json(page.describe(items)))
 }
 
-pub(super) async fn selector_types(_request: NamingRequest) -> Answered {
-    Ok(Answer::Json(json!(["none", "label"])))
+pub(super) async fn selector_types(_request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(json!(["none", "label"])))
 }
 
-pub(super) async fn get_instance(request: NamingRequest) -> Answered {
+pub(super) async fn get_instance(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let wanted = instance(&request.parameters)?;
     let instances = request.instances(&service)?;
     match instances.iter().find(|named| is_same(named, &wanted)) {
-        Some(found) => Ok(Answer::Json(instance_json(&service, found))),
+        Some(found) => Ok(Reply::Json(instance_json(&service, found))),
         None => Err(NamingError::UnknownInstance("no matched ip found!".to_owned())),
     }
 }
 
 /// Unlike the list for applications, it has the disabled instances, and no protection changes their health.
-pub(super) async fn list_instances(request: NamingRequest) -> Answered {
+pub(super) async fn list_instances(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let cluster = request.parameters.text("clusterName");
     let only_healthy = request.parameters.flag(&["healthyOnly"]) == Some(true);
@@ -85,5 +85,5 @@ pub(super) async fn list_instances(request: NamingRequest) -> Answered {
     instances.retain(|instance| cluster.is_empty() || instance.cluster == cluster);
     instances.retain(|instance| instance.healthy || !only_healthy);
     let rows = instances.iter().map(|instance| instance_json(&service, instance));
-    Ok(Answer::Json(rows.collect()))
+    Ok(Reply::Json(rows.collect()))
 }

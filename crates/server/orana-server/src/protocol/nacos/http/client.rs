@@ -11,8 +11,8 @@ use orana_catalog::{ServiceId, Subscriber};
 use orana_state::LeaseId;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest};
 use super::paging::ListPage;
+use super::response::{HandlerResult, NamingRequest, Reply};
 use crate::protocol::nacos::grpc::{ConnectedClient, connection_id};
 use crate::protocol::nacos::naming::{NamingError, PublishedInstance};
 
@@ -71,17 +71,17 @@ async fn find_client(
 }
 
 /// `GET /v2/ns/client/list`
-pub(super) async fn list(request: NamingRequest) -> Answered {
+pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let (clients, publishers) = select_instances(&request, |id, _| Some(id)).await?;
     let ids: BTreeSet<_> = clients.into_iter().map(|client| client.id).chain(publishers).collect();
-    Ok(Answer::Json(json!(ids)))
+    Ok(Reply::Json(json!(ids)))
 }
 
 /// `GET /v2/ns/client`
-pub(super) async fn get(request: NamingRequest) -> Answered {
+pub(super) async fn get(request: NamingRequest) -> HandlerResult {
     let (client, instances) = find_client(&request).await?;
     let id = request.parameters.text("clientId");
-    Ok(Answer::Json(match (client, instances.first()) {
+    Ok(Reply::Json(match (client, instances.first()) {
         (Some(client), _) => json!({
             "clientId": id,
             "ephemeral": true,
@@ -109,24 +109,24 @@ fn service_row(service: &ServiceId, field: &str, value: Value) -> Value {
 }
 
 /// `GET /v2/ns/client/publish/list`
-pub(super) async fn published(request: NamingRequest) -> Answered {
+pub(super) async fn published(request: NamingRequest) -> HandlerResult {
     let (_, instances) = find_client(&request).await?;
     let rows = instances.iter().map(|instance| {
         let address = json!({"ip": instance.ip, "port": instance.port, "cluster": instance.cluster});
         service_row(&instance.service, "registeredInstance", address)
     });
-    Ok(Answer::Json(rows.collect()))
+    Ok(Reply::Json(rows.collect()))
 }
 
 /// `GET /v2/ns/client/subscribe/list`
-pub(super) async fn subscribed(request: NamingRequest) -> Answered {
+pub(super) async fn subscribed(request: NamingRequest) -> HandlerResult {
     let (client, _) = find_client(&request).await?;
     let rows = client.iter().flat_map(|client| {
         let subscriber = json!({"app": client.application, "agent": client.version, "addr": client.address});
         let services = client.services.iter();
         services.map(move |service| service_row(service, "subscriberInfo", subscriber.clone()))
     });
-    Ok(Answer::Json(rows.collect()))
+    Ok(Reply::Json(rows.collect()))
 }
 
 /// Whether an address has the `ip` and the `port` of the request, as far as it names them.
@@ -138,7 +138,7 @@ fn address_filter(request: &NamingRequest) -> Result<impl Fn(&str, u16) -> bool,
 }
 
 /// `GET /v2/ns/client/service/publisher/list`
-pub(super) async fn publishers(request: NamingRequest) -> Answered {
+pub(super) async fn publishers(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let is_wanted = address_filter(&request)?;
     let ids = ConnectionIds::new(&request.adapter.grpc.clients());
@@ -151,7 +151,7 @@ pub(super) async fn publishers(request: NamingRequest) -> Answered {
             let id = ids.client_of(instance);
             json!({"clientId": id, "ip": instance.ip, "port": instance.port, "cluster": instance.cluster})
         });
-    Ok(Answer::Json(rows.collect()))
+    Ok(Reply::Json(rows.collect()))
 }
 
 /// The Nacos clients of all members that follow a service.
@@ -167,7 +167,7 @@ async fn nacos_subscribers(request: &NamingRequest, service: &ServiceId) -> Vec<
 }
 
 /// `GET /v2/ns/client/service/subscriber/list`
-pub(super) async fn subscribers_v2(request: NamingRequest) -> Answered {
+pub(super) async fn subscribers_v2(request: NamingRequest) -> HandlerResult {
     let subscribers = nacos_subscribers(&request, &request.service()?).await;
     let is_wanted = address_filter(&request)?;
     let rows = subscribers.iter().filter_map(|subscriber| {
@@ -176,11 +176,11 @@ pub(super) async fn subscribers_v2(request: NamingRequest) -> Answered {
         let port = address.port();
         is_wanted(&ip, port).then(|| json!({"clientId": connection_id(address), "ip": ip, "port": port}))
     });
-    Ok(Answer::Json(rows.collect()))
+    Ok(Reply::Json(rows.collect()))
 }
 
 /// `GET /v1/ns/service/subscribers`
-pub(super) async fn subscribers_v1(request: NamingRequest) -> Answered {
+pub(super) async fn subscribers_v1(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let page: usize = request.parameters.number("pageNo")?.unwrap_or(1);
     let size = request.parameters.number("pageSize")?.unwrap_or(1000);
@@ -202,13 +202,13 @@ pub(super) async fn subscribers_v1(request: NamingRequest) -> Answered {
             "cluster": "",
         })
     });
-    Ok(Answer::Json(
+    Ok(Reply::Json(
         json!({"subscribers": rows.collect::<Value>(), "count": subscribers.len()}),
     ))
 }
 
 /// `GET /v3/admin/ns/service/subscribers`
-pub(super) async fn subscribers_v3(request: NamingRequest) -> Answered {
+pub(super) async fn subscribers_v3(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let page = ListPage::select(nacos_subscribers(&request, &service).await, &request.parameters, 100)?;
     let items = page.rows.iter().map(|subscriber| {
@@ -223,5 +223,5 @@ pub(super) async fn subscribers_v3(request: NamingRequest) -> Answered {
             "appName": label.application.as_deref().unwrap_or("unknown"),
         })
     });
-    Ok(Answer::Json(page.describe(items.collect())))
+    Ok(Reply::Json(page.describe(items.collect())))
 }

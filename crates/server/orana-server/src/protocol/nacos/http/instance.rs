@@ -11,8 +11,8 @@ use orana_state::InstanceAddress;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest, compressed, plain};
 use super::parameters::RequestParameters;
+use super::response::{HandlerResult, NamingRequest, Reply, compressed, plain};
 use crate::protocol::gzip;
 use crate::protocol::nacos::naming::{
     HeartbeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id,
@@ -24,40 +24,40 @@ const BEAT_UNKNOWN: u32 = 20404;
 /// Of the v3 API.
 const INSTANCE_NOT_FOUND: u32 = 21003;
 
-pub(super) async fn register(request: NamingRequest) -> Answered {
+pub(super) async fn register(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
     let subject = (&service, &instance.ip, instance.port);
     request.catalog().admit_registration(&request.caller, subject)?;
     request.naming().register(&request.caller, &service, instance).await?;
-    Ok(Answer::Done)
+    Ok(Reply::Done)
 }
 
-pub(super) async fn deregister(request: NamingRequest) -> Answered {
+pub(super) async fn deregister(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
     request
         .naming()
         .deregister(&request.caller, &service, &instance)
         .await?;
-    Ok(Answer::Done)
+    Ok(Reply::Done)
 }
 
 /// Version 3: a beat is a registration with another parameter.
-pub(super) async fn register_or_renew(request: NamingRequest) -> Answered {
+pub(super) async fn register_or_renew(request: NamingRequest) -> HandlerResult {
     if request.parameters.flag(&["heartBeat"]) != Some(true) {
         return register(request).await;
     }
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
     Ok(match request.naming().renew(&request.caller, &service, &instance)? {
-        Some(_) => Answer::Done,
-        None => Answer::Code(INSTANCE_NOT_FOUND, "instance not found"),
+        Some(_) => Reply::Done,
+        None => Reply::Code(INSTANCE_NOT_FOUND, "instance not found"),
     })
 }
 
 /// `PUT …/instance/beat`. The first beats contain all data of the instance, and register it if it is unknown.
-pub(super) async fn beat(request: NamingRequest) -> Answered {
+pub(super) async fn beat(request: NamingRequest) -> HandlerResult {
     let parameters = &request.parameters;
     let complete = match parameters.text("beat") {
         "" => None,
@@ -94,7 +94,7 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
         }
         None => (BEAT_UNKNOWN, 5000),
     };
-    Ok(Answer::Json(
+    Ok(Reply::Json(
         json!({"clientBeatInterval": interval_ms, "code": code, "lightBeatEnabled": true}),
     ))
 }
@@ -102,7 +102,7 @@ pub(super) async fn beat(request: NamingRequest) -> Answered {
 /// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks
 /// to about a twentieth.
 pub(super) fn list_v1(request: &NamingRequest) -> Response {
-    let answer = || {
+    let response = || {
         let (service, filter, style) = list_query(request)?;
         let naming = request.naming();
         if gzip::is_accepted(&request.parameters.headers)
@@ -110,20 +110,20 @@ pub(super) fn list_v1(request: &NamingRequest) -> Response {
         {
             return Ok(compressed(list));
         }
-        Ok(plain(Ok(Answer::Encoded(naming.query(
+        Ok(plain(Ok(Reply::Encoded(naming.query(
             &request.caller,
             &service,
             &filter,
             style,
         )?))))
     };
-    answer().unwrap_or_else(|error| plain(Err(error)))
+    response().unwrap_or_else(|error| plain(Err(error)))
 }
 
 /// The object `ServiceInfo`.
-pub(super) async fn list(request: NamingRequest) -> Answered {
+pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let (service, filter, style) = list_query(&request)?;
-    Ok(Answer::Encoded(request.naming().query(
+    Ok(Reply::Encoded(request.naming().query(
         &request.caller,
         &service,
         &filter,
@@ -164,14 +164,14 @@ fn list_query(request: &NamingRequest) -> Result<(ServiceId, InstanceFilter, Nam
 }
 
 /// Version 3: an array of instances.
-pub(super) async fn list_array(request: NamingRequest) -> Answered {
+pub(super) async fn list_array(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let filter = filter(&request.parameters);
     let info = request
         .naming()
         .query(&request.caller, &service, &filter, NameStyle::Grouped)?;
     let mut info: Value = serde_json::from_slice(&info).map_err(|error| NamingError::Failed(error.to_string()))?;
-    Ok(Answer::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))
+    Ok(Reply::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))
 }
 
 fn filter(parameters: &RequestParameters) -> InstanceFilter {
@@ -184,17 +184,17 @@ fn filter(parameters: &RequestParameters) -> InstanceFilter {
     }
 }
 
-pub(super) async fn get(request: NamingRequest) -> Answered {
+pub(super) async fn get(request: NamingRequest) -> HandlerResult {
     describe_instance(&request, "service")
 }
 
 /// `GET /v2/ns/instance`
-pub(super) async fn get_v2(request: NamingRequest) -> Answered {
+pub(super) async fn get_v2(request: NamingRequest) -> HandlerResult {
     describe_instance(&request, "serviceName")
 }
 
 /// The API versions differ only in `service_field`, the key of the service name.
-fn describe_instance(request: &NamingRequest, service_field: &str) -> Answered {
+fn describe_instance(request: &NamingRequest, service_field: &str) -> HandlerResult {
     let service = request.service()?;
     let wanted = instance(&request.parameters)?;
     let cluster = cluster_or_default(&wanted.cluster_name);
@@ -212,7 +212,7 @@ fn describe_instance(request: &NamingRequest, service_field: &str) -> Answered {
     }
     let found = of_cluster.find(|instance| instance.ip == wanted.ip && instance.port == wanted.port);
     let found = found.ok_or_else(|| NamingError::UnknownInstance("no matched ip found!".to_owned()))?;
-    Ok(Answer::Json(json!({
+    Ok(Reply::Json(json!({
         service_field: service.grouped_name(),
         "ip": found.ip,
         "port": found.port,
@@ -227,7 +227,7 @@ fn describe_instance(request: &NamingRequest, service_field: &str) -> Answered {
 }
 
 /// `PUT`: an operator replaces weight, state and metadata. Missing ones have their defaults.
-pub(super) async fn update(request: NamingRequest) -> Answered {
+pub(super) async fn update(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
     let listing = request.catalog().listing(&request.caller, service.directory())?;
@@ -241,11 +241,11 @@ pub(super) async fn update(request: NamingRequest) -> Answered {
         ..SettingChange::default()
     };
     change_instance(&request, &service, &instance.ip, instance.port, &change).await?;
-    Ok(Answer::Done)
+    Ok(Reply::Done)
 }
 
 /// `PATCH`: only the fields that the request contains.
-pub(super) async fn patch(request: NamingRequest) -> Answered {
+pub(super) async fn patch(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
     if !request
@@ -263,11 +263,11 @@ pub(super) async fn patch(request: NamingRequest) -> Answered {
         ..SettingChange::default()
     };
     change_instance(&request, &service, &instance.ip, instance.port, &change).await?;
-    Ok(Answer::Done)
+    Ok(Reply::Done)
 }
 
 /// `PUT …/metadata/batch`: adds metadata to several instances.
-pub(super) async fn add_metadata(request: NamingRequest) -> Answered {
+pub(super) async fn add_metadata(request: NamingRequest) -> HandlerResult {
     let change = SettingChange {
         added_metadata: metadata(request.parameters.required("metadata")?)?,
         ..SettingChange::default()
@@ -276,7 +276,7 @@ pub(super) async fn add_metadata(request: NamingRequest) -> Answered {
 }
 
 /// `DELETE …/metadata/batch`: removes metadata that were added.
-pub(super) async fn remove_metadata(request: NamingRequest) -> Answered {
+pub(super) async fn remove_metadata(request: NamingRequest) -> HandlerResult {
     let change = SettingChange {
         removed_metadata: metadata(request.parameters.required("metadata")?)?
             .into_keys()
@@ -286,7 +286,7 @@ pub(super) async fn remove_metadata(request: NamingRequest) -> Answered {
     change_selected(&request, &change).await
 }
 
-async fn change_selected(request: &NamingRequest, change: &SettingChange) -> Answered {
+async fn change_selected(request: &NamingRequest, change: &SettingChange) -> HandlerResult {
     let service = request.service()?;
     let mut selected = request.instances(&service)?;
     let list = request.parameters.text("instances");
@@ -313,16 +313,16 @@ async fn change_selected(request: &NamingRequest, change: &SettingChange) -> Ans
             named.ip, named.port, named.cluster
         ));
     }
-    Ok(Answer::Json(json!({"updated": updated})))
+    Ok(Reply::Json(json!({"updated": updated})))
 }
 
 /// `GET …/statuses?key=[NAMESPACE##]GROUP@@NAME`
-pub(super) async fn statuses(request: NamingRequest) -> Answered {
+pub(super) async fn statuses(request: NamingRequest) -> HandlerResult {
     let key = request.parameters.required("key")?;
     let (namespace, name) = key.split_once("##").unwrap_or((request.namespace(), key));
     let instances = request.instances(&service_id(namespace, "", name)?)?;
     let status = |instance: &NamedInstance| format!("{}:{}_{}", instance.ip, instance.port, instance.healthy);
-    Ok(Answer::Json(
+    Ok(Reply::Json(
         json!({"ips": instances.iter().map(status).collect::<Vec<_>>()}),
     ))
 }

@@ -5,8 +5,8 @@ use axum::response::{IntoResponse, Response};
 use orana_state::InstanceAddress;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest, plain};
 use super::operator::NACOS_VERSION;
+use super::response::{HandlerResult, NamingRequest, Reply, plain};
 use crate::member_addresses::{self, AdvertisedPort, http_address};
 use crate::protocol::nacos::naming::NamingError;
 
@@ -61,23 +61,23 @@ pub(super) async fn server_list(request: NamingRequest) -> Response {
 }
 
 /// `GET /v1/core/cluster/self`
-pub(super) async fn own_v1(request: NamingRequest) -> Answered {
+pub(super) async fn own_v1(request: NamingRequest) -> HandlerResult {
     Ok(envelope_v1(NacosMember::responding_to(&request)?.to_json()))
 }
 
 /// `GET /v2/core/cluster/node/self`, and the same in version 3.
-pub(super) async fn own(request: NamingRequest) -> Answered {
-    Ok(Answer::Json(NacosMember::responding_to(&request)?.to_json()))
+pub(super) async fn own(request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(NacosMember::responding_to(&request)?.to_json()))
 }
 
 /// `GET /v1/core/cluster/nodes`
-pub(super) async fn list_v1(request: NamingRequest) -> Answered {
+pub(super) async fn list_v1(request: NamingRequest) -> HandlerResult {
     let members = find_members(&request, request.parameters.text("keyword")).await?;
     Ok(envelope_v1(members.iter().map(NacosMember::to_json).collect()))
 }
 
 /// `GET /v2/core/cluster/node/list`, and the same in version 3.
-pub(super) async fn list(request: NamingRequest) -> Answered {
+pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let state = request.parameters.text("state").to_ascii_uppercase();
     if !state.is_empty() && !NODE_STATES.contains(&state.as_str()) {
         let reason = format!("it must be one of {}.", NODE_STATES.join(", "));
@@ -85,7 +85,7 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
     }
     let mut members = find_members(&request, request.parameters.text("address")).await?;
     members.retain(|member| state.is_empty() || member.state == state);
-    Ok(Answer::Json(members.iter().map(NacosMember::to_json).collect()))
+    Ok(Reply::Json(members.iter().map(NacosMember::to_json).collect()))
 }
 
 /// The members whose address starts with `prefix`. If none advertises an address, only this member is known.
@@ -104,6 +104,6 @@ async fn find_members(request: &NamingRequest, prefix: &str) -> Result<Vec<Nacos
     Ok(members)
 }
 
-fn envelope_v1(data: Value) -> Answer {
-    Answer::Json(json!({"code": 200, "message": null, "data": data}))
+fn envelope_v1(data: Value) -> Reply {
+    Reply::Json(json!({"code": 200, "message": null, "data": data}))
 }

@@ -6,7 +6,6 @@
 //! ```
 
 mod admin;
-mod answer;
 mod client;
 mod instance;
 mod members;
@@ -15,6 +14,7 @@ mod operator;
 mod paging;
 mod parameters;
 mod prometheus;
+mod response;
 mod service;
 mod udp_push;
 
@@ -25,11 +25,11 @@ use axum::routing::{get, post, put};
 use orana_operations::Operations;
 
 use super::NacosAdapter;
-use answer::{NamingRequest, enveloped, plain};
+use response::{NamingRequest, enveloped, plain};
 
-pub(super) use answer::{admitted_caller, read_supported, server_down};
 pub(super) use paging::MAX_PAGE_ROWS;
 pub(super) use parameters::RequestParameters;
+pub(super) use response::{admitted_caller, read_supported, server_down};
 pub(super) use udp_push::UdpPushes;
 
 const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"];

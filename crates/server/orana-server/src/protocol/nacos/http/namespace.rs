@@ -7,7 +7,7 @@ use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest};
+use super::response::{HandlerResult, NamingRequest, Reply};
 use crate::protocol::nacos::naming::{NamingError, check_namespace};
 
 /// The number that consoles show.
@@ -17,45 +17,45 @@ const GLOBAL_TYPE: u8 = 0;
 const CUSTOM_TYPE: u8 = 2;
 
 /// Version 1 has an envelope of its own, and further questions at the same path.
-pub(super) async fn list_v1(request: NamingRequest) -> Answered {
+pub(super) async fn list_v1(request: NamingRequest) -> HandlerResult {
     let parameters = &request.parameters;
     if parameters.flag(&["checkNamespaceIdExist"]) == Some(true) {
         let id = parameters.text("customNamespaceId");
         let exists = created(&request)?.iter().any(|namespace| namespace.id == id);
-        return Ok(Answer::Json(exists.into()));
+        return Ok(Reply::Json(exists.into()));
     }
     if parameters.text("show") == "all" {
         return get(request).await;
     }
     let namespaces = namespaces(&request, "").await?;
-    Ok(Answer::Json(json!({"code": 200, "message": null, "data": namespaces})))
+    Ok(Reply::Json(json!({"code": 200, "message": null, "data": namespaces})))
 }
 
-pub(super) async fn list_v2(request: NamingRequest) -> Answered {
-    Ok(Answer::Json(namespaces(&request, "").await?.into()))
+pub(super) async fn list_v2(request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(namespaces(&request, "").await?.into()))
 }
 
 /// Version 3 calls the public namespace by its name.
-pub(super) async fn list_v3(request: NamingRequest) -> Answered {
-    Ok(Answer::Json(namespaces(&request, PUBLIC_NAMESPACE).await?.into()))
+pub(super) async fn list_v3(request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(namespaces(&request, PUBLIC_NAMESPACE).await?.into()))
 }
 
-pub(super) async fn get(request: NamingRequest) -> Answered {
+pub(super) async fn get(request: NamingRequest) -> HandlerResult {
     find(&request, "").await
 }
 
-pub(super) async fn get_v3(request: NamingRequest) -> Answered {
+pub(super) async fn get_v3(request: NamingRequest) -> HandlerResult {
     find(&request, PUBLIC_NAMESPACE).await
 }
 
 /// `GET /v3/admin/core/namespace/check`: 1 or 0.
-pub(super) async fn count_created(request: NamingRequest) -> Answered {
+pub(super) async fn count_created(request: NamingRequest) -> HandlerResult {
     let id = request.parameters.required("namespaceId")?;
     let exists = id == PUBLIC_NAMESPACE || created(&request)?.iter().any(|namespace| namespace.id == id);
-    Ok(Answer::Json(u8::from(exists).into()))
+    Ok(Reply::Json(u8::from(exists).into()))
 }
 
-async fn find(request: &NamingRequest, public_id: &str) -> Answered {
+async fn find(request: &NamingRequest, public_id: &str) -> HandlerResult {
     let id = match request.namespace() {
         "" | PUBLIC_NAMESPACE => public_id,
         id => id,
@@ -63,7 +63,7 @@ async fn find(request: &NamingRequest, public_id: &str) -> Answered {
     let all = namespaces(request, public_id).await?;
     let found = all.into_iter().find(|namespace| namespace["namespace"] == id);
     found
-        .map(Answer::Json)
+        .map(Reply::Json)
         .ok_or_else(|| NamingError::UnknownNamespace(id.to_owned()))
 }
 
@@ -126,7 +126,7 @@ fn checked_label(name: &str, description: &str) -> Result<NamespaceLabel, Naming
 }
 
 /// Version 1 answers `false` if the namespace exists, version 2 an error.
-pub(super) async fn create(request: NamingRequest) -> Answered {
+pub(super) async fn create(request: NamingRequest) -> HandlerResult {
     let parameters = &request.parameters;
     let name = parameters.required("namespaceName")?;
     let id = match parameters
@@ -139,20 +139,20 @@ pub(super) async fn create(request: NamingRequest) -> Answered {
     };
     let label = checked_label(name, parameters.text("namespaceDesc"))?;
     match request.catalog().create_namespace(&request.caller, &id, &label).await {
-        Ok(()) => Ok(Answer::Json(true.into())),
+        Ok(()) => Ok(Reply::Json(true.into())),
         Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceExists(id)),
         Err(error) => Err(error.into()),
     }
 }
 
-pub(super) async fn create_v1(request: NamingRequest) -> Answered {
+pub(super) async fn create_v1(request: NamingRequest) -> HandlerResult {
     match create(request).await {
-        Err(NamingError::NamespaceExists(_)) => Ok(Answer::Json(false.into())),
+        Err(NamingError::NamespaceExists(_)) => Ok(Reply::Json(false.into())),
         result => result,
     }
 }
 
-pub(super) async fn update(request: NamingRequest) -> Answered {
+pub(super) async fn update(request: NamingRequest) -> HandlerResult {
     let parameters = &request.parameters;
     let id = parameters
         .find(&["namespace", "namespaceId"])
@@ -174,12 +174,12 @@ pub(super) async fn update(request: NamingRequest) -> Answered {
         .catalog()
         .label_namespace(&request.caller, check_namespace(id)?, &label)
         .await?;
-    Ok(Answer::Json(true.into()))
+    Ok(Reply::Json(true.into()))
 }
 
 /// The services and configurations of the namespace stay.
-pub(super) async fn delete(request: NamingRequest) -> Answered {
+pub(super) async fn delete(request: NamingRequest) -> HandlerResult {
     let id = check_namespace(request.parameters.required("namespaceId")?)?;
     request.catalog().delete_namespace(&request.caller, id).await?;
-    Ok(Answer::Json(true.into()))
+    Ok(Reply::Json(true.into()))
 }

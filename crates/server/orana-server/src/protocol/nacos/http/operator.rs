@@ -8,8 +8,8 @@ use orana_catalog::{DEFAULT_CLUSTER, SettingChange};
 use orana_state::setting::CheckMethod;
 use serde_json::json;
 
-use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::change_instance;
+use super::response::{HandlerResult, NamingRequest, Reply};
 use crate::protocol::nacos::grpc::push_counts;
 use crate::protocol::nacos::naming::{HeartbeatSchedule, NamingError};
 
@@ -21,14 +21,14 @@ const TOKEN_TTL: u32 = 18_000;
 const TOKEN: &str = "AUTH_DISABLED";
 
 /// `GET /v1/ns/operator/metrics?onlyStatus=false`. Without this parameter, the request is a probe.
-pub(super) async fn metrics(request: NamingRequest) -> Answered {
+pub(super) async fn metrics(request: NamingRequest) -> HandlerResult {
     let services = request.naming().visible_services(&request.caller, "").await?;
     let mut instances = 0;
     for service in &services {
         let listing = request.catalog().listing(&request.caller, service.directory())?;
         instances += listing.instances_of(service.key()).len();
     }
-    Ok(Answer::Json(json!({
+    Ok(Reply::Json(json!({
         "status": "UP",
         "serviceCount": services.len(),
         "instanceCount": instances,
@@ -36,8 +36,8 @@ pub(super) async fn metrics(request: NamingRequest) -> Answered {
 }
 
 /// `GET /v1/ns/operator/switches`: those switches of Nacos that describe this server, too.
-pub(super) async fn switches(_request: NamingRequest) -> Answered {
-    Ok(Answer::Json(json!({
+pub(super) async fn switches(_request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(json!({
         "clientBeatInterval": HeartbeatSchedule::of_metadata(&Default::default())?.interval_ms,
         "defaultInstanceEphemeral": true,
         "healthCheckEnabled": true,
@@ -50,35 +50,35 @@ pub(super) async fn switches(_request: NamingRequest) -> Answered {
 }
 
 /// `GET /v1/ns/operator/push/state`: the pushes of this member over gRPC.
-pub(super) async fn push_state(_request: NamingRequest) -> Answered {
+pub(super) async fn push_state(_request: NamingRequest) -> HandlerResult {
     let [acknowledged, sent] = push_counts();
     let ratio = acknowledged as f64 / sent.max(1) as f64;
-    Ok(Answer::Json(
+    Ok(Reply::Json(
         json!({"succeed": acknowledged, "total": sent, "ratio": ratio, "reset": false}),
     ))
 }
 
 /// `GET /v1/ns/operator/distro/client`. Each member accepts each client.
-pub(super) async fn responsible_server(request: NamingRequest) -> Answered {
-    Ok(Answer::Json(
+pub(super) async fn responsible_server(request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(
         json!({"responsibleServer": request.parameters.header(header::HOST)}),
     ))
 }
 
 /// `GET /v1/ns/health/server`. It counts the services that the client may see, which are none without a role.
-pub(super) async fn naming_health(request: NamingRequest) -> Answered {
+pub(super) async fn naming_health(request: NamingRequest) -> HandlerResult {
     let count = if request.caller.role() >= Some(Role::Viewer) {
         request.naming().visible_services(&request.caller, "").await?.len()
     } else {
         0
     };
     let message = format!("Hello! I am Nacos-Naming and healthy! total services: {count}, local port:0");
-    Ok(Answer::Json(json!({"msg": message})))
+    Ok(Reply::Json(json!({"msg": message})))
 }
 
 /// `GET /v1/ns/health/checkers`
-pub(super) async fn checkers(_request: NamingRequest) -> Answered {
-    Ok(Answer::Json(json!({
+pub(super) async fn checkers(_request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(json!({
         "TCP": {"type": "TCP"},
         "HTTP": {"type": "HTTP", "path": "", "headers": "", "expectedResponseCode": 200},
         "NONE": {"type": "NONE"},
@@ -86,7 +86,7 @@ pub(super) async fn checkers(_request: NamingRequest) -> Answered {
 }
 
 /// `PUT /v1/ns/health/instance`: only for persistent instances that the server does not check.
-pub(super) async fn set_health(request: NamingRequest) -> Answered {
+pub(super) async fn set_health(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let parameters = &request.parameters;
     let ip = parameters.required("ip")?;
@@ -118,18 +118,18 @@ pub(super) async fn set_health(request: NamingRequest) -> Answered {
         ..SettingChange::default()
     };
     change_instance(&request, &service, ip, port, &change).await?;
-    Ok(Answer::Done)
+    Ok(Reply::Done)
 }
 
 /// `GET /v1/console/server/state`
-pub(super) async fn server_state(request: NamingRequest) -> Answered {
+pub(super) async fn server_state(request: NamingRequest) -> HandlerResult {
     let mode = if request.catalog().member().has_other_members() {
         "cluster"
     } else {
         "standalone"
     };
     let anonymous = request.adapter.access.identify(request.caller.origin(), None);
-    Ok(Answer::Json(json!({
+    Ok(Reply::Json(json!({
         "version": NACOS_VERSION,
         "standalone_mode": mode,
         "function_mode": null,

@@ -9,7 +9,7 @@ use axum::{Json, Router};
 use orana_operations::Operations;
 use serde::Deserialize;
 
-use super::answer::{NamingRequest, server_down};
+use super::response::{NamingRequest, server_down};
 use crate::protocol::nacos::NacosAdapter;
 
 /// What the path names.

@@ -6,9 +6,9 @@ use orana_catalog::{CatalogError, ClusterSettings, DEFAULT_CLUSTER, ServiceId, S
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, NamingRequest};
 use super::instance::metadata;
 use super::paging::ListPage;
+use super::response::{HandlerResult, NamingRequest, Reply};
 use crate::protocol::nacos::naming::{NamedInstance, NamingError, check_group, instance_id};
 
 /// The settings in the parameters of a request.
@@ -61,15 +61,15 @@ async fn change_settings(
     request: &NamingRequest,
     service: &ServiceId,
     change: impl FnMut(&mut ServiceSettings) -> Result<(), NamingError>,
-) -> Answered {
+) -> HandlerResult {
     request
         .catalog()
         .change_service_settings(&request.caller, service, change)
         .await?;
-    Ok(Answer::Done)
+    Ok(Reply::Done)
 }
 
-pub(super) async fn create(request: NamingRequest) -> Answered {
+pub(super) async fn create(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let created = service_metadata(&request)?;
     let has_instances = !request.instances(&service)?.is_empty();
@@ -83,20 +83,20 @@ pub(super) async fn create(request: NamingRequest) -> Answered {
     .await
 }
 
-pub(super) async fn delete(request: NamingRequest) -> Answered {
+pub(super) async fn delete(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     if !request.instances(&service)?.is_empty() {
         return Err(NamingError::ServiceInUse(service.grouped_name()));
     }
     match request.catalog().remove_service(&request.caller, &service, "").await {
-        Ok(_) => Ok(Answer::Done),
+        Ok(_) => Ok(Reply::Done),
         Err(CatalogError::NotFound(_)) => Err(NamingError::UnknownService(service.grouped_name())),
         Err(CatalogError::Conflict(reason)) => Err(NamingError::ServiceKept(reason)),
         Err(error) => Err(error.into()),
     }
 }
 
-pub(super) async fn update(request: NamingRequest) -> Answered {
+pub(super) async fn update(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let changed = service_metadata(&request)?;
     request.parameters.required("protectThreshold")?;
@@ -109,7 +109,7 @@ pub(super) async fn update(request: NamingRequest) -> Answered {
 }
 
 /// `PUT /v1/ns/cluster`: how the persistent instances of a cluster are checked.
-pub(super) async fn update_cluster(request: NamingRequest) -> Answered {
+pub(super) async fn update_cluster(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let cluster = request.parameters.required("clusterName")?.to_owned();
     let defaults = ClusterSettings::default();
@@ -132,11 +132,11 @@ pub(super) async fn update_cluster(request: NamingRequest) -> Answered {
     .await
 }
 
-pub(super) async fn get(request: NamingRequest) -> Answered {
+pub(super) async fn get(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let (instances, settings) = read_existing(&request, &service)?;
     let created = settings.service.clone().unwrap_or_default();
-    Ok(Answer::Json(json!({
+    Ok(Reply::Json(json!({
         "namespaceId": &*service.namespace,
         "groupName": &*service.group,
         "name": &*service.name,
@@ -148,7 +148,7 @@ pub(super) async fn get(request: NamingRequest) -> Answered {
 }
 
 /// `GET /v2/ns/service`
-pub(super) async fn get_v2(request: NamingRequest) -> Answered {
+pub(super) async fn get_v2(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let (instances, settings) = read_existing(&request, &service)?;
     let mut clusters = BTreeMap::new();
@@ -163,7 +163,7 @@ pub(super) async fn get_v2(request: NamingRequest) -> Answered {
         clusters.insert(name, described);
     }
     let created = settings.service.clone().unwrap_or_default();
-    Ok(Answer::Json(json!({
+    Ok(Reply::Json(json!({
         "namespace": &*service.namespace,
         "groupName": &*service.group,
         "serviceName": &*service.name,
@@ -199,7 +199,7 @@ fn clusters(service: &ServiceId, instances: &[NamedInstance], settings: &Service
 }
 
 /// `GET /v1/ns/service/list`
-pub(super) async fn list(request: NamingRequest) -> Answered {
+pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let number = |name| {
         request
             .parameters
@@ -213,11 +213,11 @@ pub(super) async fn list(request: NamingRequest) -> Answered {
         .naming()
         .services(&request.caller, request.namespace(), group, page, size)
         .await?;
-    Ok(Answer::Json(json!({"count": page.count, "doms": page.names})))
+    Ok(Reply::Json(json!({"count": page.count, "doms": page.names})))
 }
 
 /// `GET /v2/ns/service/list`
-pub(super) async fn list_v2(request: NamingRequest) -> Answered {
+pub(super) async fn list_v2(request: NamingRequest) -> HandlerResult {
     let number = |name, default| Ok::<_, NamingError>(request.parameters.number::<u64>(name)?.unwrap_or(default));
     let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?);
     let group = request.parameters.text("groupName");
@@ -226,11 +226,11 @@ pub(super) async fn list_v2(request: NamingRequest) -> Answered {
         .naming()
         .services(&request.caller, request.namespace(), group, page, size)
         .await?;
-    Ok(Answer::Json(json!({"count": page.count, "services": page.names})))
+    Ok(Reply::Json(json!({"count": page.count, "services": page.names})))
 }
 
 /// `GET /v1/ns/service/names`: the names of all groups, by namespace.
-pub(super) async fn names(request: NamingRequest) -> Answered {
+pub(super) async fn names(request: NamingRequest) -> HandlerResult {
     let expression = request.parameters.text("expr").to_owned();
     let services = request.all_services().await?;
     let names = services.iter().map(ServiceId::grouped_name);
@@ -241,13 +241,13 @@ pub(super) async fn names(request: NamingRequest) -> Answered {
     };
     // Since 2.2.1, the list has another name by mistake.
     let services = json!({namespace: names});
-    Ok(Answer::Json(
+    Ok(Reply::Json(
         json!({"count": names.len(), "services": services, "META-INF/services": services}),
     ))
 }
 
-pub(super) async fn selector_types(_request: NamingRequest) -> Answered {
-    Ok(Answer::Json(
+pub(super) async fn selector_types(_request: NamingRequest) -> HandlerResult {
+    Ok(Reply::Json(
         json!({"code": 200, "message": null, "data": ["none", "label"]}),
     ))
 }
@@ -269,7 +269,7 @@ pub(super) async fn select_page(request: &NamingRequest) -> Result<ListPage<Serv
 }
 
 /// `GET /v1/ns/catalog/services`: services with counts, for consoles.
-pub(super) async fn catalog(request: NamingRequest) -> Answered {
+pub(super) async fn catalog(request: NamingRequest) -> HandlerResult {
     let page = select_page(&request).await?;
     let with_instances = request.parameters.flag(&["withInstances"]) == Some(true);
     let mut rows = Vec::new();
@@ -282,9 +282,9 @@ pub(super) async fn catalog(request: NamingRequest) -> Answered {
         });
     }
     if with_instances {
-        return Ok(Answer::Json(rows.into()));
+        return Ok(Reply::Json(rows.into()));
     }
-    Ok(Answer::Json(json!({"count": page.total, "serviceList": rows})))
+    Ok(Reply::Json(json!({"count": page.total, "serviceList": rows})))
 }
 
 fn service_with_instances(service: &ServiceId, instances: &[NamedInstance], settings: ServiceSettings) -> Value {
@@ -323,11 +323,11 @@ pub(super) fn service_summary(service: &ServiceId, instances: &[NamedInstance], 
 }
 
 /// `GET /v1/ns/catalog/service`
-pub(super) async fn catalog_service(request: NamingRequest) -> Answered {
+pub(super) async fn catalog_service(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let (instances, settings) = read_existing(&request, &service)?;
     let created = settings.service.clone().unwrap_or_default();
-    Ok(Answer::Json(json!({
+    Ok(Reply::Json(json!({
         "service": {
             "name": &*service.name,
             "groupName": &*service.group,
@@ -340,7 +340,7 @@ pub(super) async fn catalog_service(request: NamingRequest) -> Answered {
 }
 
 /// `GET /v1/ns/catalog/instances`: the instances of a cluster, also disabled ones.
-pub(super) async fn catalog_instances(request: NamingRequest) -> Answered {
+pub(super) async fn catalog_instances(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let parameters = &request.parameters;
     let cluster = match parameters.text("clusterName") {
@@ -355,7 +355,7 @@ pub(super) async fn catalog_instances(request: NamingRequest) -> Answered {
     instances.retain(|instance| instance.cluster == cluster);
     let page = instances.iter().skip(start).take(size);
     let list: Vec<Value> = page.map(|instance| instance_json(&service, instance)).collect();
-    Ok(Answer::Json(json!({"list": list, "count": instances.len()})))
+    Ok(Reply::Json(json!({"list": list, "count": instances.len()})))
 }
 
 pub(super) fn instance_json(service: &ServiceId, instance: &NamedInstance) -> Value {

@@ -1,7 +1,7 @@
 //! Why a request of a Nacos client failed, with the codes of Nacos.
 
 use axum::http::StatusCode;
-use orana_catalog::{CatalogError, DamagedRecord};
+use orana_catalog::{CatalogError, CorruptRecord};
 
 /// The reason. Its text is the message that the client gets.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -47,7 +47,7 @@ impl From<CatalogError> for NamingError {
             CatalogError::Conflict(_) | CatalogError::Replaced(_) | CatalogError::Contested(_) => {
                 NamingError::Contested(text)
             }
-            CatalogError::Damaged(_) | CatalogError::Refused(_) => NamingError::Failed(text),
+            CatalogError::Corrupt(_) | CatalogError::Rejected(_) => NamingError::Failed(text),
             CatalogError::Unavailable(_) | CatalogError::OverShare(_) | CatalogError::Overloaded(_) => {
                 NamingError::Unavailable(text)
             }
@@ -55,9 +55,9 @@ impl From<CatalogError> for NamingError {
     }
 }
 
-impl From<DamagedRecord> for NamingError {
-    fn from(damaged: DamagedRecord) -> NamingError {
-        CatalogError::from(damaged).into()
+impl From<CorruptRecord> for NamingError {
+    fn from(corrupt: CorruptRecord) -> NamingError {
+        CatalogError::from(corrupt).into()
     }
 }
 

@@ -322,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_page_has_an_answer() {
+    fn every_page_has_a_response() {
         let page = |page, size| {
             let names = ["a", "b", "c"].map(str::to_owned);
             let page = ServicePage::select(names.into_iter(), page, size);

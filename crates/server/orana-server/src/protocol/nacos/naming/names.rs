@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn illegal_names_are_refused() {
+    fn illegal_names_are_rejected() {
         for name in [
             "",
             " ",

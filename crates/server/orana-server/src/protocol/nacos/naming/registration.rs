@@ -239,18 +239,18 @@ mod tests {
     }
 
     #[test]
-    fn wrong_instances_are_refused() {
+    fn wrong_instances_are_rejected() {
         let service = service_id("", "", "shop").expect("a service");
-        let refused = |change: fn(&mut Instance)| {
+        let rejected = |change: fn(&mut Instance)| {
             let mut instance = instance(&[]);
             change(&mut instance);
             registration(&service, instance, InstanceLifetime::Beats).is_err()
         };
-        assert!(refused(|instance| instance.ip.clear()));
-        assert!(refused(|instance| instance.ip = "a/b".to_owned()));
-        assert!(refused(|instance| instance.cluster_name = "a b".to_owned()));
-        assert!(!refused(|instance| instance.weight = f64::NAN));
-        assert!(refused(|instance| {
+        assert!(rejected(|instance| instance.ip.clear()));
+        assert!(rejected(|instance| instance.ip = "a/b".to_owned()));
+        assert!(rejected(|instance| instance.cluster_name = "a b".to_owned()));
+        assert!(!rejected(|instance| instance.weight = f64::NAN));
+        assert!(rejected(|instance| {
             let interval = ("preserved.heart.beat.interval".to_owned(), "20000".to_owned());
             instance.metadata.extend([interval]);
         }));

@@ -172,7 +172,7 @@ pub(crate) fn instance_id(instance: &NamedInstance, grouped_name: &str) -> Strin
 mod tests {
     use super::*;
 
-    fn answer(healthy: &[bool], protect_threshold: Option<f64>, filter: &InstanceFilter) -> serde_json::Value {
+    fn respond(healthy: &[bool], protect_threshold: Option<f64>, filter: &InstanceFilter) -> serde_json::Value {
         let instances = healthy.iter().zip(1..).map(|(healthy, port)| NamedInstance {
             ip: "h".into(),
             port,
@@ -191,18 +191,18 @@ mod tests {
         serde_json::from_slice(&list.encode(filter, NameStyle::Grouped)).expect("json")
     }
 
-    fn ports(answer: &serde_json::Value) -> Vec<u64> {
-        let hosts = answer["hosts"].as_array().expect("hosts").iter();
+    fn ports(response: &serde_json::Value) -> Vec<u64> {
+        let hosts = response["hosts"].as_array().expect("hosts").iter();
         hosts.filter_map(|host| host["port"].as_u64()).collect()
     }
 
     #[test]
-    fn an_answer_has_the_fields_that_clients_need() {
-        let answer = answer(&[true], None, &InstanceFilter::default());
-        assert_eq!(answer["name"], "g@@shop");
-        assert_eq!(answer["hosts"][0]["instanceId"], "h#1#DEFAULT#g@@shop");
-        assert_eq!(answer["hosts"][0]["weight"], 1.0);
-        assert_eq!(answer["hosts"][0]["ephemeral"], false);
+    fn a_response_has_the_fields_that_clients_need() {
+        let response = respond(&[true], None, &InstanceFilter::default());
+        assert_eq!(response["name"], "g@@shop");
+        assert_eq!(response["hosts"][0]["instanceId"], "h#1#DEFAULT#g@@shop");
+        assert_eq!(response["hosts"][0]["weight"], 1.0);
+        assert_eq!(response["hosts"][0]["ephemeral"], false);
     }
 
     #[test]
@@ -211,7 +211,7 @@ mod tests {
             clusters: clusters.to_owned(),
             healthy_only,
         };
-        let ports = |filter| ports(&answer(&[true, false], None, &filter));
+        let ports = |filter| ports(&respond(&[true, false], None, &filter));
         assert_eq!(ports(filter("", false)), [1, 2]);
         assert_eq!(ports(filter("", true)), [1]);
         assert_eq!(ports(filter("west, DEFAULT", false)), [1, 2]);
@@ -221,11 +221,11 @@ mod tests {
     #[test]
     fn all_instances_are_listed_as_healthy_if_too_few_are() {
         let is_protected = |healthy: &[bool], threshold| {
-            let answer = answer(healthy, threshold, &InstanceFilter::default());
-            let all_healthy = answer["hosts"]
+            let response = respond(healthy, threshold, &InstanceFilter::default());
+            let all_healthy = response["hosts"]
                 .as_array()
                 .is_some_and(|hosts| hosts.iter().all(|h| h["healthy"] == true));
-            (answer["reachProtectionThreshold"] == true, all_healthy)
+            (response["reachProtectionThreshold"] == true, all_healthy)
         };
         assert_eq!(is_protected(&[true, false], Some(0.5)), (true, true));
         assert_eq!(is_protected(&[true, false], Some(0.4)), (false, false));

@@ -139,7 +139,7 @@ fn without_a_snapshot_the_log_must_begin_with_the_first_transaction() {
 }
 
 #[test]
-fn a_log_that_ends_before_a_known_transaction_is_refused() {
+fn a_log_that_ends_before_a_known_transaction_is_rejected() {
     for (reached, is_accepted) in [(1, true), (2, false), (0x2_0000_0000, true)] {
         let mut replay = Replay::without_snapshot();
         replay.expect_zxid(reached);

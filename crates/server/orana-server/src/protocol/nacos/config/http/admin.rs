@@ -42,7 +42,7 @@ pub(super) fn routes(operations: &Arc<Operations>) -> Router<Arc<NacosAdapter>> 
 }
 
 /// `None` stands for a configuration that does not exist.
-fn answer(found: Result<Option<Value>, ConfigError>) -> Response {
+fn respond(found: Result<Option<Value>, ConfigError>) -> Response {
     match found {
         Ok(Some(data)) => success(data),
         Ok(None) => not_found(),
@@ -69,7 +69,7 @@ fn summarize(id: &ConfigId, stored: &StoredVersion) -> Value {
 }
 
 async fn get_config(request: ConfigRequest) -> Response {
-    answer(request.config().map(|config| {
+    respond(request.config().map(|config| {
         let stored = published(&config)?;
         Some(extended(
             summarize(&config.id, stored),
@@ -79,7 +79,7 @@ async fn get_config(request: ConfigRequest) -> Response {
 }
 
 async fn get_beta(request: ConfigRequest) -> Response {
-    answer(request.config().map(|config| {
+    respond(request.config().map(|config| {
         let (addresses, stored) = config.releases().find_map(|release| match release.audience {
             Some(Audience::Addresses(addresses)) => Some((addresses, release.stored)),
             _ => None,
@@ -104,18 +104,18 @@ async fn list_page(request: ConfigRequest) -> Response {
             .run(request.catalog(), &request.caller)
             .await
     };
-    answer(page.await.map(|page| Some(describe_page(&page, summarize))))
+    respond(page.await.map(|page| Some(describe_page(&page, summarize))))
 }
 
 async fn list_all(request: ConfigRequest) -> Response {
     let namespace = Some(request.text(&["namespaceId"]));
     let configs = search::list(request.catalog(), &request.caller, namespace).await;
-    answer(configs.map(|configs| Some(configs.iter().map(|(id, stored)| summarize(id, stored)).collect())))
+    respond(configs.map(|configs| Some(configs.iter().map(|(id, stored)| summarize(id, stored)).collect())))
 }
 
 async fn listeners(request: ConfigRequest) -> Response {
     let checksums = listener_checksums(&request).await;
-    answer(checksums.map(|checksums| Some(json!({"queryType": "config", "listenersStatus": checksums}))))
+    respond(checksums.map(|checksums| Some(json!({"queryType": "config", "listenersStatus": checksums}))))
 }
 
 async fn remove_several(request: ConfigRequest) -> Response {
@@ -141,7 +141,7 @@ async fn change_attributes(request: ConfigRequest) -> Response {
         catalog.publish(&request.caller, &config.id, &publication).await?;
         Ok::<_, ConfigError>(Some(Value::Bool(true)))
     };
-    answer(changed.await)
+    respond(changed.await)
 }
 
 async fn export(request: ConfigRequest) -> Response {

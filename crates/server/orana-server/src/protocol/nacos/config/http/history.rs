@@ -37,43 +37,43 @@ async fn list_or_get_v1(request: ConfigRequest) -> Response {
         "" => list(&request, describe),
         _ => entry(&request, describe, "nid", |number, wanted| number == wanted),
     };
-    answer(ApiVersion::V1, found)
+    respond(ApiVersion::V1, found)
 }
 
 async fn previous_v1(request: ConfigRequest) -> Response {
     let found = previous(&request, describe);
-    answer(ApiVersion::V1, found)
+    respond(ApiVersion::V1, found)
 }
 
 async fn list_v2(request: ConfigRequest) -> Response {
-    answer(ApiVersion::V2, list(&request, describe))
+    respond(ApiVersion::V2, list(&request, describe))
 }
 
 async fn entry_v2(request: ConfigRequest) -> Response {
     let found = entry(&request, describe, "nid", |number, wanted| number == wanted);
-    answer(ApiVersion::V2, found)
+    respond(ApiVersion::V2, found)
 }
 
 async fn previous_v2(request: ConfigRequest) -> Response {
     let found = previous(&request, describe);
-    answer(ApiVersion::V2, found)
+    respond(ApiVersion::V2, found)
 }
 
 async fn list_v3(request: ConfigRequest) -> Response {
-    answer(ApiVersion::V3, list(&request, describe_v3))
+    respond(ApiVersion::V3, list(&request, describe_v3))
 }
 
 async fn entry_v3(request: ConfigRequest) -> Response {
     let found = entry(&request, describe_v3, "nid", |number, wanted| number == wanted);
-    answer(ApiVersion::V3, found)
+    respond(ApiVersion::V3, found)
 }
 
 async fn previous_v3(request: ConfigRequest) -> Response {
     let found = previous(&request, describe_v3);
-    answer(ApiVersion::V3, found)
+    respond(ApiVersion::V3, found)
 }
 
-fn answer(version: ApiVersion, found: Result<Value, ConfigError>) -> Response {
+fn respond(version: ApiVersion, found: Result<Value, ConfigError>) -> Response {
     match (found, version) {
         (Ok(found), ApiVersion::V1) => axum::Json(found).into_response(),
         (Ok(found), ApiVersion::V2 | ApiVersion::V3) => success(found),

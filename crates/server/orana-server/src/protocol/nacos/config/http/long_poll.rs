@@ -45,7 +45,7 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
     };
     let client = request.client();
     let Some(timeout) = request.header("Long-Pulling-Timeout") else {
-        return answer_short_poll(&find_changed(&polled, &client));
+        return handle_short_poll(&find_changed(&polled, &client));
     };
     let timeout = Duration::from_millis(timeout.parse().unwrap_or_default());
     let timeout = timeout.saturating_sub(MARGIN).clamp(MIN_TIMEOUT, MAX_TIMEOUT);
@@ -126,7 +126,7 @@ fn find_changed<'p>(polled: &'p [PolledConfig], client: &ConfigClient) -> Vec<&'
 }
 
 /// Clients that do not wait find the keys in the headers.
-fn answer_short_poll(keys: &[&NacosConfigKey]) -> Response {
+fn handle_short_poll(keys: &[&NacosConfigKey]) -> Response {
     let old: String = keys
         .iter()
         .map(|key| format!("{}:{};", key.data_id, key.group))

@@ -33,7 +33,7 @@ const EMPTY_FILE: i64 = 100_005;
 const NOTHING_SELECTED: i64 = 100_006;
 
 /// Why nothing was written.
-struct TransferRefusal {
+struct TransferRejection {
     status: StatusCode,
     code: i64,
     message: String,
@@ -51,9 +51,9 @@ struct CloneItem {
     group: Option<String>,
 }
 
-impl TransferRefusal {
-    fn new(code: i64, message: &str) -> TransferRefusal {
-        TransferRefusal {
+impl TransferRejection {
+    fn new(code: i64, message: &str) -> TransferRejection {
+        TransferRejection {
             status: StatusCode::BAD_REQUEST,
             code,
             message: message.to_owned(),
@@ -61,9 +61,9 @@ impl TransferRefusal {
     }
 }
 
-impl From<ConfigError> for TransferRefusal {
-    fn from(error: ConfigError) -> TransferRefusal {
-        TransferRefusal {
+impl From<ConfigError> for TransferRejection {
+    fn from(error: ConfigError) -> TransferRejection {
+        TransferRejection {
             status: error.status(),
             code: error.code(),
             message: error.to_string(),
@@ -71,8 +71,8 @@ impl From<ConfigError> for TransferRefusal {
     }
 }
 
-impl From<OperationError> for TransferRefusal {
-    fn from(error: OperationError) -> TransferRefusal {
+impl From<OperationError> for TransferRejection {
+    fn from(error: OperationError) -> TransferRejection {
         let status = error.code().status();
         let problem = error.into_problem();
         let code = match problem.cause.as_ref().map_or("", |cause| &cause.code) {
@@ -82,7 +82,7 @@ impl From<OperationError> for TransferRefusal {
             "archive-empty" => EMPTY_FILE,
             _ => i64::from(status.as_u16()),
         };
-        TransferRefusal {
+        TransferRejection {
             status,
             code,
             message: problem.detail,
@@ -152,7 +152,7 @@ fn policy(request: &ConfigRequest) -> Result<ConflictPolicy, ConfigError> {
 }
 
 /// The namespace that gets the configurations. Unlike a single publication, a transfer needs one that exists.
-async fn target_namespace(operations: &Operations, request: &ConfigRequest) -> Result<String, TransferRefusal> {
+async fn target_namespace(operations: &Operations, request: &ConfigRequest) -> Result<String, TransferRejection> {
     let target = namespace(request.text(&["namespace", "tenant", "namespaceId"])).to_owned();
     let named = std::slice::from_ref(&target);
     operations.prepare_request(true).await?;
@@ -171,9 +171,9 @@ pub(super) async fn import(version: ApiVersion, operations: Arc<Operations>, req
     respond(version, &request, outcome)
 }
 
-async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> Result<TransferPlan, TransferRefusal> {
+async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> Result<TransferPlan, TransferRejection> {
     if request.parameters.upload.is_empty() {
-        return Err(TransferRefusal::new(
+        return Err(TransferRejection::new(
             EMPTY_FILE,
             "send the ZIP file as the part `file` of a multipart form",
         ));
@@ -201,9 +201,9 @@ pub(super) async fn clone(version: ApiVersion, operations: Arc<Operations>, requ
 async fn clone_selected(
     operations: &Arc<Operations>,
     request: &ConfigRequest,
-) -> Result<TransferPlan, TransferRefusal> {
+) -> Result<TransferPlan, TransferRejection> {
     let items: Vec<CloneItem> = serde_json::from_slice(&request.parameters.upload).map_err(|error| {
-        TransferRefusal::new(
+        TransferRejection::new(
             NOTHING_SELECTED,
             &format!("expected a JSON list of configurations: {error}"),
         )
@@ -229,14 +229,14 @@ fn to_clone_request(
     items: &[CloneItem],
     by_number: &HashMap<i64, ConfigId>,
     to: String,
-) -> Result<CloneConfigs, TransferRefusal> {
+) -> Result<CloneConfigs, TransferRejection> {
     let mut source = None;
     let mut renames = BTreeMap::new();
     for item in items {
         let number = item.number.as_i64().or_else(|| item.number.as_str()?.parse().ok());
         let Some(original) = number.and_then(|number| by_number.get(&number)) else {
             let reason = format!("there is no configuration with the id {}", item.number);
-            return Err(TransferRefusal::new(NOTHING_SELECTED, &reason));
+            return Err(TransferRejection::new(NOTHING_SELECTED, &reason));
         };
         let [group, key] = [&item.group, &item.key].map(|name| name.as_deref().filter(|name| !name.trim().is_empty()));
         let copy = config_id(&to, group.unwrap_or(&original.group), key.unwrap_or(&original.key))?;
@@ -247,7 +247,7 @@ fn to_clone_request(
             return Err(ConfigError::Unsupported(reason.to_owned()).into());
         }
     }
-    let source = source.ok_or_else(|| TransferRefusal::new(NOTHING_SELECTED, "no configuration is selected"))?;
+    let source = source.ok_or_else(|| TransferRejection::new(NOTHING_SELECTED, "no configuration is selected"))?;
     Ok(CloneConfigs {
         namespace: source.to_string(),
         configs: renames.keys().cloned().collect(),
@@ -291,7 +291,7 @@ fn describe_plan(plan: &TransferPlan, policy: ConflictPolicy) -> Value {
     data.into()
 }
 
-fn respond(version: ApiVersion, request: &ConfigRequest, outcome: Result<TransferPlan, TransferRefusal>) -> Response {
+fn respond(version: ApiVersion, request: &ConfigRequest, outcome: Result<TransferPlan, TransferRejection>) -> Response {
     let is_v1 = version == ApiVersion::V1;
     match outcome {
         Ok(plan) => {
@@ -299,13 +299,13 @@ fn respond(version: ApiVersion, request: &ConfigRequest, outcome: Result<Transfe
             let code = if is_v1 { 200 } else { 0 };
             axum::Json(json!({"code": code, "message": "success", "data": data})).into_response()
         }
-        Err(refusal) => {
-            let code = match refusal.code {
+        Err(rejection) => {
+            let code = match rejection.code {
                 UNKNOWN_NAMESPACE if !is_v1 => UNKNOWN_NAMESPACE_V3,
                 code => code,
             };
-            let body = json!({"code": code, "message": shorten(&refusal.message), "data": null});
-            (refusal.status, axum::Json(body)).into_response()
+            let body = json!({"code": code, "message": shorten(&rejection.message), "data": null});
+            (rejection.status, axum::Json(body)).into_response()
         }
     }
 }

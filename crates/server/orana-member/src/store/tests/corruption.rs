@@ -134,10 +134,10 @@ fn assert_complete(store: &MemberStore) -> TestResult {
 
 /// Returns true if the store reports damage, either when it is opened or when the snapshot is read, which
 /// is part of the start of a member. Panics if the store opens with missing data.
-fn is_refused(directory: &Path, what: &str) -> Result<bool, Failed> {
+fn is_rejected(directory: &Path, what: &str) -> Result<bool, Failed> {
     let store = match open_small(directory) {
         Ok((store, _)) => store,
-        Err(error @ StoreError::Damaged { .. }) => {
+        Err(error @ StoreError::Corrupt { .. }) => {
             let message = error.to_string();
             assert!(message.contains("restore the data directory"), "{what}: {message}");
             assert!(message.contains(&directory.display().to_string()), "{what}: {message}");
@@ -148,7 +148,7 @@ fn is_refused(directory: &Path, what: &str) -> Result<bool, Failed> {
     if let Some(reader) = store.snapshots().into_iter().next()
         && reader
             .into_iter()
-            .any(|block| matches!(block, Err(StoreError::Damaged { .. })))
+            .any(|block| matches!(block, Err(StoreError::Corrupt { .. })))
     {
         return Ok(true);
     }
@@ -185,14 +185,14 @@ fn overwrite(path: &Path, at: u64, bytes: &[u8]) -> std::io::Result<()> {
     OpenOptions::new().write(true).open(path)?.write_all_at(bytes, at)
 }
 
-/// Applies `damage` to several places of each file, each time in a new copy of the image. Returns the
+/// Applies `corruption` to several places of each file, each time in a new copy of the image. Returns the
 /// number of rejected copies and of all copies.
 fn try_everywhere(
     image: &Path,
     places: u64,
-    damage: impl Fn(&Path, u64) -> std::io::Result<()>,
+    corruption: impl Fn(&Path, u64) -> std::io::Result<()>,
 ) -> Result<(usize, usize), Failed> {
-    let (mut refused, mut tried) = (0, 0);
+    let (mut rejected, mut tried) = (0, 0);
     for file in files(image)? {
         let used = used_bytes(&file)?;
         let inside = file.strip_prefix(image)?;
@@ -200,54 +200,54 @@ fn try_everywhere(
             let at = used * place / places;
             let scratch = TempDir::new()?;
             copy(image, scratch.path())?;
-            damage(&scratch.path().join(inside), at)?;
+            corruption(&scratch.path().join(inside), at)?;
             tried += 1;
-            refused += usize::from(is_refused(
+            rejected += usize::from(is_rejected(
                 scratch.path(),
                 &format!("{} at {at} of {used}", inside.display()),
             )?);
         }
     }
-    Ok((refused, tried))
+    Ok((rejected, tried))
 }
 
 #[test]
-fn an_undamaged_directory_opens_with_all_data() -> TestResult {
+fn an_intact_directory_opens_with_all_data() -> TestResult {
     for directory in [image_after_kill()?, cleanly_closed()?] {
-        assert!(!is_refused(directory.path(), "undamaged")?);
+        assert!(!is_rejected(directory.path(), "undamaged")?);
     }
     Ok(())
 }
 
 #[test]
-fn corrupted_bytes_are_refused_or_harmless() -> TestResult {
+fn corrupted_bytes_are_rejected_or_harmless() -> TestResult {
     for image in [image_after_kill()?, cleanly_closed()?] {
-        let (refused, tried) = try_everywhere(image.path(), 5, |file, at| overwrite(file, at, b"\xa5garbled\x5a"))?;
-        assert!(refused * 2 > tried, "only {refused} of {tried} were noticed");
+        let (rejected, tried) = try_everywhere(image.path(), 5, |file, at| overwrite(file, at, b"\xa5garbled\x5a"))?;
+        assert!(rejected * 2 > tried, "only {rejected} of {tried} were noticed");
     }
     Ok(())
 }
 
 #[test]
-fn zeroed_bytes_are_refused_or_harmless() -> TestResult {
+fn zeroed_bytes_are_rejected_or_harmless() -> TestResult {
     let image = image_after_kill()?;
-    let (refused, tried) = try_everywhere(image.path(), 4, |file, at| overwrite(file, at, &[0; 700]))?;
-    assert!(refused * 2 > tried, "only {refused} of {tried} were noticed");
+    let (rejected, tried) = try_everywhere(image.path(), 4, |file, at| overwrite(file, at, &[0; 700]))?;
+    assert!(rejected * 2 > tried, "only {rejected} of {tried} were noticed");
     Ok(())
 }
 
 #[test]
-fn truncated_files_are_refused_or_harmless() -> TestResult {
+fn truncated_files_are_rejected_or_harmless() -> TestResult {
     for image in [image_after_kill()?, cleanly_closed()?] {
         let cut = |file: &Path, at| OpenOptions::new().write(true).open(file)?.set_len(at);
-        let (refused, tried) = try_everywhere(image.path(), 4, cut)?;
-        assert!(refused * 2 > tried, "only {refused} of {tried} were noticed");
+        let (rejected, tried) = try_everywhere(image.path(), 4, cut)?;
+        assert!(rejected * 2 > tried, "only {rejected} of {tried} were noticed");
     }
     Ok(())
 }
 
 #[test]
-fn missing_files_are_refused_or_harmless() -> TestResult {
+fn missing_files_are_rejected_or_harmless() -> TestResult {
     for image in [image_after_kill()?, cleanly_closed()?] {
         try_everywhere(image.path(), 1, |file, _| fs::remove_file(file))?;
         for name in [
@@ -267,9 +267,12 @@ fn missing_files_are_refused_or_harmless() -> TestResult {
             } else {
                 fs::remove_file(path)?
             }
-            assert!(is_refused(scratch.path(), name)?, "the missing {name} was not detected");
             assert!(
-                is_refused(scratch.path(), name)?,
+                is_rejected(scratch.path(), name)?,
+                "the missing {name} was not detected"
+            );
+            assert!(
+                is_rejected(scratch.path(), name)?,
                 "the missing {name} was not detected at the second start"
             );
         }
@@ -278,15 +281,15 @@ fn missing_files_are_refused_or_harmless() -> TestResult {
 }
 
 #[test]
-fn a_missing_journal_is_refused() -> TestResult {
+fn a_missing_journal_is_rejected() -> TestResult {
     for database in ["log", "keep"] {
         let image = image_after_kill()?;
         for journal in crate::store::journal::journals(&image.path().join(database))? {
             fs::remove_file(journal)?;
         }
-        assert!(is_refused(image.path(), database)?);
+        assert!(is_rejected(image.path(), database)?);
         assert!(
-            is_refused(image.path(), database)?,
+            is_rejected(image.path(), database)?,
             "the second start must be refused, too"
         );
     }
@@ -294,7 +297,7 @@ fn a_missing_journal_is_refused() -> TestResult {
 }
 
 #[test]
-fn files_of_another_directory_are_refused() -> TestResult {
+fn files_of_another_directory_are_rejected() -> TestResult {
     let (ours, theirs) = (image_after_kill()?, image_after_kill()?);
     for name in ["log", "keep", "marker", "identity"] {
         let scratch = TempDir::new()?;
@@ -307,7 +310,7 @@ fn files_of_another_directory_are_refused() -> TestResult {
             fs::copy(theirs.path().join(name), &path)?;
         }
         assert!(
-            is_refused(scratch.path(), name)?,
+            is_rejected(scratch.path(), name)?,
             "{name} of another directory was accepted"
         );
     }
@@ -315,41 +318,41 @@ fn files_of_another_directory_are_refused() -> TestResult {
 }
 
 #[test]
-fn a_journal_with_damaged_flushed_entries_is_not_modified() -> TestResult {
+fn a_journal_with_corrupt_flushed_entries_is_not_modified() -> TestResult {
     let image = image_after_kill()?;
     let journal = crate::store::journal::journals(&image.path().join("log"))?
         .pop()
         .ok_or("no journal")?;
     overwrite(&journal, used_bytes(&journal)? / 2, b"corrupted")?;
     let before = fs::read(&journal)?;
-    assert!(is_refused(image.path(), "corrupted in the middle")?);
+    assert!(is_rejected(image.path(), "corrupted in the middle")?);
     assert!(fs::read(&journal)? == before, "the damaged journal was modified");
     Ok(())
 }
 
 #[test]
-fn a_newer_format_is_refused() -> TestResult {
+fn a_newer_format_is_rejected() -> TestResult {
     let image = cleanly_closed()?;
     let path = image.path().join("identity");
     fs::write(&path, fs::read_to_string(&path)?.replace("format = 2", "format = 3"))?;
-    let refused = open_small(image.path()).map(|_| ()).expect_err("a later format");
+    let rejected = open_small(image.path()).map(|_| ()).expect_err("a later format");
     assert!(
-        matches!(refused, StoreError::UnknownFormat { found: 3, known: 2, .. }),
-        "{refused}"
+        matches!(rejected, StoreError::UnknownFormat { found: 3, known: 2, .. }),
+        "{rejected}"
     );
     Ok(())
 }
 
 #[test]
-fn the_marker_survives_one_damaged_slot() -> TestResult {
+fn the_marker_survives_one_corrupt_slot() -> TestResult {
     for slot in [0, 4096] {
         let image = image_after_kill()?;
         overwrite(&image.path().join("marker"), slot, b"torn")?;
-        assert!(!is_refused(image.path(), "one torn slot")?);
+        assert!(!is_rejected(image.path(), "one torn slot")?);
     }
     let image = image_after_kill()?;
     overwrite(&image.path().join("marker"), 0, &[0xff; 8192])?;
-    assert!(is_refused(image.path(), "both slots torn")?);
+    assert!(is_rejected(image.path(), "both slots torn")?);
     Ok(())
 }
 
@@ -443,7 +446,7 @@ fn a_missing_page_in_the_last_batch_is_an_incomplete_write() -> TestResult {
 }
 
 #[test]
-fn a_log_that_ends_before_the_marker_is_refused() -> TestResult {
+fn a_log_that_ends_before_the_marker_is_rejected() -> TestResult {
     let image = image_after_kill()?;
     let journal = journal_of(image.path())?;
     let used = used_bytes(&journal)?;
@@ -452,7 +455,7 @@ fn a_log_that_ends_before_the_marker_is_refused() -> TestResult {
         copy(image.path(), scratch.path())?;
         let file = scratch.path().join(journal.strip_prefix(image.path())?);
         OpenOptions::new().write(true).open(&file)?.set_len(used * part / 20)?;
-        assert!(is_refused(scratch.path(), &format!("{part}/20 of the journal"))?);
+        assert!(is_rejected(scratch.path(), &format!("{part}/20 of the journal"))?);
     }
     Ok(())
 }

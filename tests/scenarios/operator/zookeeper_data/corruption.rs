@@ -23,9 +23,9 @@ fn end_of_records(log: &[u8]) -> usize {
     log.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
 
-fn damage_of(result: Result<ZooKeeperImport, MigrationError>) -> Result<DataError> {
+fn corruption_of(result: Result<ZooKeeperImport, MigrationError>) -> Result<DataError> {
     match result {
-        Err(MigrationError::Damaged { source, .. }) => Ok(source),
+        Err(MigrationError::Corrupt { source, .. }) => Ok(source),
         Err(other) => bail!("the error is: {other}"),
         Ok(import) => bail!("the import succeeds: {:?}", import.report()),
     }
@@ -63,8 +63,8 @@ fn what_a_crash_leaves_behind_is_imported_with_a_warning() {
 }
 
 #[tier(basic)]
-fn damage_before_the_end_of_a_log_is_refused() {
-    run_scenario("zookeeper-data-damage", 0, |scenario| {
+fn corruption_before_the_end_of_a_log_is_rejected() {
+    run_scenario("zookeeper-data-corruption", 0, |scenario| {
         let golden = GoldenDirectory::copy(scenario, "3.9", "zookeeper")?;
         for snapshot in golden.list("snapshot")? {
             fs::remove_file(snapshot)?;
@@ -74,25 +74,28 @@ fn damage_before_the_end_of_a_log_is_refused() {
         // The first 50 bytes cover the checksum, the length and the content of the first record.
         for position in HEADER_BYTES..HEADER_BYTES + 50 {
             edit(&first_log, |bytes| bytes[position] ^= 0x10)?;
-            let damage = damage_of(golden.read()).with_context(|| format!("byte {position}"))?;
-            ensure!(damage == DataError::DamagedRecord(HEADER_BYTES), "{position}: {damage}");
+            let corruption = corruption_of(golden.read()).with_context(|| format!("byte {position}"))?;
+            ensure!(
+                corruption == DataError::CorruptRecord(HEADER_BYTES),
+                "{position}: {corruption}"
+            );
             fs::write(&first_log, &intact)?;
         }
         edit(&first_log, |bytes| bytes[HEADER_BYTES..200].fill(0))?;
-        ensure!(damage_of(golden.read())? == DataError::DamagedRecord(HEADER_BYTES));
+        ensure!(corruption_of(golden.read())? == DataError::CorruptRecord(HEADER_BYTES));
         Ok(())
     });
 }
 
 #[tier(basic)]
-fn missing_transactions_are_refused() {
+fn missing_transactions_are_rejected() {
     run_scenario("zookeeper-data-gaps", 0, |scenario| {
         let golden = GoldenDirectory::copy(scenario, "3.9", "gap")?;
         for snapshot in golden.list("snapshot")? {
             fs::remove_file(snapshot)?;
         }
         fs::remove_file(&golden.list("log")?[1])?;
-        ensure!(matches!(damage_of(golden.read())?, DataError::Gap { .. }));
+        ensure!(matches!(corruption_of(golden.read())?, DataError::Gap { .. }));
 
         // Only the name of the corrupted snapshot tells how far the server had come.
         let golden = GoldenDirectory::copy(scenario, "3.9", "short")?;
@@ -102,7 +105,7 @@ fn missing_transactions_are_refused() {
         for log in &golden.list("log")?[1..] {
             fs::remove_file(log)?;
         }
-        ensure!(matches!(damage_of(golden.read())?, DataError::ShortLog { .. }));
+        ensure!(matches!(corruption_of(golden.read())?, DataError::ShortLog { .. }));
         Ok(())
     });
 }

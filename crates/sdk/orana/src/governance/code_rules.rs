@@ -11,7 +11,7 @@ use super::consumer_rules::check_tag_patterns;
 
 /// Rules that the program sets for one reference.
 #[derive(Clone, Default)]
-pub(crate) struct ProgramRules {
+pub(crate) struct CodeRules {
     /// Applied after the conditions of documents and registry URLs.
     pub(crate) conditions: Vec<ConditionRule>,
     /// Applied after the conditions.
@@ -23,7 +23,7 @@ pub(crate) struct ProgramRules {
     error: Option<RuleError>,
 }
 
-impl ProgramRules {
+impl CodeRules {
     pub(crate) fn add_conditions(&mut self, document: &str) {
         let read = rule::parse_condition_rule("conditions defined in code", document);
         let rule = self.accept(read);

@@ -12,7 +12,7 @@ pub(super) struct ConstHistogram(pub(super) DurationCounts);
 
 /// One series for each value of a label. The values are constants, so no client can add a series.
 #[derive(Debug)]
-pub(super) struct LabelledMetric<M> {
+pub(super) struct LabeledMetric<M> {
     pub(super) label: &'static str,
     pub(super) series: Vec<(&'static str, M)>,
 }
@@ -35,7 +35,7 @@ impl EncodeMetric for ConstHistogram {
     }
 }
 
-impl<M: EncodeMetric + TypedMetric> EncodeMetric for LabelledMetric<M> {
+impl<M: EncodeMetric + TypedMetric> EncodeMetric for LabeledMetric<M> {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         for (value, metric) in &self.series {
             metric.encode(encoder.encode_family(&[(self.label, *value)])?)?;

@@ -48,7 +48,7 @@ static WRITTEN: LazyLock<(Vec<Vec<u8>>, u128)> = LazyLock::new(|| {
 });
 
 #[derive(Clone, Debug)]
-enum Damage {
+enum Corruption {
     Flip(usize, usize, u8),
     Overwrite(usize, usize, Vec<u8>),
     Truncate(usize, usize),
@@ -60,67 +60,67 @@ enum Damage {
     Join(usize),
 }
 
-fn damage() -> impl Strategy<Value = Damage> {
+fn corrupt() -> impl Strategy<Value = Corruption> {
     let at = any::<usize>;
     prop_oneof![
-        (at(), at(), 1..=255u8).prop_map(|(block, byte, bits)| Damage::Flip(block, byte, bits)),
+        (at(), at(), 1..=255u8).prop_map(|(block, byte, bits)| Corruption::Flip(block, byte, bits)),
         (at(), at(), proptest::collection::vec(any::<u8>(), 1..20))
-            .prop_map(|(block, byte, bytes)| Damage::Overwrite(block, byte, bytes)),
-        (at(), at()).prop_map(|(block, byte)| Damage::Truncate(block, byte)),
-        (at(), proptest::collection::vec(any::<u8>(), 1..20)).prop_map(|(block, bytes)| Damage::Grow(block, bytes)),
-        at().prop_map(Damage::Drop),
-        at().prop_map(Damage::Duplicate),
-        (at(), at()).prop_map(|(one, other)| Damage::Swap(one, other)),
-        (at(), at(), 1..2_000usize).prop_map(|(block, byte, length)| Damage::DropRange(block, byte, length)),
-        at().prop_map(Damage::Join),
+            .prop_map(|(block, byte, bytes)| Corruption::Overwrite(block, byte, bytes)),
+        (at(), at()).prop_map(|(block, byte)| Corruption::Truncate(block, byte)),
+        (at(), proptest::collection::vec(any::<u8>(), 1..20)).prop_map(|(block, bytes)| Corruption::Grow(block, bytes)),
+        at().prop_map(Corruption::Drop),
+        at().prop_map(Corruption::Duplicate),
+        (at(), at()).prop_map(|(one, other)| Corruption::Swap(one, other)),
+        (at(), at(), 1..2_000usize).prop_map(|(block, byte, length)| Corruption::DropRange(block, byte, length)),
+        at().prop_map(Corruption::Join),
     ]
 }
 
-impl Damage {
+impl Corruption {
     fn to(&self, blocks: &mut Vec<Vec<u8>>) {
         if blocks.is_empty() {
             return;
         }
         let count = blocks.len();
         match self {
-            Damage::Flip(block, byte, bits) => {
+            Corruption::Flip(block, byte, bits) => {
                 let block = &mut blocks[block % count];
                 let length = block.len().max(1);
                 if let Some(byte) = block.get_mut(byte % length) {
                     *byte ^= bits;
                 }
             }
-            Damage::Overwrite(block, byte, bytes) => {
+            Corruption::Overwrite(block, byte, bytes) => {
                 let block = &mut blocks[block % count];
                 let at = byte % block.len().max(1);
                 for (place, byte) in block.iter_mut().skip(at).zip(bytes) {
                     *place = *byte;
                 }
             }
-            Damage::Truncate(block, byte) => {
+            Corruption::Truncate(block, byte) => {
                 let block = &mut blocks[block % count];
                 block.truncate(byte % block.len().max(1));
             }
-            Damage::Grow(block, bytes) => blocks[block % count].extend(bytes),
-            Damage::Drop(block) => {
+            Corruption::Grow(block, bytes) => blocks[block % count].extend(bytes),
+            Corruption::Drop(block) => {
                 blocks.remove(block % count);
             }
-            Damage::Duplicate(block) => {
+            Corruption::Duplicate(block) => {
                 let copy = blocks[block % count].clone();
                 blocks.insert(block % count, copy);
             }
-            Damage::Swap(one, other) => blocks.swap(one % count, other % count),
-            Damage::DropRange(block, byte, length) => {
+            Corruption::Swap(one, other) => blocks.swap(one % count, other % count),
+            Corruption::DropRange(block, byte, length) => {
                 let block = &mut blocks[block % count];
                 let at = byte % block.len().max(1);
                 let end = (at + length).min(block.len());
                 block.drain(at..end);
             }
-            Damage::Join(block) if count > 1 => {
+            Corruption::Join(block) if count > 1 => {
                 let more = blocks.remove(1 + block % (count - 1));
                 blocks[block % (count - 1)].extend(more);
             }
-            Damage::Join(_) => {}
+            Corruption::Join(_) => {}
         }
     }
 }
@@ -129,13 +129,13 @@ proptest! {
     #![proptest_config(super::cases(64))]
 
     #[test]
-    fn a_damaged_snapshot_is_refused_or_was_not_really_damaged(
-        damages in proptest::collection::vec(damage(), 1..3),
+    fn a_corrupt_snapshot_is_rejected_or_was_not_really_corrupt(
+        corruptions in proptest::collection::vec(corrupt(), 1..3),
     ) {
         let (written, digest) = &*WRITTEN;
         let mut blocks = written.clone();
-        for damage in &damages {
-            damage.to(&mut blocks);
+        for corruption in &corruptions {
+            corruption.to(&mut blocks);
         }
         match State::decode(&blocks) {
             // Boundaries between blocks have no meaning, so moving them is not damage.
@@ -148,7 +148,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn any_bytes_are_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         let begun: Vec<u8> = [b"OranaSt\n\x01\0\0\0".as_slice(), bytes.as_slice()].concat();
         prop_assert!(State::decode([&bytes]).is_err());
         prop_assert!(State::decode([&begun]).is_err());

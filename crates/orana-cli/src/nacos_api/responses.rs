@@ -28,19 +28,19 @@ impl<T> Envelope<T> {
 }
 
 /// Checks the answer to a change. Version 1 rejects some changes with the status 200 and `false`.
-pub(super) fn check_change(answer: &[u8]) -> Result<(), String> {
-    let is_done = match serde_json::from_slice::<Value>(answer) {
+pub(super) fn check_change(response: &[u8]) -> Result<(), String> {
+    let is_done = match serde_json::from_slice::<Value>(response) {
         Ok(Value::Bool(is_done)) => is_done,
         Ok(Value::Object(envelope)) => {
             let code = envelope.get("code").and_then(Value::as_i64);
             matches!(code, Some(0 | 200)) && envelope.get("data") != Some(&Value::Bool(false))
         }
-        _ => answer.trim_ascii() == b"ok",
+        _ => response.trim_ascii() == b"ok",
     };
     if is_done {
         Ok(())
     } else {
-        Err(format!("the server returned `{}`", excerpt(answer)))
+        Err(format!("the server returned `{}`", excerpt(response)))
     }
 }
 
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn a_change_needs_a_clear_yes() {
-        for (answer, is_done) in [
+        for (response, is_done) in [
             ("true", true),
             ("ok", true),
             (r#"{"code":0,"message":"success","data":"ok"}"#, true),
@@ -219,7 +219,7 @@ mod tests {
             ("<html>Log in</html>", false),
             ("", false),
         ] {
-            assert_eq!(check_change(answer.as_bytes()).is_ok(), is_done, "{answer}");
+            assert_eq!(check_change(response.as_bytes()).is_ok(), is_done, "{response}");
         }
     }
 }

@@ -15,7 +15,7 @@ pub(crate) fn describe() -> Result<String> {
 }
 
 /// The user and system time that these processes have used, with all their threads.
-pub(crate) fn processor_time(processes: &[u32]) -> Result<Duration> {
+pub(crate) fn cpu_time(processes: &[u32]) -> Result<Duration> {
     let mut ticks = 0;
     for process in processes {
         let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;

@@ -28,20 +28,20 @@ fn a_placeholder_without_a_value_is_reported() {
 }
 
 #[test]
-fn a_circular_placeholder_is_refused_with_its_origin() {
+fn a_circular_placeholder_is_rejected_with_its_origin() {
     assert_eq!(
-        refused(file("a=${b}\nb=${a}\ndubbo.application.name=${a}")),
+        rejected(file("a=${b}\nb=${a}\ndubbo.application.name=${a}")),
         "`dubbo.application.name` (dubbo.properties:3: dubbo.application.name): circular placeholder `a`: a -> b -> a"
     );
 }
 
 #[test]
-fn a_value_of_the_wrong_type_is_refused_with_its_origin_and_the_expected_type() {
+fn a_value_of_the_wrong_type_is_rejected_with_its_origin_and_the_expected_type() {
     assert_eq!(
-        refused(file("\ndubbo.consumer.timeout=soon")),
+        rejected(file("\ndubbo.consumer.timeout=soon")),
         "`dubbo.consumer.timeout` (dubbo.properties:2: dubbo.consumer.timeout) is `soon`; expected a 32-bit integer"
     );
-    let wrong = |text: &str| refused(file(text));
+    let wrong = |text: &str| rejected(file(text));
     assert!(
         wrong("dubbo.reference.org.example.Greeter.say.timeout=1s")
             .contains("`dubbo.reference.org.example.Greeter.say.timeout`")
@@ -55,14 +55,14 @@ fn a_value_of_the_wrong_type_is_refused_with_its_origin_and_the_expected_type() 
     assert!(wrong("dubbo.registry.address=zookeeper://me:te;ll@h").contains("`zookeeper://***@h`"));
     let variable = Layers::new().environment(pairs(&[("DUBBO_CONSUMER_TIMEOUT", "soon")]));
     assert_eq!(
-        refused(variable),
+        rejected(variable),
         "`dubbo.consumer.timeout` (variable DUBBO_CONSUMER_TIMEOUT) is `soon`; expected a 32-bit integer"
     );
-    assert!(refused(file("dubbo.consumer.timeout=${t}")).contains("is `${t}`"));
+    assert!(rejected(file("dubbo.consumer.timeout=${t}")).contains("is `${t}`"));
 }
 
 #[test]
-fn a_file_with_an_unknown_extension_is_refused() {
+fn a_file_with_an_unknown_extension_is_rejected() {
     let error = Layers::new().file("dubbo.json", "{}").unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -86,8 +86,8 @@ fn secrets_are_never_printed() {
     );
     assert!(!printed.contains("tell"), "{printed}");
     assert!(printed.contains("***@h:1"), "{printed}");
-    let refused = refused(file("dubbo.registry.address=zookeeper://me:tell@h:port?password=tell"));
-    assert!(!refused.contains("tell"), "{refused}");
+    let rejected = rejected(file("dubbo.registry.address=zookeeper://me:tell@h:port?password=tell"));
+    assert!(!rejected.contains("tell"), "{rejected}");
 }
 
 proptest! {

@@ -14,18 +14,18 @@ use crate::cargo_command::{self, output, run, succeeds};
 use crate::{install, paths};
 
 /// The binary `orana` for one platform.
-pub(super) struct BuiltProgram {
+pub(super) struct BuiltBinary {
     pub(super) platform: Platform,
     pub(super) path: PathBuf,
 }
 
-impl BuiltProgram {
+impl BuiltBinary {
     /// A command that runs the program, with qemu if it is for another processor.
     pub(super) fn command(&self) -> Command {
         let Some(emulator) = Emulator::of(self.platform) else {
             return Command::new(&self.path);
         };
-        let mut command = Command::new(emulator.program);
+        let mut command = Command::new(emulator.binary);
         command.arg("-L").arg(emulator.libraries).arg(&self.path);
         command
     }
@@ -33,16 +33,16 @@ impl BuiltProgram {
 
 /// What runs the programs of another processor.
 struct Emulator {
-    program: String,
+    binary: String,
     libraries: PathBuf,
 }
 
 impl Emulator {
     fn of(platform: Platform) -> Option<Emulator> {
-        let processor = platform.processor();
-        (platform.is_linux() && processor != env::consts::ARCH).then(|| Emulator {
-            program: format!("qemu-{processor}"),
-            libraries: format!("/usr/{processor}-linux-gnu").into(),
+        let architecture = platform.architecture();
+        (platform.is_linux() && architecture != env::consts::ARCH).then(|| Emulator {
+            binary: format!("qemu-{architecture}"),
+            libraries: format!("/usr/{architecture}-linux-gnu").into(),
         })
     }
 }
@@ -53,7 +53,7 @@ pub(super) fn require_emulator(platform: Platform) -> Result<()> {
         return Ok(());
     };
     ensure!(
-        succeeds(Command::new(&emulator.program).arg("--version")) && emulator.libraries.join("lib").exists(),
+        succeeds(Command::new(&emulator.binary).arg("--version")) && emulator.libraries.join("lib").exists(),
         "this host cannot run programs for `{}`; install the packages `qemu-user` and `libc6-{}-cross`",
         platform.name(),
         platform.debian_architecture()
@@ -62,7 +62,7 @@ pub(super) fn require_emulator(platform: Platform) -> Result<()> {
 }
 
 /// Builds the program. Fails if one for Linux needs more than the oldest supported glibc.
-pub(super) fn build(platform: Platform) -> Result<BuiltProgram> {
+pub(super) fn build(platform: Platform) -> Result<BuiltBinary> {
     let triple = platform.triple();
     add_target(&triple)?;
     let path = paths::built(&triple).join("release/orana");
@@ -75,7 +75,7 @@ pub(super) fn build(platform: Platform) -> Result<BuiltProgram> {
         let mut cargo = cargo_command::command();
         run(cargo.arg("build").args(arguments).args(["--target", &triple]))?;
     }
-    Ok(BuiltProgram { platform, path })
+    Ok(BuiltBinary { platform, path })
 }
 
 /// Compiles server, commands and SDK for macOS, with their C code. Linking would need Apple's frameworks.

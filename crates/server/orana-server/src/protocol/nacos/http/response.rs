@@ -26,7 +26,7 @@ pub(super) struct NamingRequest {
 }
 
 /// What a handler returns.
-pub(super) enum Answer {
+pub(super) enum Reply {
     /// `ok`
     Done,
     Json(Value),
@@ -37,7 +37,7 @@ pub(super) enum Answer {
 }
 
 /// The result of a handler.
-pub(super) type Answered = Result<Answer, NamingError>;
+pub(super) type HandlerResult = Result<Reply, NamingError>;
 
 impl FromRequest<Arc<NacosAdapter>> for NamingRequest {
     type Rejection = Response;
@@ -60,7 +60,7 @@ pub(crate) async fn read_supported(request: Request, max_bytes: usize) -> Result
         Ok(parameters) => parameters,
         Err(error) => return Err(plain(Err(error))),
     };
-    unsupported::refuse_function(&method, &uri, &parameters).map_or(Ok(parameters), Err)
+    unsupported::reject_function(&method, &uri, &parameters).map_or(Ok(parameters), Err)
 }
 
 /// The client of a request, if this member can answer it.
@@ -115,28 +115,28 @@ impl NamingRequest {
 }
 
 /// The form of version 1: texts and JSON without an envelope.
-pub(super) fn plain(answered: Answered) -> Response {
+pub(super) fn plain(answered: HandlerResult) -> Response {
     match answered {
-        Ok(Answer::Done) => "ok".into_response(),
-        Ok(Answer::Json(json)) => axum::Json(json).into_response(),
-        Ok(Answer::Encoded(json)) => encoded(json),
-        Ok(Answer::Code(code, message)) => axum::Json(json!({"code": code, "message": message})).into_response(),
+        Ok(Reply::Done) => "ok".into_response(),
+        Ok(Reply::Json(json)) => axum::Json(json).into_response(),
+        Ok(Reply::Encoded(json)) => encoded(json),
+        Ok(Reply::Code(code, message)) => axum::Json(json!({"code": code, "message": message})).into_response(),
         Err(error) => (error.status(), shorten(&error)).into_response(),
     }
 }
 
 /// The form of versions 2 and 3.
-pub(super) fn enveloped(answered: Answered) -> Response {
+pub(super) fn enveloped(answered: HandlerResult) -> Response {
     let envelope = |code: u32, message: &str, data: Value| json!({"code": code, "message": message, "data": data});
     match answered {
-        Ok(Answer::Done) => axum::Json(envelope(0, "success", "ok".into())).into_response(),
-        Ok(Answer::Json(data)) => axum::Json(envelope(0, "success", data)).into_response(),
-        Ok(Answer::Encoded(data)) => encoded(
+        Ok(Reply::Done) => axum::Json(envelope(0, "success", "ok".into())).into_response(),
+        Ok(Reply::Json(data)) => axum::Json(envelope(0, "success", data)).into_response(),
+        Ok(Reply::Encoded(data)) => encoded(
             [&br#"{"code":0,"message":"success","data":"#[..], &data, b"}"]
                 .concat()
                 .into(),
         ),
-        Ok(Answer::Code(code, message)) => axum::Json(envelope(code, message, Value::Null)).into_response(),
+        Ok(Reply::Code(code, message)) => axum::Json(envelope(code, message, Value::Null)).into_response(),
         Err(error) => {
             let body = envelope(error.code(), error.title(), shorten(&error).into());
             (error.status(), axum::Json(body)).into_response()

@@ -24,12 +24,12 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The leases that may belong to former connections.
 #[derive(Default)]
-pub(super) struct FormerConnections {
+pub(super) struct PreviousConnections {
     pending: Mutex<BTreeSet<LeaseId>>,
     has_pending: Notify,
 }
 
-impl FormerConnections {
+impl PreviousConnections {
     /// A connection has registered what these leases have registered before.
     pub(super) fn review(&self, leases: Vec<LeaseId>) {
         let mut pending = self.pending.lock();
@@ -43,14 +43,14 @@ impl FormerConnections {
 /// Runs until it is dropped.
 pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
     loop {
-        adapter.former.has_pending.notified().await;
-        let mut leases = std::mem::take(&mut *adapter.former.pending.lock());
+        adapter.previous.has_pending.notified().await;
+        let mut leases = std::mem::take(&mut *adapter.previous.pending.lock());
         // A list of numbers cannot fail.
-        let question = serde_json::to_vec(&leases).unwrap_or_default();
+        let query = serde_json::to_vec(&leases).unwrap_or_default();
         // A member that does not answer sends its clients away.
-        let answers = adapter.member.query_members(TOPIC, &question).await;
-        for answer in answers.into_iter().flat_map(|answer| answer.result) {
-            for connected in serde_json::from_slice::<Vec<LeaseId>>(&answer).into_iter().flatten() {
+        let responses = adapter.member.query_members(TOPIC, &query).await;
+        for response in responses.into_iter().flat_map(|response| response.result) {
+            for connected in serde_json::from_slice::<Vec<LeaseId>>(&response).into_iter().flatten() {
                 leases.remove(&connected);
             }
         }
@@ -78,8 +78,8 @@ fn repeated_keys(state: &State, lease: LeaseId) -> Vec<RegistrationKey> {
 
 impl MemberQueryHandler for NacosGrpcAdapter {
     /// Returns those of the leases in the question that belong to a connection of this member.
-    fn answer(&self, question: &[u8]) -> Result<Vec<u8>, String> {
-        let wanted: BTreeSet<LeaseId> = serde_json::from_slice(question).map_err(|error| error.to_string())?;
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String> {
+        let wanted: BTreeSet<LeaseId> = serde_json::from_slice(query).map_err(|error| error.to_string())?;
         let connections = self.connections.all();
         let leases = connections.iter().filter_map(|connection| connection.lease());
         let connected: Vec<LeaseId> = leases.filter(|lease| wanted.contains(lease)).collect();

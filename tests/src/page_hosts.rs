@@ -97,7 +97,7 @@ esac
 
 /// Machines on which Orana is installed and not started.
 #[derive(Debug)]
-pub struct PageMachines {
+pub struct PageHosts {
     directory: PathBuf,
     variables: Vec<(&'static str, String)>,
     /// Each keeps the namespaces of a host.
@@ -107,18 +107,18 @@ pub struct PageMachines {
 /// A program that runs on the workstation.
 #[derive(Debug)]
 pub struct OnWorkstation<'m> {
-    machines: &'m PageMachines,
+    hosts: &'m PageHosts,
     program: &'m dyn InteropProgram,
 }
 
-impl PageMachines {
+impl PageHosts {
     /// The logs of the servers are in the directory of the scenario.
-    pub fn start(scenario: &TestScenario) -> Result<PageMachines> {
-        PageMachines::start_named(scenario, &NAMES)
+    pub fn start(scenario: &TestScenario) -> Result<PageHosts> {
+        PageHosts::start_named(scenario, &NAMES)
     }
 
-    /// Like [`PageMachines::start`], with other hosts. The first letters of their names must differ.
-    pub fn start_named(scenario: &TestScenario, names: &[&str]) -> Result<PageMachines> {
+    /// Like [`PageHosts::start`], with other hosts. The first letters of their names must differ.
+    pub fn start_named(scenario: &TestScenario, names: &[&str]) -> Result<PageHosts> {
         let directory = scenario.dir().to_owned();
         let programs = directory.join("bin");
         fs::create_dir_all(&programs)?;
@@ -128,7 +128,7 @@ impl PageMachines {
         }
         let hosts = names
             .iter()
-            .map(|name| format!("{} {name}\n", PageMachines::address(name)));
+            .map(|name| format!("{} {name}\n", PageHosts::address(name)));
         fs::write(
             directory.join("hosts"),
             format!("127.0.0.1 localhost\n{}", hosts.collect::<String>()),
@@ -136,7 +136,7 @@ impl PageMachines {
         let unit = fs::read_to_string(paths::repository().join("deploy/orana.service"))?;
         let server = unit.lines().find_map(|line| line.strip_prefix("ExecStart="));
         let path = format!("{}:/usr/local/bin:{}:/usr/sbin", programs.display(), env::var("PATH")?);
-        let mut machines = PageMachines {
+        let mut machines = PageHosts {
             variables: vec![
                 ("PATH", path),
                 ("MACHINES", directory.display().to_string()),
@@ -153,8 +153,8 @@ impl PageMachines {
     }
 
     /// The IP address of a host, in a network that is reserved for documentation.
-    pub fn address(machine: &str) -> String {
-        format!("192.0.2.{}", machine.bytes().next().unwrap_or_default())
+    pub fn address(host: &str) -> String {
+        format!("192.0.2.{}", host.bytes().next().unwrap_or_default())
     }
 
     fn boot(&mut self, name: &str) -> Result<()> {
@@ -169,7 +169,7 @@ impl PageMachines {
         network::shell(&format!(
             "ip link add to-{name} type veth peer name eth0 netns {pid}; ip link set to-{name} master switch up"
         ))?;
-        let address = PageMachines::address(name);
+        let address = PageHosts::address(name);
         self.run(
             name,
             &format!("ip addr add {address}/24 dev eth0 && ip link set eth0 up"),
@@ -189,11 +189,11 @@ impl PageMachines {
             ..command.clone()
         };
         let attempt = || {
-            let (succeeded, text) = self.execute(&command.machine, &command.text)?;
+            let (succeeded, text) = self.execute(&command.host, &command.text)?;
             ensure!(
                 succeeded != command.fails() && shown.accepts(&comparable(&text).join("\n")),
                 "`{}$ {}` printed\n{text}\nbut the page shows\n{}\n",
-                command.machine,
+                command.host,
                 command.text,
                 command.output.join("\n")
             );
@@ -208,24 +208,21 @@ impl PageMachines {
     }
 
     /// Runs a command that must succeed, and returns its standard output and error.
-    pub fn run(&self, machine: &str, script: &str) -> Result<String> {
-        let (succeeded, text) = self.execute(machine, script)?;
-        ensure!(succeeded, "`{machine}$ {script}` failed: {text}");
+    pub fn run(&self, host: &str, script: &str) -> Result<String> {
+        let (succeeded, text) = self.execute(host, script)?;
+        ensure!(succeeded, "`{host}$ {script}` failed: {text}");
         Ok(text)
     }
 
     /// For [`TestScenario::start_program`].
     pub fn on_workstation<'m>(&'m self, program: &'m dyn InteropProgram) -> OnWorkstation<'m> {
-        OnWorkstation {
-            machines: self,
-            program,
-        }
+        OnWorkstation { hosts: self, program }
     }
 
-    fn execute(&self, machine: &str, script: &str) -> Result<(bool, String)> {
+    fn execute(&self, host: &str, script: &str) -> Result<(bool, String)> {
         let typed = format!("exec 2>&1; echo {TYPED_PASSWORD} | {{ {script}\n}}");
         let mut ssh = self.command("timeout");
-        ssh.arg(TIMEOUT.as_secs().to_string()).args(["ssh", machine, &typed]);
+        ssh.arg(TIMEOUT.as_secs().to_string()).args(["ssh", host, &typed]);
         let output = ssh.stdin(Stdio::null()).output()?;
         let text = [output.stdout, output.stderr].concat();
         Ok((output.status.success(), String::from_utf8_lossy(&text).into_owned()))
@@ -238,12 +235,12 @@ impl PageMachines {
     }
 }
 
-impl Drop for PageMachines {
+impl Drop for PageHosts {
     fn drop(&mut self) {
-        for machine in &mut self.running {
+        for host in &mut self.running {
             // The end of its input ends the server of a host.
-            if let Err(error) = machine.stop(TIMEOUT) {
-                eprintln!("the host {} has not stopped: {error:#}", machine.name());
+            if let Err(error) = host.stop(TIMEOUT) {
+                eprintln!("the host {} has not stopped: {error:#}", host.name());
             }
         }
     }
@@ -252,7 +249,7 @@ impl Drop for PageMachines {
 impl InteropProgram for OnWorkstation<'_> {
     fn command(&self, home: &Path) -> Result<Command> {
         let actual = self.program.command(home)?;
-        let pid = fs::read_to_string(self.machines.directory.join("w.pid"))?;
+        let pid = fs::read_to_string(self.hosts.directory.join("w.pid"))?;
         let mut command = Command::new("nsenter");
         command.args(["--target", pid.trim(), "--net", "--mount", "env", "-C"]);
         command.arg(home).arg(actual.get_program()).args(actual.get_args());
