@@ -14,8 +14,8 @@ use crate::failure::{CommandError, FailureKind};
 const RISKY_WARNINGS: &[&str] = &[
     "unknown-method",
     "invalid-syntax",
-    "invalid-text",
-    "ends-gray-release",
+    "invalid-content",
+    "ends-canary-release",
     "adds-mask",
     "not-utf8",
 ];

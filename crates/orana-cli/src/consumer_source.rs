@@ -174,14 +174,14 @@ fn copy_configs(
         let configs = all_pages(server, query, |list| (list.page, list.configs))?;
         names.extend(configs.into_iter().map(|config| config.name));
     }
-    names.retain(|name| name.key == PROPERTIES_DATA_ID || subjects.contains(rule_subject(&name.key)));
+    names.retain(|name| name.data_id == PROPERTIES_DATA_ID || subjects.contains(rule_subject(&name.data_id)));
 
     let center = MemoryConfigCenter::named(&snapshot_name(namespace));
     for name in names {
         let stored = server.send(&GetConfig {
             config: name.clone().into(),
         })?;
-        center.put(&name.group, &name.key, &stored.text)?;
+        center.put(&name.group, &name.data_id, &stored.content)?;
     }
     Ok(center)
 }

@@ -15,8 +15,8 @@ use orana_api::client::{ApiClient, ClientError};
 use orana_core::{ServiceUrl, percent};
 use serde::de::DeserializeOwned;
 
-pub(crate) use self::document::{ConfigurationTimes, DocumentId, NacosDocument};
-pub(crate) use self::inventory::{ConfigurationPages, ListedConfiguration};
+pub(crate) use self::document::{DocumentId, DocumentTimes, NacosDocument};
+pub(crate) use self::inventory::{ConfigPages, ListedConfig};
 use self::responses::{Envelope, Login};
 use crate::client_failure::foreign_failure;
 use crate::failure::{CommandError, FailureKind};

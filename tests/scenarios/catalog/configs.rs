@@ -39,7 +39,7 @@ fn read_through_api(clients: &ProtocolClients, group: &str, key: &str) -> Result
         .operate(&GetConfig {
             config: ConfigPath::new("public", group, key),
         })?
-        .text
+        .content
         .display()
         .into_owned())
 }
@@ -65,7 +65,7 @@ fn nacos_and_the_api_have_one_configuration_and_one_history() {
         let config = ConfigPath::new("public", "G", "a___b");
         clients.operate(&PutConfig {
             config: config.clone(),
-            text: "second".into(),
+            content: "second".into(),
             if_match: Some("*".to_owned()),
             ..PutConfig::default()
         })?;
@@ -133,7 +133,7 @@ fn a_beta_release_is_checked_and_audited_like_any_other_write() {
         ensure!(
             audit
                 .iter()
-                .any(|entry| entry.action == "gray release" && entry.subject.contains("open.yaml")),
+                .any(|entry| entry.action == "canary release" && entry.subject.contains("open.yaml")),
             "{audit:?}"
         );
         Ok(())

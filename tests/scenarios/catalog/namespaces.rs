@@ -94,7 +94,7 @@ fn an_unknown_namespace_is_an_error_for_operators_but_not_for_clients() {
             "POST /nacos/v1/cs/configs?tenant=dve&group=G&dataId=a&content=text",
             "",
         )?;
-        ensure_fields(&api.get("configs/dve/G/a")?, json!({"text": "text"}))?;
+        ensure_fields(&api.get("configs/dve/G/a")?, json!({"content": "text"}))?;
         api.get("services?namespace=dve").map(drop)
     });
 }

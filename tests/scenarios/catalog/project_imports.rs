@@ -56,9 +56,10 @@ fn ensure_imported(api: &AdminClient) -> Result<()> {
     ensure_fields(&api.get("namespaces")?["namespaces"], namespaces)?;
     ensure_fields(
         &api.get("configs/public/G/shop.yml")?,
-        json!({"text": "a: 1\r\n", "format": "yaml"}),
+        json!({"content": "a: 1\r\n", "format": "yaml"}),
     )?;
-    let shop = json!({"text": "a: '你好'\n", "format": "yaml", "description": "Storefront", "tags": ["core", "web"]});
+    let shop =
+        json!({"content": "a: '你好'\n", "format": "yaml", "description": "Storefront", "tags": ["core", "web"]});
     ensure_fields(&api.get("configs/dev/G/shop")?, shop)?;
     let encrypted = api.expect(
         200,
@@ -155,9 +156,9 @@ fn a_flat_directory_is_imported_into_a_group() {
         ensure_fields(&api.get("configs")?, json!({"total": 2}))?;
         ensure_fields(
             &api.get("configs/public/G/shop.yml")?,
-            json!({"text": "a: 1", "format": "yaml"}),
+            json!({"content": "a: 1", "format": "yaml"}),
         )?;
-        ensure_fields(&api.get("configs/public/G/pay.yml")?, json!({"text": "b: 1"}))?;
+        ensure_fields(&api.get("configs/public/G/pay.yml")?, json!({"content": "b: 1"}))?;
 
         write(scenario, "flat/pay/shop.yml", "a: 2")?;
         ensure_fails(&api, &import, "has the same data ID")?;
@@ -182,7 +183,7 @@ fn load_configs_takes_a_flat_directory() {
         let (_cluster, api) = start(scenario, &[("load-configs", &directory.to_string_lossy())])?;
         ensure_fields(
             &api.get("configs/public/DEFAULT_GROUP/shop.yml")?,
-            json!({"text": "a: 1"}),
+            json!({"content": "a: 1"}),
         )
     });
 }

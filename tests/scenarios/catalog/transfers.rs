@@ -74,9 +74,9 @@ fn import_and_clone_have_a_plan_three_policies_one_entry_and_one_undo() {
             };
             let undo = |change: &Value| api.expect(200, &format!("POST /v1/changes/{}/undo", change["revision"]), "");
             let rows = json!([
-                {"key": "new.yaml", "status": "new", "written": false, "listeners": 0},
-                {"key": "changed", "status": "changed", "written": false},
-                {"key": "same", "status": "same"},
+                {"data_id": "new.yaml", "status": "new", "written": false, "listeners": 0},
+                {"data_id": "changed", "status": "changed", "written": false},
+                {"data_id": "same", "status": "same"},
             ]);
             ensure_fields(&send(200, json!({"dry_run": true}))?["configs"], rows)?;
             send(409, json!({}))?;
@@ -84,7 +84,7 @@ fn import_and_clone_have_a_plan_three_policies_one_entry_and_one_undo() {
 
             let skipped = send(200, json!({"policy": "skip"}))?;
             ensure!(text(&api, "dev", "changed")?.as_deref() == Some("password: two\n"));
-            let attributes = json!({"text": "a: 1\n", "format": "yaml", "description": "d", "application": "shop"});
+            let attributes = json!({"content": "a: 1\n", "format": "yaml", "description": "d", "application": "shop"});
             ensure_fields(&api.get("configs/dev/G/new.yaml")?, attributes)?;
             undo(&skipped)?;
 
@@ -93,7 +93,7 @@ fn import_and_clone_have_a_plan_three_policies_one_entry_and_one_undo() {
             ensure!(text(&api, "dev", "changed")?.as_deref() == Some("password: one\n"));
             let entry = &api.get("changes?namespace=dev")?["changes"][0];
             ensure_fields(entry, json!({"action": action, "reason": "release"}))?;
-            ensure!(entry["texts"].as_array().map(Vec::len) == Some(2), "{entry}");
+            ensure!(entry["configs"].as_array().map(Vec::len) == Some(2), "{entry}");
             ensure!(send(200, json!({}))?["id"].is_null());
             undo(&overwritten)?;
             ensure!(text(&api, "dev", "new.yaml")?.is_none());
@@ -114,7 +114,7 @@ fn an_import_reports_what_it_leaves_out_and_takes_rules_and_thousands_of_files()
                 json!({"namespace": "public", "files": files}),
             )
         };
-        let file = |path: &str, text: &str| json!({"path": path, "text": text});
+        let file = |path: &str, text: &str| json!({"path": path, "content": text});
         let files = vec![
             file("dubbo/shop.tag-router", RULE),
             file("G/broken.json", "{\n]"),
@@ -122,11 +122,11 @@ fn an_import_reports_what_it_leaves_out_and_takes_rules_and_thousands_of_files()
             file("mapping/a.Stock", "stock"),
         ];
         let expected = json!({
-            "configs": [{"key": "broken.json", "error_line": 2, "written": true}, {"key": "shop.tag-router"}],
+            "configs": [{"data_id": "broken.json", "error_line": 2, "written": true}, {"data_id": "shop.tag-router"}],
             "skipped": [{"path": "../escape", "reason": "name"}, {"reason": "generated"}],
         });
         ensure_fields(&import(200, files)?, expected)?;
-        ensure_fields(&api.get("rules/shop.tag-router")?, json!({"text": RULE}))?;
+        ensure_fields(&api.get("rules/shop.tag-router")?, json!({"content": RULE}))?;
 
         import(422, vec![file("README", "a")])?;
         let large = "a".repeat(6 << 20);
@@ -146,8 +146,8 @@ fn an_import_removes_a_wrapping_folder_and_takes_no_metadata_for_a_configuration
         let (_cluster, api) = start(scenario)?;
         let metadata = "metadata:\n- {dataId: a, group: G, type: json}\n";
         let import = |status, paths: &[&str]| {
-            let mut files = vec![json!({"path": "export/.metadata.yml", "text": metadata})];
-            files.extend(paths.iter().map(|path| json!({"path": path, "text": "{}"})));
+            let mut files = vec![json!({"path": "export/.metadata.yml", "content": metadata})];
+            files.extend(paths.iter().map(|path| json!({"path": path, "content": "{}"})));
             let request = json!({"namespace": "dev", "files": files});
             api.expect(status, "POST /v1/transfers/import", request)
         };
@@ -156,7 +156,7 @@ fn an_import_removes_a_wrapping_folder_and_takes_no_metadata_for_a_configuration
             wrapped["configs"][1].is_null() && wrapped["skipped"][0].is_null(),
             "{wrapped}"
         );
-        ensure_fields(&api.get("configs/dev/G/a")?, json!({"text": "{}", "format": "json"}))?;
+        ensure_fields(&api.get("configs/dev/G/a")?, json!({"content": "{}", "format": "json"}))?;
 
         let skipped = json!([{"path": "export/.metadata.yml", "reason": "name"}]);
         ensure_fields(&import(200, &["G/b"])?["skipped"], skipped)?;
@@ -174,9 +174,9 @@ fn viewers_compare_and_plan_without_secrets_and_export_nothing() {
         let viewer = token(json!({"name": "viewer", "role": "viewer"}))?;
         let compare = "transfers/compare?namespace=public&with=dev";
         let states = json!([
-            {"key": "changed", "state": "different"},
-            {"key": "new.yaml", "state": "only_first"},
-            {"key": "same", "state": "same"},
+            {"data_id": "changed", "state": "different"},
+            {"data_id": "new.yaml", "state": "only_first"},
+            {"data_id": "same", "state": "same"},
         ]);
         ensure_fields(&viewer.get(compare)?["configs"], states)?;
         ensure!(root.get(compare)?.to_string().contains("+password: two"));
@@ -216,7 +216,7 @@ fn write(directory: &Path, path: &str, text: &str) -> Result<()> {
 }
 
 #[tier(basic)]
-fn the_command_line_moves_configurations_through_a_file_and_a_directory() {
+fn the_command_line_moves_configs_through_a_file_and_a_directory() {
     run_scenario("transfers-commands", 0, |scenario| {
         let (_cluster, api) = start(scenario)?;
         let directory = scenario.dir().join("git");
@@ -289,7 +289,7 @@ fn load_configs_fills_a_new_server_before_it_is_ready() {
         let (_cluster, api) = start_loading(scenario, 1)?;
         ensure_fields(
             &api.get("configs/dev/G/a.yml")?,
-            json!({"text": "first", "format": "yaml"}),
+            json!({"content": "first", "format": "yaml"}),
         )?;
         let created = api.expect(200, "GET /nacos/v1/console/namespaces", "")?;
         ensure_fields(
@@ -305,7 +305,7 @@ fn members_load_configs_once_and_a_restart_overwrites_nothing() {
         let (mut cluster, api) = start_loading(scenario, 3)?;
         let is_loaded = |path: &str| {
             eventually(TIMEOUT, || {
-                ensure_fields(&api.get(path)?, json!({"text": "first", "version": 1}))
+                ensure_fields(&api.get(path)?, json!({"content": "first", "version": 1}))
             })
         };
         is_loaded("configs/public/G/edited")?;

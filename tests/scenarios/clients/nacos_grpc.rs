@@ -23,8 +23,8 @@ const RULE: &str = "shop.condition-router";
 const RULE_NODE: &str = "/dubbo/config/dubbo/shop.condition-router";
 
 #[tier(quick)]
-fn clients_of_nacos_and_zookeeper_share_configurations() {
-    run_scenario("nacos-configurations", 2, |scenario| {
+fn clients_of_nacos_and_zookeeper_share_configs() {
+    run_scenario("nacos-configs", 2, |scenario| {
         let address = format!("127.0.0.1:{}", scenario.reserve_port_pair(GRPC_PORT_OFFSET)?);
         let setup = ServerSetup::new(ServerProduct::Orana).setting(ServerProduct::Orana, "nacos", &address);
         let mut server = scenario.start_server(setup.setting(ServerProduct::Orana, "anonymous", "none"))?;

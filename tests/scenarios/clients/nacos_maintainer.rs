@@ -16,7 +16,7 @@ const MAINTAINER: JavaProgram = JavaProgram {
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tier(interop)]
-fn the_maintainer_client_manages_namespaces_configurations_services_and_instances() {
+fn the_maintainer_client_manages_namespaces_configs_services_and_instances() {
     run_scenario("nacos-maintainer", 1, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
         let ports = cluster.ports[0];
@@ -27,7 +27,7 @@ fn the_maintainer_client_manages_namespaces_configurations_services_and_instance
         ensure!(outcome == "passed", "{outcome}");
 
         // Operators see what it has left.
-        let copy = json!({"text": "a: 2", "format": "yaml", "tags": ["core"], "user": "root", "action": "clone"});
+        let copy = json!({"content": "a: 2", "format": "yaml", "tags": ["core"], "user": "root", "action": "clone"});
         ensure_fields(&root.get("configs/dev/SHOP/copy.yaml")?, copy)?;
         ensure_fields(&root.get("services/shop/instances?namespace=dev")?, json!({"total": 1}))
     });

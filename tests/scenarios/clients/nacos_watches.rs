@@ -69,7 +69,7 @@ fn a_pattern_reports_new_and_removed_names_also_after_a_restart() {
         change(other, "DELETE", "shop-2")?;
         expect_events(&mut watcher, &["DELETE_SERVICE shop-2", "DELETE_CONFIG shop-2"])?;
         check_clients(own, other)?;
-        check_configurations(other)?;
+        check_configs(other)?;
 
         cluster.members.server(0).kill()?;
         change(other, "DELETE", "shop-1")?;
@@ -149,7 +149,7 @@ fn check_clients(own: u16, other: u16) -> Result<()> {
     Ok(())
 }
 
-fn check_configurations(port: u16) -> Result<()> {
+fn check_configs(port: u16) -> Result<()> {
     eventually(TIMEOUT, || {
         let listeners = send(port, "GET", "v1/cs/configs/listener?dataId=watcher&group=G")?;
         // The keys are the addresses that the clients declare, which depend on the host.

@@ -61,9 +61,9 @@ fn a_gateway_and_two_services_start_from_a_dump_and_follow_the_console() {
 fn edit_in_console(console: &AdminClient, data_id: &str, old: &str, new: &str) -> Result<()> {
     let path = format!("configs/dev/DEFAULT_GROUP/{data_id}");
     let config = console.get(&path)?;
-    let content = config["text"].as_str().context("no content")?.replace(old, new);
+    let content = config["content"].as_str().context("no content")?.replace(old, new);
     let etag = config["etag"].as_str().context("no entity tag")?;
-    let form = format!("text={}&etag={}", encode_segment(&content), encode_segment(etag));
+    let form = format!("content={}&etag={}", encode_segment(&content), encode_segment(etag));
 
     let browser = console.with(http::FORM.trim());
     browser.expect(200, &format!("GET /{path}/edit"), "")?;

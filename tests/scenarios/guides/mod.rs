@@ -4,9 +4,9 @@
 mod alibaba;
 mod alibaba_project;
 mod application;
+mod canary;
 mod demo;
 mod dubbo;
-mod gray;
 mod http;
 mod netflix;
 mod reader;

@@ -300,12 +300,12 @@ fn check_texts(api: &AdminClient, tree: &TreeClient) -> Result<()> {
         api.get(path)?["etag"].as_str().unwrap_or_default()
     ));
     tree.put("/dubbo/config/dubbo/shop.properties", "size=3\n")?;
-    wait_for(api, path, json!({"text": "size=3\n"}))?;
+    wait_for(api, path, json!({"content": "size=3\n"}))?;
     let conflict = editor.expect(412, put, "size=2\n")?;
     ensure!(conflict["diff"].to_string().contains("size=3"), "{conflict}");
     let versions = json!({"versions": [{"version": 2, "protocol": "zookeeper"}, {"protocol": "http"}]});
     wait_for(api, &format!("{path}/versions"), versions)?;
-    wait_for(api, &format!("{path}/versions/1"), json!({"text": "size=1\n"}))?;
+    wait_for(api, &format!("{path}/versions/1"), json!({"content": "size=1\n"}))?;
     api.with("If-None-Match: *")
         .expect(422, "PUT /v1/rules/web.condition-router", "conditions: [")
         .map(drop)

@@ -178,7 +178,7 @@ fn no_protocol_hands_out_a_lossy_copy() {
             "configs/public/G/a/versions/2",
             "documents/dubbo/config/G/a",
         ] {
-            ensure_fields(&operator.api.get(path)?, json!({"text": {"base64": "1tA="}}))?;
+            ensure_fields(&operator.api.get(path)?, json!({"content": {"base64": "1tA="}}))?;
         }
 
         let path = "/nacos/v1/cs/configs?group=G&dataId=a";

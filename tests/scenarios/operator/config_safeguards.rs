@@ -35,11 +35,11 @@ fn write(api: &AdminClient, text: &str) -> Result<String> {
 }
 
 #[tier(basic)]
-fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
-    run_scenario("safeguards-gray", 0, |scenario| {
+fn no_command_ends_or_overtakes_a_canary_release_without_saying_so() {
+    run_scenario("safeguards-canary", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
-        let release = || api.expect(200, &format!("PUT /v1/{CONFIG}/gray?addresses=10.1.0.1"), "a=gray");
+        let release = || api.expect(200, &format!("PUT /v1/{CONFIG}/canary?addresses=10.1.0.1"), "a=gray");
         let created = write(&api, "a=1")?;
         let changed = write(&api, "a=2")?;
         release()?;
@@ -57,9 +57,9 @@ fn no_command_ends_or_overtakes_a_gray_release_without_saying_so() {
         for command in [&put, &undo] {
             release()?;
             ensure_outcome(&api, command, 1, "ends the canary release")?;
-            ensure_fields(&api.get(CONFIG)?, json!({"text": "a=1", "gray_text": "a=gray"}))?;
+            ensure_fields(&api.get(CONFIG)?, json!({"content": "a=1", "canary_content": "a=gray"}))?;
             ensure_outcome(&api, &format!("{command} --yes"), 0, "ends the canary release")?;
-            api.expect(404, &format!("DELETE /v1/{CONFIG}/gray"), "")?;
+            api.expect(404, &format!("DELETE /v1/{CONFIG}/canary"), "")?;
         }
         api.expect(404, &format!("GET /v1/{CONFIG}"), "")?;
 
@@ -74,12 +74,12 @@ fn a_masked_text_is_not_published_without_a_question() {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         write(&api, "a=1\npassword=sesame\n")?;
-        let masked = api.get(CONFIG)?["masked_text"].clone();
+        let masked = api.get(CONFIG)?["masked_content"].clone();
         let file = scenario.dir().join("text");
         std::fs::write(&file, masked.as_str().context("nothing is masked")?)?;
         let put = format!("config put G/pay.properties --file {}", file.display());
         ensure_outcome(&api, &put, 1, "line 2 of `pay.properties` has the mask")?;
-        ensure_fields(&api.get(CONFIG)?, json!({"text": "a=1\npassword=sesame\n"}))?;
+        ensure_fields(&api.get(CONFIG)?, json!({"content": "a=1\npassword=sesame\n"}))?;
 
         api.command(&format!("{put} --yes"))?;
         ensure_outcome(&api, "config get G/pay.properties", 0, "do not publish this content")?;
@@ -127,21 +127,21 @@ fn an_operator_can_publish_despite_any_syntax_error() {
             let canary = format!("config gray start {name} --address 10.1.0.1 --file {}", file.display());
             let path = format!("configs/public/{name}");
             for (command, field) in [
-                (&put, "text"),
-                (&import, "text"),
-                (&rollback, "text"),
-                (&canary, "gray_text"),
+                (&put, "content"),
+                (&import, "content"),
+                (&rollback, "content"),
+                (&canary, "canary_content"),
             ] {
                 std::fs::write(&file, valid)?;
                 api.command(&put)?;
                 std::fs::write(&file, invalid)?;
                 ensure_outcome(&api, command, 1, "add `--yes`")?;
-                ensure_fields(&api.get(&path)?, json!({"text": valid}))?;
+                ensure_fields(&api.get(&path)?, json!({"content": valid}))?;
                 ensure_outcome(&api, &format!("{command} --yes"), 0, "line 1")?;
                 ensure!(api.get(&path)?[field] == invalid, "{command}");
             }
             api.command(&format!("config gray promote {name} --yes"))?;
-            ensure_fields(&api.get(&path)?, json!({"text": invalid}))?;
+            ensure_fields(&api.get(&path)?, json!({"content": invalid}))?;
         }
 
         let written = api.expect(201, "PUT /v1/configs/public/G/b.json?if_none_match=*", "{")?;

@@ -60,8 +60,8 @@ fn ensure_text(nacos: &AdminClient, name: &str, expected: &str) -> Result<()> {
 }
 
 #[tier(basic)]
-fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
-    run_scenario("configs-gray", 0, |scenario| {
+fn a_canary_release_reaches_the_listeners_that_an_operator_has_chosen() {
+    run_scenario("configs-canary", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
         let api = AdminClient::new(ports.http);
@@ -70,7 +70,8 @@ fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
             Listener::start(ports.nacos, "10.1.0.1", "east")?,
             Listener::start(ports.nacos, "10.1.0.2", "canary")?,
         ];
-        let release = |selector: &str, text: &str| api.expect(200, &format!("PUT /v1/{CONFIG}/gray?{selector}"), text);
+        let release =
+            |selector: &str, text: &str| api.expect(200, &format!("PUT /v1/{CONFIG}/canary?{selector}"), text);
 
         release("addresses=10.1.0.1&dry_run=true", "a: 2")?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
@@ -83,10 +84,10 @@ fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
             let list = api.get("configs?details=true")?;
             ensure_fields(&list["details"]["activity"][0]["listeners"], expected)
         };
-        counts(json!({"behind": 1, "current": 1, "gray": 0}))?;
+        counts(json!({"behind": 1, "current": 1, "canary": 0}))?;
         ensure_texts(&listeners, &["a: 2", "a: 1"])?;
-        counts(json!({"behind": 0, "current": 1, "gray": 1}))?;
-        ensure!(api.get("configs")?["configs"][0]["gray_since"].is_i64());
+        counts(json!({"behind": 0, "current": 1, "canary": 1}))?;
+        ensure!(api.get("configs")?["configs"][0]["canary_since"].is_i64());
 
         let shown = api.get(&format!("{CONFIG}/listeners"))?;
         let mut rows = shown["listeners"].as_array().context("no listeners")?.iter();
@@ -99,29 +100,29 @@ fn a_gray_release_reaches_the_listeners_that_an_operator_has_chosen() {
         ensure_texts(&listeners, &["a: 4", "a: 1"])?;
         ensure_fields(
             &api.get(CONFIG)?,
-            json!({"gray": {"label": "zone=east"}, "gray_text": "a: 4"}),
+            json!({"canary": {"label": "zone=east"}, "canary_content": "a: 4"}),
         )?;
         for selector in ["label=zone%3Dwest", "addresses=10.9.9.9"] {
-            let unmatched = json!({"validation_warnings": [{"code": "gray-unmatched"}], "receivers": []});
+            let unmatched = json!({"validation_warnings": [{"code": "canary-unmatched"}], "receivers": []});
             ensure_fields(&release(selector, "a: 5")?, unmatched)?;
         }
         for selector in ["", "label=zone", "label=a%3Db&addresses=10.1.0.1"] {
-            api.expect(422, &format!("PUT /v1/{CONFIG}/gray?{selector}"), "a: 5")?;
+            api.expect(422, &format!("PUT /v1/{CONFIG}/canary?{selector}"), "a: 5")?;
         }
 
         release("label=zone%3Dcanary", "a: 6")?;
-        api.expect(200, &format!("DELETE /v1/{CONFIG}/gray"), "")?;
+        api.expect(200, &format!("DELETE /v1/{CONFIG}/canary"), "")?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
         release("label=zone%3Dcanary", "a: 7")?;
         api.expect(200, &format!("PUT /v1/{CONFIG}?if_match=*"), "a: 8")?;
         ensure_texts(&listeners, &["a: 8", "a: 8"])?;
-        ensure!(api.get("configs")?["configs"][0]["gray_since"].is_null());
+        ensure!(api.get("configs")?["configs"][0]["canary_since"].is_null());
         Ok(())
     });
 }
 
 #[tier(basic)]
-fn configurations_are_filtered_deleted_together_and_restored() {
+fn configs_are_filtered_deleted_together_and_restored() {
     run_scenario("configs-list", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
@@ -136,7 +137,7 @@ fn configurations_are_filtered_deleted_together_and_restored() {
         for filter in ["type=yaml", "tag=pci", "application=pay"] {
             ensure_fields(
                 &api.get(&format!("configs?{filter}"))?,
-                json!({"total": 1, "configs": [{"key": "pay.yaml"}]}),
+                json!({"total": 1, "configs": [{"data_id": "pay.yaml"}]}),
             )?;
         }
         let mapping = "POST /nacos/v1/cs/configs?tenant=dev&group=mapping&dataId=a.B&content=shop";
@@ -178,11 +179,11 @@ fn configurations_are_filtered_deleted_together_and_restored() {
         api.expect(200, &format!("DELETE /v1/{CONFIG}"), "")?;
         ensure_fields(
             &api.get("configs?deleted=true")?,
-            json!({"configs": [{"key": "pay.yaml"}]}),
+            json!({"configs": [{"data_id": "pay.yaml"}]}),
         )?;
         api.expect(409, &format!("POST /v1/{versions}/3/restore"), json!({}))?;
         api.expect(200, &format!("POST /v1/{versions}/1/restore"), json!({}))?;
-        let restored = json!({"text": "password: first", "tags": ["core", "pci"], "action": "restore"});
+        let restored = json!({"content": "password: first", "tags": ["core", "pci"], "action": "restore"});
         ensure_fields(&api.get(CONFIG)?, restored)
     });
 }

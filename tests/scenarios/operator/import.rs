@@ -393,7 +393,7 @@ fn disabled_instances_of_nacos_are_copied_or_reported() {
 }
 
 #[tier(interop)]
-fn configurations_and_instances_of_nacos_are_copied() {
+fn configs_and_instances_of_nacos_are_copied() {
     run_scenario("import-nacos", 0, |scenario| {
         let nacos = NacosServer::start_product(scenario, NacosProduct::Rnacos)?;
         let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;

@@ -82,7 +82,7 @@ fn an_undo_restores_the_whole_version_of_any_size() {
                 "tenant={namespace}&group=DEFAULT_GROUP&dataId=shop&content=a:+1&type=yaml&config_tags=x,y&desc=d"
             );
             registry.nacos.expect(200, "POST /nacos/v1/cs/configs", form)?;
-            let first = json!({"text": "a: 1", "format": "yaml", "tags": ["x", "y"], "description": "d"});
+            let first = json!({"content": "a: 1", "format": "yaml", "tags": ["x", "y"], "description": "d"});
             undo(api.expect(200, &format!("DELETE /v1/{path}"), "")?)?;
             ensure_fields(&api.get(&path)?, first.clone())?;
 
@@ -114,7 +114,10 @@ fn nacos_and_the_api_share_one_configuration_and_one_history() {
             .nacos
             .expect(200, "POST /nacos/v1/cs/configs", "group=G&dataId=a___b&content=one")?;
         let config = registry.api.get("configs/public/G/a___b")?;
-        ensure_fields(&config, json!({"key": "a___b", "text": "one", "protocol": "nacos"}))?;
+        ensure_fields(
+            &config,
+            json!({"data_id": "a___b", "content": "one", "protocol": "nacos"}),
+        )?;
         registry
             .api
             .with("If-Match: *")
@@ -427,19 +430,19 @@ fn a_change_and_the_events_keep_to_their_namespace() {
 }
 
 #[tier(basic)]
-fn operators_see_and_can_end_a_gray_release_whose_configuration_is_gone() {
-    run_scenario("truth-gray", 0, |scenario| {
+fn operators_see_and_can_end_a_canary_release_whose_configuration_is_gone() {
+    run_scenario("truth-canary", 0, |scenario| {
         let Registry { api, nacos, .. } = &Registry::start(scenario, &[])?;
         let config = "/nacos/v1/cs/configs?group=G&dataId=cart";
         nacos.expect(200, &format!("POST {config}&content=all"), "")?;
-        api.expect(422, "PUT /v1/configs/public/G/cart/gray?addresses=nonsense", "some")?;
-        api.expect(200, "PUT /v1/configs/public/G/cart/gray?addresses=127.0.0.1", "some")?;
+        api.expect(422, "PUT /v1/configs/public/G/cart/canary?addresses=nonsense", "some")?;
+        api.expect(200, "PUT /v1/configs/public/G/cart/canary?addresses=127.0.0.1", "some")?;
         nacos.expect(200, &format!("DELETE {config}"), "")?;
 
-        ensure_fields(&api.get("configs")?, json!({"configs": [{"key": "cart"}]}))?;
+        ensure_fields(&api.get("configs")?, json!({"configs": [{"data_id": "cart"}]}))?;
         ensure_fields(
             &api.get("configs/public/G/cart")?,
-            json!({"text": "", "gray_text": "some"}),
+            json!({"content": "", "canary_content": "some"}),
         )?;
         api.expect(200, "DELETE /v1/configs/public/G/cart", "")?;
         nacos.expect(404, &format!("GET {config}"), "").map(drop)
@@ -463,7 +466,7 @@ fn an_undo_never_writes_substitutes_for_bytes() {
             .expect(200, &format!("POST /v1/changes/{change}/undo"), "")?;
         ensure_fields(
             &registry.api.get("configs/public/G/gbk")?,
-            json!({"text": {"base64": "1tA="}}),
+            json!({"content": {"base64": "1tA="}}),
         )
     });
 }

@@ -243,7 +243,7 @@ fn only_its_author_reads_a_draft() {
         root.expect(404, &format!("GET /v1/{text}"), "")?;
         ensure!(colleague.get(&draft)? == json!({"draft": null, "editors": ["root"]}));
         colleague.expect(200, &format!("DELETE /v1/{draft}"), "")?;
-        ensure_fields(&root.get(&draft)?, json!({"draft": {"text": "size=2"}}))?;
+        ensure_fields(&root.get(&draft)?, json!({"draft": {"content": "size=2"}}))?;
         token(&root, "operator", &["bank*"])?.expect(403, &format!("PUT /v1/{draft}"), "size=3")?;
         root.with("If-None-Match: *")
             .expect(201, &format!("PUT /v1/{text}"), "size=2")?;

@@ -153,7 +153,7 @@ fn a_full_server_rejects_data_and_keeps_registering_until_data_are_deleted() {
 }
 
 #[tier(basic)]
-fn the_versions_of_deleted_configurations_do_not_keep_a_server_full() {
+fn the_versions_of_deleted_configs_do_not_keep_a_server_full() {
     with_server("state-history", &[("max-state-bytes", "4MiB")], |_, clients| {
         let text = |version: usize| format!("{version}{}", "x".repeat(100_000));
         let versions = (0..100).take_while(|version| publish(clients, "", "a", &text(*version)).is_ok());

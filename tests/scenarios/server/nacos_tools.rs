@@ -95,7 +95,7 @@ fn both_forms_of_the_zip_file_are_exported_and_imported() {
 }
 
 #[tier(basic)]
-fn configurations_of_one_clone_have_their_own_ids() {
+fn configs_of_one_clone_have_their_own_ids() {
     with_server("nacos-clone", |nacos, _| {
         let page = |tenant: &str| {
             let line = format!("GET {CONFIGS}?search=blur&dataId=&group=&tenant={tenant}&pageNo=1&pageSize=10");
@@ -134,7 +134,7 @@ fn multipart_forms_final_slashes_long_pages_and_filters_work() {
             )?;
         }
         let files: Vec<_> = (0..1_001)
-            .map(|number| json!({"path": format!("M/{number}"), "text": "a"}))
+            .map(|number| json!({"path": format!("M/{number}"), "content": "a"}))
             .collect();
         let import = json!({"namespace": "dev", "files": files});
         AdminClient::new(ports.http).expect(200, "POST /v1/transfers/import", import)?;

@@ -77,7 +77,7 @@ impl GoldenData {
         self.check_nacos_services()?;
         self.check_eureka()?;
         self.check_instances_and_drain()?;
-        self.check_configurations()?;
+        self.check_configs()?;
         self.check_history()?;
         self.check_accounts()
     }
@@ -181,17 +181,17 @@ impl GoldenData {
         Ok(())
     }
 
-    fn check_configurations(&self) -> Result<()> {
+    fn check_configs(&self) -> Result<()> {
         let name = self.name;
         let expected = json!({
-            "text": "size: 2", "format": "yaml", "description": "the cart", "tags": ["a", "b"], "application": "cart",
-            "gray_addresses": ["10.9.9.9"],
+            "content": "size: 2", "format": "yaml", "description": "the cart", "tags": ["a", "b"], "application": "cart",
+            "canary_addresses": ["10.9.9.9"],
         });
         ensure_fields(&self.api.get(&format!("configs/{name}/SHOP/cart.yaml"))?, expected)?;
-        let gray = self.nacos(&format!(
+        let canary = self.nacos(&format!(
             "cs/configs?tenant={name}&group=SHOP&dataId=cart.yaml&beta=true"
         ))?;
-        ensure_fields(&gray, json!({"data": {"content": "size: 3"}}))?;
+        ensure_fields(&canary, json!({"data": {"content": "size: 3"}}))?;
         for (group, key, text) in [
             ("SHOP", "cart.yaml", "size: 2"),
             ("DEFAULT_GROUP", &format!("{name}___odd"), "odd name"),
@@ -205,13 +205,13 @@ impl GoldenData {
             );
             ensure_fields(
                 &self.api.get(&format!("configs/{namespace}/{group}/{key}"))?,
-                json!({"text": text}),
+                json!({"content": text}),
             )?;
         }
         let rule = self
             .api
             .get(&format!("rules/org.example.{name}.Stock::.configurators"))?;
-        ensure!(rule["text"].to_string().contains("timeout: 2500"), "{rule}");
+        ensure!(rule["content"].to_string().contains("timeout: 2500"), "{rule}");
         Ok(())
     }
 
@@ -223,7 +223,7 @@ impl GoldenData {
         ] {
             ensure_fields(
                 &self.api.get(&format!("configs/{configuration}/versions/1"))?,
-                json!({"text": first}),
+                json!({"content": first}),
             )?;
         }
         let history = self.nacos(&format!(

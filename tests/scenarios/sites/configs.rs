@@ -16,7 +16,7 @@ const RULE_TEXT: &str =
 fn put(site: &TestSite, group: &str, key: &str, text: impl Into<ContentBytes>) -> Result<()> {
     site.operate(&PutConfig {
         config: ConfigPath::new("public", group, key),
-        text: text.into(),
+        content: text.into(),
         description: Some(format!("from {}", site.name)),
         if_none_match: Some("*".to_owned()),
         ..PutConfig::default()
@@ -26,7 +26,7 @@ fn put(site: &TestSite, group: &str, key: &str, text: impl Into<ContentBytes>) -
 
 fn text(site: &TestSite, namespace: &str, group: &str, key: &str) -> Result<ContentBytes> {
     let config = ConfigPath::new(namespace, group, key);
-    Ok(site.operate(&GetConfig { config })?.text)
+    Ok(site.operate(&GetConfig { config })?.content)
 }
 
 /// Runs a command that must print these lines, as on a page.
@@ -49,7 +49,7 @@ fn operator_of_both(scenario: &TestScenario, east: &TestSite, west: &TestSite) -
 }
 
 #[tier(basic)]
-fn configurations_and_rules_are_compared_and_cloned_between_sites() {
+fn configs_and_rules_are_compared_and_cloned_between_sites() {
     run_scenario("sites-configs", 0, |scenario| {
         let east = TestSite::start(scenario, "east")?;
         let west = TestSite::start(scenario, "west")?;
@@ -69,7 +69,7 @@ fn configurations_and_rules_are_compared_and_cloned_between_sites() {
         shell.run_all(&page.section("Copy")?)?;
         let config = ConfigPath::new("public", "DEFAULT_GROUP", "shop.yaml");
         let cloned = west.operate(&GetConfig { config })?;
-        ensure!(cloned.text == "timeout: 5s\n" && cloned.summary.current.attributes.description == "from east");
+        ensure!(cloned.content == "timeout: 5s\n" && cloned.summary.current.attributes.description == "from east");
         ensure!(west.command("audit")?.contains("cloned from `public`"));
 
         put(&east, "dubbo", RULE, RULE_TEXT)?;

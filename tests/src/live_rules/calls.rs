@@ -18,8 +18,8 @@ const MAX_QUEUED_CALLS: usize = 4_096;
 pub struct CallRecord {
     /// Start of the call.
     pub started: Instant,
-    /// Whether the call had the tag `gray`.
-    pub gray: bool,
+    /// Whether the call had the tag `canary`.
+    pub canary: bool,
     /// The port of the provider, `None` if a rule forbids the call, or another error.
     pub response: Result<Option<u16>, String>,
 }
@@ -35,14 +35,14 @@ impl CallStream {
     pub fn start(greeter: &GreeterClient, rate: u32) -> CallStream {
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_CALLS);
         let plain = greeter.with(|calls| calls);
-        let gray = greeter.with(|calls| calls.attachment("dubbo.tag", "gray"));
+        let canary = greeter.with(|calls| calls.attachment("dubbo.tag", "gray"));
         let task = tokio::spawn(async move {
             let mut tick = tokio::time::interval(Duration::from_secs(1) / rate.max(1));
             tick.set_missed_tick_behavior(MissedTickBehavior::Burst);
             for number in 0_u64.. {
                 tick.tick().await;
                 let tagged = number % 2 == 0;
-                let greeter = if tagged { &gray } else { &plain }.with(|calls| calls);
+                let greeter = if tagged { &canary } else { &plain }.with(|calls| calls);
                 let Ok(slot) = sender.clone().reserve_owned().await else {
                     return;
                 };
@@ -51,7 +51,7 @@ impl CallStream {
                     let response = greeter.greet("again".to_owned(), 0).await;
                     slot.send(CallRecord {
                         started,
-                        gray: tagged,
+                        canary: tagged,
                         response: answering_port(response),
                     });
                 });

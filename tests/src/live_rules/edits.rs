@@ -21,8 +21,8 @@ pub type ProviderPorts = BTreeSet<u16>;
 pub struct AllowedProviders {
     /// By calls without a tag.
     pub plain: ProviderPorts,
-    /// By calls with the tag `gray`.
-    pub gray: ProviderPorts,
+    /// By calls with the tag `canary`.
+    pub canary: ProviderPorts,
 }
 
 /// The location of a rule.
@@ -73,7 +73,7 @@ pub fn edit_cycle(ports: [u16; 4]) -> Vec<RuleEdit> {
     let of = |ports: &[u16]| ports.iter().copied().collect::<ProviderPorts>();
     let both = |ports: &[u16]| AllowedProviders {
         plain: of(ports),
-        gray: of(ports),
+        canary: of(ports),
     };
     let all = || both(&ports);
     let service = || RuleNode::Document(format!("{SERVICE}::.condition-router"));
@@ -100,7 +100,7 @@ pub fn edit_cycle(ports: [u16; 4]) -> Vec<RuleEdit> {
     };
     let write = |text: &str| NodeEdit::Write(text.as_bytes().to_vec());
     let condition = |text: &str| write(&format!("configVersion: v3.0\nconditions: [ '{text}' ]\n"));
-    let gray = |ports: &[u16]| {
+    let canary = |ports: &[u16]| {
         let addresses: Vec<String> = ports.iter().map(|port| format!("'127.0.0.1:{port}'")).collect();
         write(&format!(
             "tags: [ {{ name: gray, addresses: [ {} ] }} ]\n",
@@ -146,14 +146,14 @@ pub fn edit_cycle(ports: [u16; 4]) -> Vec<RuleEdit> {
 
     let tag_on_three = AllowedProviders {
         plain: of(&[south]),
-        gray: of(&[east, west, north]),
+        canary: of(&[east, west, north]),
     };
-    then("a tag is added", tags(), gray(&[east, west, north]), tag_on_three);
+    then("a tag is added", tags(), canary(&[east, west, north]), tag_on_three);
     let tag_on_one = AllowedProviders {
         plain: of(&[east, west, north]),
-        gray: of(&[south]),
+        canary: of(&[south]),
     };
-    then("a tag changes", tags(), gray(&[south]), tag_on_one.clone());
+    then("a tag changes", tags(), canary(&[south]), tag_on_one.clone());
     then(
         "a tag becomes invalid",
         tags(),

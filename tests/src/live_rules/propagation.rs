@@ -77,8 +77,8 @@ impl PropagationCheck {
         if call.started < self.floor {
             return Ok(());
         }
-        let of = |expected: &AllowedProviders| match call.gray {
-            true => expected.gray.clone(),
+        let of = |expected: &AllowedProviders| match call.canary {
+            true => expected.canary.clone(),
             false => expected.plain.clone(),
         };
         let (before, now) = (of(&self.before), of(&self.now));
@@ -87,7 +87,7 @@ impl PropagationCheck {
         if !is && (!was || late) {
             bail!(
                 "a call (gray: {}) reached {response:?}, {:?} after a change from {before:?} to {now:?}, visible after {:?}",
-                call.gray,
+                call.canary,
                 call.started.saturating_duration_since(self.since),
                 self.shown_after()
             );
@@ -134,14 +134,14 @@ mod tests {
         let members: ProviderPorts = ports.iter().copied().collect();
         AllowedProviders {
             plain: members.clone(),
-            gray: members,
+            canary: members,
         }
     }
 
     fn at(start: Instant, millis: u64, response: Option<u16>) -> CallRecord {
         CallRecord {
             started: start + Duration::from_millis(millis),
-            gray: false,
+            canary: false,
             response: Ok(response),
         }
     }

@@ -183,7 +183,7 @@ pub(super) fn report(client: &OperatorArgs, change: &ChangeResult, outcome: &str
         return client.print(change);
     }
     for write in &change.writes {
-        print::diff(&format!("--- {}\n{}", write.name.key, write.diff))?;
+        print::diff(&format!("--- {}\n{}", write.name.data_id, write.diff))?;
     }
     print::text(&describe(change, outcome))
 }

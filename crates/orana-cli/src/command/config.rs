@@ -1,7 +1,7 @@
 //! `orana config`: lists configurations, and reads and changes one. `orana rule` has the same actions for a rule.
 
+mod canary;
 mod export;
-mod gray;
 mod name;
 mod other_site;
 mod read;
@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigSummary, ListConfigs};
 
-pub(super) use self::name::TextScope;
+pub(super) use self::name::ConfigScope;
 pub(super) use self::transfer::{ImportArgs, PolicyArg, abort_error};
 use crate::failure::CommandError;
 use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
@@ -35,10 +35,10 @@ enum ConfigAction {
     /// List configs, or search them by name or content (the default)
     List(ListArgs),
     #[command(flatten)]
-    Text(Box<TextAction>),
+    Text(Box<ContentAction>),
     /// Try new content on some clients first with a canary release (gray or beta release in Nacos)
     #[command(subcommand, visible_alias = "canaries")]
-    Canary(Box<gray::GrayAction>),
+    Canary(Box<canary::CanaryAction>),
     /// Import a Nacos MySQL dump, a ZIP file or a directory as a single change that can be undone
     Import(transfer::ImportArgs),
     /// Export configs to a ZIP file or a directory
@@ -49,7 +49,7 @@ enum ConfigAction {
 
 /// What can be done with one configuration or rule.
 #[derive(Subcommand)]
-pub(super) enum TextAction {
+pub(super) enum ContentAction {
     /// Print the content exactly as it is stored
     Get(read::GetArgs),
     /// Publish the content of a file, creating or updating the data ID
@@ -96,7 +96,7 @@ impl ConfigCommand {
         let client = &self.client;
         let namespace = self.namespace.resolve(client)?;
         let or_default = |namespace: Option<String>| namespace.map_or_else(|| client.as_ref().default_namespace(), Ok);
-        let scope = |namespace| TextScope {
+        let scope = |namespace| ConfigScope {
             client,
             namespace,
             is_rule: false,
@@ -119,17 +119,17 @@ impl ConfigCommand {
     }
 }
 
-impl TextAction {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+impl ContentAction {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         match self {
-            TextAction::Get(arguments) => arguments.run(scope),
-            TextAction::Put(arguments) => arguments.run(scope),
-            TextAction::Edit(arguments) => arguments.run(scope),
-            TextAction::Diff(arguments) => arguments.run(scope),
-            TextAction::History(name) => read::history(scope, &name),
-            TextAction::Listeners(name) => read::listeners(scope, &name),
-            TextAction::Rollback(arguments) => arguments.run(scope),
-            TextAction::Delete(arguments) => arguments.run(scope),
+            ContentAction::Get(arguments) => arguments.run(scope),
+            ContentAction::Put(arguments) => arguments.run(scope),
+            ContentAction::Edit(arguments) => arguments.run(scope),
+            ContentAction::Diff(arguments) => arguments.run(scope),
+            ContentAction::History(name) => read::history(scope, &name),
+            ContentAction::Listeners(name) => read::listeners(scope, &name),
+            ContentAction::Rollback(arguments) => arguments.run(scope),
+            ContentAction::Delete(arguments) => arguments.run(scope),
         }
     }
 }
@@ -158,13 +158,13 @@ impl ListArgs {
             row([
                 &name.namespace,
                 &name.group,
-                &name.key,
+                &name.data_id,
                 &current.attributes.format,
                 &current.version,
                 &current.at.map(Time),
                 &current.user,
                 &current.client,
-                &config.gray_since.map(Time),
+                &config.canary_since.map(Time),
             ])
         });
         let headings = [

@@ -2,7 +2,7 @@
 //!
 //! The shop uses the server only as other clients do, over its ports. So all that the console shows of it is true.
 
-mod configurations;
+mod configs;
 mod dubbo_shop;
 mod environment;
 mod plain_clients;
@@ -103,7 +103,7 @@ impl DemoCommand {
         let mut running = Vec::new();
         for stage in &STAGES {
             let environment = Environment::new(stage, addresses);
-            configurations::publish(&api, stage).await?;
+            configs::publish(&api, stage).await?;
             running.push(tokio::try_join!(
                 dubbo_shop::start(&environment),
                 plain_clients::start(&environment)
@@ -152,7 +152,7 @@ Three things to try:
 
   1. The cart cannot reach the stock service. The Overview says why, and has the button that fixes it.
   2. Release a change of payment-service.yaml to one of its three listeners, and then to all:
-     {console}/configs/public/SHOP/payment-service.yaml/gray
+     {console}/configs/public/SHOP/payment-service.yaml/canary
   3. Call a provider from another terminal:
      orana call com.shop.StockService query '\"tea\"' --server {http}
 

@@ -147,7 +147,7 @@ fn compare(client: &OperatorArgs, arguments: &CompareArgs) -> Result<(), Command
             ComparisonState::OnlySecond => format!("only in {second}"),
             state => state.to_string(),
         };
-        row([&config.group, &config.key, &state])
+        row([&config.group, &config.data_id, &state])
     });
     client.print_rows(&comparison, ["GROUP", "DATA_ID", "STATE"], rows, None)?;
     if !arguments.diff || client.is_structured() {
@@ -157,7 +157,7 @@ fn compare(client: &OperatorArgs, arguments: &CompareArgs) -> Result<(), Command
         if config.state != ComparisonState::Different {
             continue;
         }
-        let name = format!("{}/{}", config.group, config.key);
+        let name = format!("{}/{}", config.group, config.data_id);
         let mut diff = config.diff;
         if diff.is_none() {
             let single = client.send(&CompareNamespaces {

@@ -231,7 +231,7 @@ pub(super) fn rules(
     let rows = list.rules.iter().map(|rule| {
         let ConfigSummary { name, current, .. } = &rule.config;
         row([
-            &name.key,
+            &name.data_id,
             &rule.state.to_string(),
             &rule.services,
             &current.version,

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 
 use super::change::RuleTemplateCommand;
-use super::config::{TextAction, TextScope};
+use super::config::{ConfigScope, ContentAction};
 use super::operations::rules;
 use crate::failure::CommandError;
 use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs};
@@ -31,7 +31,7 @@ enum RuleAction {
     /// Set a timeout, weight, route or other rule from a template, without writing YAML
     Set(Box<RuleTemplateCommand>),
     #[command(flatten)]
-    Text(Box<TextAction>),
+    Text(Box<ContentAction>),
 }
 
 impl RuleCommand {
@@ -40,7 +40,7 @@ impl RuleCommand {
         match self.action {
             RuleAction::List { words, all } => rules(client, all.or(|| self.namespace.or_default(client))?, words),
             RuleAction::Set(command) => command.run(client, &self.namespace),
-            RuleAction::Text(action) => action.run(&TextScope {
+            RuleAction::Text(action) => action.run(&ConfigScope {
                 client,
                 namespace: self.namespace.resolve(client)?,
                 is_rule: true,

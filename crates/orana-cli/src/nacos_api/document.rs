@@ -7,7 +7,7 @@ use http::Method;
 use orana_core::percent;
 use orana_wire::nacos::Instance;
 
-use super::responses::ConfigurationDetails;
+use super::responses::ConfigDetails;
 use super::{ApiVersion, Fields, NAMESPACES_V1, NacosApi, decode, fields};
 use crate::failure::CommandError;
 use crate::namespace_args::PUBLIC;
@@ -40,14 +40,14 @@ pub(crate) struct NacosDocument {
     /// The hash of the content, as [`DocumentId::read`] returns it.
     pub(crate) content: u64,
     /// Of a configuration, if the server tells them.
-    pub(crate) times: Option<ConfigurationTimes>,
+    pub(crate) times: Option<DocumentTimes>,
     /// The parameters of the request that writes it in version 3, without those of the id.
     fields: Fields,
 }
 
 /// Milliseconds since 1970.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ConfigurationTimes {
+pub(crate) struct DocumentTimes {
     pub(crate) created_at: i64,
     pub(crate) modified_at: i64,
 }
@@ -271,9 +271,9 @@ impl NacosDocument {
     }
 
     /// `None` if it has no text.
-    pub(super) fn configuration(id: DocumentId, details: ConfigurationDetails) -> Option<NacosDocument> {
+    pub(super) fn configuration(id: DocumentId, details: ConfigDetails) -> Option<NacosDocument> {
         let text = details.content?;
-        let times = ConfigurationTimes {
+        let times = DocumentTimes {
             created_at: details.create_time,
             modified_at: details.modify_time,
         };
@@ -296,9 +296,9 @@ impl NacosDocument {
     /// A configuration without attributes.
     #[cfg(test)]
     pub(crate) fn of_text(id: DocumentId, text: &str) -> NacosDocument {
-        let details = ConfigurationDetails {
+        let details = ConfigDetails {
             content: Some(text.to_owned()),
-            ..ConfigurationDetails::default()
+            ..ConfigDetails::default()
         };
         NacosDocument::configuration(id, details).unwrap()
     }

@@ -4,19 +4,19 @@ use orana_wire::nacos::{Instance, content_md5};
 
 use super::document::{CONFIGS_V1, CONFIGS_V3, DocumentId, NacosDocument, namespace_parameter};
 use super::responses::{
-    ConfigurationDetails, ConfigurationPage, ConfigurationRow, Envelope, InstanceRow, InstanceRows, NamespaceList,
-    NamespaceRow, ServedConfiguration, ServiceDetailPage, ServiceDetails, ServicePage, ServiceRow,
+    ConfigDetails, ConfigPage, ConfigRow, Envelope, InstanceRow, InstanceRows, NamespaceList, NamespaceRow,
+    ServedConfig, ServiceDetailPage, ServiceDetails, ServicePage, ServiceRow,
 };
 use super::{ApiVersion, NAMESPACE_LIST_V3, NAMESPACES_V1, NacosApi, decode, fields, unexpected};
 use crate::failure::{CommandError, FailureKind};
 
 /// Configurations in one answer.
-const CONFIGURATION_PAGE_SIZE: &str = "100";
+const CONFIG_PAGE_SIZE: &str = "100";
 /// Services in one answer. In version 3, they come with their instances.
 const SERVICE_PAGE_SIZE: &str = "200";
 
 /// Reads the configurations of one namespace page by page.
-pub(crate) struct ConfigurationPages<'a> {
+pub(crate) struct ConfigPages<'a> {
     api: &'a NacosApi,
     namespace: &'a str,
     /// Counted from 1; `None` after the last one.
@@ -24,11 +24,11 @@ pub(crate) struct ConfigurationPages<'a> {
 }
 
 /// A configuration in a list.
-pub(crate) struct ListedConfiguration {
+pub(crate) struct ListedConfig {
     pub(crate) id: DocumentId,
     /// The checksum of its text, if the list has that or the text.
     pub(crate) md5: Option<String>,
-    row: ConfigurationRow,
+    row: ConfigRow,
 }
 
 /// A service with its instances.
@@ -49,10 +49,10 @@ fn valid(rows: Vec<InstanceRow>) -> Vec<Instance> {
     instances.collect()
 }
 
-impl<'a> ConfigurationPages<'a> {
+impl<'a> ConfigPages<'a> {
     /// `namespace` is empty for the public one.
-    pub(crate) fn new(api: &'a NacosApi, namespace: &'a str) -> ConfigurationPages<'a> {
-        ConfigurationPages {
+    pub(crate) fn new(api: &'a NacosApi, namespace: &'a str) -> ConfigPages<'a> {
+        ConfigPages {
             api,
             namespace,
             next: Some(1),
@@ -60,7 +60,7 @@ impl<'a> ConfigurationPages<'a> {
     }
 
     /// `None` after the last page.
-    pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<ListedConfiguration>>, CommandError> {
+    pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<ListedConfig>>, CommandError> {
         let Some(page) = self.next else {
             return Ok(None);
         };
@@ -68,7 +68,7 @@ impl<'a> ConfigurationPages<'a> {
         let rows = found.page_items.unwrap_or_default();
         let is_last = rows.is_empty() || found.pages_available.unwrap_or(1) <= page;
         self.next = (!is_last).then_some(page + 1);
-        let listed = rows.into_iter().map(|row| ListedConfiguration {
+        let listed = rows.into_iter().map(|row| ListedConfig {
             id: DocumentId::Configuration {
                 namespace: self.namespace.to_owned(),
                 group: row.group.clone(),
@@ -94,11 +94,11 @@ impl NacosApi {
         Ok(documents.collect())
     }
 
-    async fn search(&self, namespace: &str, page: usize) -> Result<ConfigurationPage, CommandError> {
+    async fn search(&self, namespace: &str, page: usize) -> Result<ConfigPage, CommandError> {
         let mut query = fields([
             ("search", "accurate"),
             ("pageNo", &page.to_string()),
-            ("pageSize", CONFIGURATION_PAGE_SIZE),
+            ("pageSize", CONFIG_PAGE_SIZE),
         ]);
         if self.version == ApiVersion::V3 {
             query.push(("namespaceId", namespace_parameter(namespace, self.version)));
@@ -106,7 +106,7 @@ impl NacosApi {
         }
         query.push(("tenant", namespace.to_owned()));
         // r-nacos looks for names that are empty, and Nacos requires them.
-        if let Ok(found) = self.get::<ConfigurationPage>(CONFIGS_V1, &query).await
+        if let Ok(found) = self.get::<ConfigPage>(CONFIGS_V1, &query).await
             && found.page_items.is_some()
         {
             return Ok(found);
@@ -116,10 +116,7 @@ impl NacosApi {
     }
 
     /// Reads what the list leaves out. `None` if the configuration was deleted since, or has no text.
-    pub(crate) async fn configuration(
-        &self,
-        listed: &ListedConfiguration,
-    ) -> Result<Option<NacosDocument>, CommandError> {
+    pub(crate) async fn configuration(&self, listed: &ListedConfig) -> Result<Option<NacosDocument>, CommandError> {
         let details = match self.version {
             ApiVersion::V1 => Some(self.details_v1(listed).await?),
             ApiVersion::V3 => self.details_v3(&listed.id).await?,
@@ -127,16 +124,16 @@ impl NacosApi {
         Ok(details.and_then(|details| NacosDocument::configuration(listed.id.clone(), details)))
     }
 
-    async fn details_v1(&self, listed: &ListedConfiguration) -> Result<ConfigurationDetails, CommandError> {
+    async fn details_v1(&self, listed: &ListedConfig) -> Result<ConfigDetails, CommandError> {
         let mut query = listed.id.fields(self.version);
         query.push(("show", "all".to_owned()));
         let body = self.find(CONFIGS_V1, &query).await?.unwrap_or_default();
         // r-nacos does not know the parameter, and sends the text.
-        let details = serde_json::from_slice::<ConfigurationDetails>(&body).ok();
+        let details = serde_json::from_slice::<ConfigDetails>(&body).ok();
         let details = details.filter(|details| details.data_id == listed.row.data_id && details.md5.is_some());
         // The details have the decrypted text, and the list has the one that clients get.
         let row = listed.row.clone();
-        Ok(ConfigurationDetails {
+        Ok(ConfigDetails {
             content: row.content,
             format: row.format,
             app_name: row.app_name,
@@ -145,16 +142,16 @@ impl NacosApi {
         })
     }
 
-    async fn details_v3(&self, id: &DocumentId) -> Result<Option<ConfigurationDetails>, CommandError> {
+    async fn details_v3(&self, id: &DocumentId) -> Result<Option<ConfigDetails>, CommandError> {
         let query = id.fields(self.version);
         let Some(body) = self.find(CONFIGS_V3, &query).await? else {
             return Ok(None);
         };
-        let envelope: Envelope<ConfigurationDetails> = decode(CONFIGS_V3, &body)?;
+        let envelope: Envelope<ConfigDetails> = decode(CONFIGS_V3, &body)?;
         let mut details = envelope.into_data().map_err(|reason| unexpected(CONFIGS_V3, reason))?;
         if details.is_decrypted() {
             // Clients decrypt the text themselves, so the copy must be the one that they get.
-            let served: ServedConfiguration = self.get_data("/nacos/v3/client/cs/config", &query).await?;
+            let served: ServedConfig = self.get_data("/nacos/v3/client/cs/config", &query).await?;
             details.content = Some(served.content);
             details.encrypted_data_key = served.encrypted_data_key;
         }

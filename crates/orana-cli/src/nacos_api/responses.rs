@@ -69,16 +69,16 @@ pub(super) struct NamespaceRow {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct ConfigurationPage {
+pub(super) struct ConfigPage {
     /// Nacos leaves the list out if it is empty.
-    pub(super) page_items: Option<Vec<ConfigurationRow>>,
+    pub(super) page_items: Option<Vec<ConfigRow>>,
     pub(super) pages_available: Option<usize>,
 }
 
 /// Version 3 has no text in it.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct ConfigurationRow {
+pub(super) struct ConfigRow {
     #[serde(deserialize_with = "or_default")]
     pub(super) data_id: String,
     #[serde(alias = "groupName", deserialize_with = "or_default")]
@@ -94,7 +94,7 @@ pub(super) struct ConfigurationRow {
 /// One configuration for administrators: `show=all` in version 1.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct ConfigurationDetails {
+pub(super) struct ConfigDetails {
     #[serde(deserialize_with = "or_default")]
     pub(super) data_id: String,
     pub(super) content: Option<String>,
@@ -115,7 +115,7 @@ pub(super) struct ConfigurationDetails {
     pub(super) modify_time: i64,
 }
 
-impl ConfigurationDetails {
+impl ConfigDetails {
     /// Whether a plugin of the server has decrypted the text for this answer.
     pub(super) fn is_decrypted(&self) -> bool {
         let has_key = self.encrypted_data_key.as_ref().is_some_and(|key| !key.is_empty());
@@ -126,7 +126,7 @@ impl ConfigurationDetails {
 /// One configuration for clients, in version 3.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct ServedConfiguration {
+pub(super) struct ServedConfig {
     pub(super) content: String,
     pub(super) encrypted_data_key: Option<String>,
 }

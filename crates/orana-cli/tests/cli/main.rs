@@ -1,6 +1,7 @@
 //! Tests of the program `orana` as a process. `running` starts real servers, and `scripted` imitates them.
 
 mod backup;
+mod canary;
 mod cluster;
 mod default_ports;
 mod demo;
@@ -10,7 +11,6 @@ mod exit;
 mod frame;
 mod governance;
 mod grammar;
-mod gray;
 mod http_api;
 mod init;
 mod instance_settings;

@@ -124,7 +124,7 @@ impl Caller {
             })
             .collect();
         let policy = &control.policy;
-        let is_guest = account.is_none() && !policy.is_local(origin) && policy.anonymous.protects_configurations();
+        let is_guest = account.is_none() && !policy.is_local(origin) && policy.anonymous.protects_configs();
         Caller(Arc::new(CallerState {
             is_guest,
             control,
@@ -236,7 +236,7 @@ impl Caller {
     pub fn sees_all_below(&self, namespace: &str, path: &str) -> bool {
         match self.scopes() {
             Some(scopes) => scopes.permit_reading(namespace, path),
-            None => self.sees(namespace, path) && !(self.is_guest() && resources::is_above_configurations(path)),
+            None => self.sees(namespace, path) && !(self.is_guest() && resources::is_above_configs(path)),
         }
     }
 

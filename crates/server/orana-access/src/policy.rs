@@ -38,7 +38,7 @@ impl AnonymousPolicy {
     }
 
     /// Whether Nacos clients of other hosts need a login. The other ports must not give away what it protects.
-    pub fn protects_configurations(&self) -> bool {
+    pub fn protects_configs(&self) -> bool {
         self.role(ProtocolKind::Nacos, false).is_none()
     }
 }

@@ -96,7 +96,7 @@ pub fn is_config_group(path: &str) -> bool {
 }
 
 /// Whether the node is a rule or a configuration, or lies below one.
-pub fn is_config_text(path: &str) -> bool {
+pub fn is_config_node(path: &str) -> bool {
     let names = path.strip_prefix(CONFIG_ROOT).and_then(|rest| rest.split_once('/'));
     names.is_some_and(|(group, _)| group != OLD_MAPPING_GROUP)
 }
@@ -107,7 +107,7 @@ pub fn is_registry_node(path: &str) -> bool {
     let is_of_interface = [path, path::parent(path)]
         .into_iter()
         .any(|directory| tree::category_of_directory(directory).is_some());
-    (is_below_root || is_of_interface) && !is_config_text(path)
+    (is_below_root || is_of_interface) && !is_config_node(path)
 }
 
 /// Whether a [guest](crate::Caller::is_guest) may read and write at this place. Of the configurations, it gets
@@ -125,7 +125,7 @@ pub fn is_open_to_guests(namespace: &str, path: &str) -> bool {
 }
 
 /// Whether places that are closed to guests can lie below this node, although it is open itself.
-pub(crate) fn is_above_configurations(path: &str) -> bool {
+pub(crate) fn is_above_configs(path: &str) -> bool {
     matches!(path, "" | "/" | "/dubbo" | "/dubbo/config") || path.ends_with("/dubbo.properties")
 }
 
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn guests_get_only_the_configurations_of_dubbo() {
+    fn guests_get_only_the_configs_of_dubbo() {
         for (namespace, path, is_open) in [
             ("public", "/dubbo/config/dubbo/shop.tag-router", true),
             (

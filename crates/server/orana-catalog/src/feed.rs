@@ -105,7 +105,7 @@ impl ChangeFeed {
             let providers = tree::category_path(tree::DEFAULT_ROOT, &interface, Category::Providers.name());
             self.mark(&config.namespace, &providers, true);
         } else if config.may_be_metadata_document() {
-            self.mark(&config.namespace, &application_directory(&config.key).path, false);
+            self.mark(&config.namespace, &application_directory(&config.data_id).path, false);
         }
     }
 }

@@ -32,8 +32,8 @@ mod upgrade;
 
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
-    Access, Audience, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPlan, ConfigSubscription, ConfigWrite,
-    GrayRelease, HistoryEntry, MAX_CONFIG_BYTES, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan,
+    Access, Audience, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPlan, ConfigSubscription,
+    ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan,
     StoredVersion, Version, check_permissions, has_document, history, latest_change, offered_document, recorded_writes,
 };
 pub use error::{CatalogError, CorruptRecord};

@@ -70,7 +70,7 @@ impl Namespace {
     /// If a record cannot be read.
     pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, CorruptRecord> {
         let state = &snapshot.state;
-        let released = ConfigId::with_gray_release(state, None);
+        let released = ConfigId::with_canary_release(state, None);
         let has_configs = |namespace: &&str| {
             let names = [CONFIG_AREA, namespace];
             let mut groups = state.record_names(&names);

@@ -67,7 +67,7 @@ mod tests {
 
         let draft = PutDraft {
             config: ConfigPath::Rule("a".into()),
-            text: "secret".into(),
+            content: "secret".into(),
             based_on: None,
         };
         let expected = [

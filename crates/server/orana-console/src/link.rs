@@ -27,7 +27,7 @@ impl Link {
         Link::new("/configs")
             .segment(&name.namespace)
             .segment(&name.group)
-            .segment(&name.key)
+            .segment(&name.data_id)
     }
 
     /// The page of a service. Its id names its namespace.

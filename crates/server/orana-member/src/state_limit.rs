@@ -167,7 +167,7 @@ impl StateGuard {
                 *self.namespace_bytes.lock() = measured;
             }
             if must_free {
-                forget_deleted_texts(member, &state, used - percent_of(limit, WARNING_PERCENT));
+                forget_deleted_configs(member, &state, used - percent_of(limit, WARNING_PERCENT));
             }
         });
         let pause = MIN_REVIEW_INTERVAL.max(now.elapsed() * REVIEW_PAUSE_FACTOR);
@@ -176,8 +176,8 @@ impl StateGuard {
 }
 
 /// Otherwise the deletion of a configuration would free nothing. The largest histories go first.
-fn forget_deleted_texts(member: &LocalMember, state: &State, wanted_bytes: u64) {
-    let mut texts: Vec<_> = state.deleted_texts().collect();
+fn forget_deleted_configs(member: &LocalMember, state: &State, wanted_bytes: u64) {
+    let mut texts: Vec<_> = state.deleted_configs().collect();
     texts.sort_unstable_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
     let mut freed = 0;
     for (path, bytes) in texts.into_iter().take(MAX_FORGOTTEN_PER_REVIEW) {
@@ -185,7 +185,7 @@ fn forget_deleted_texts(member: &LocalMember, state: &State, wanted_bytes: u64) 
             break;
         }
         freed += bytes;
-        let command = Command::of_server(CommandAction::ForgetDeletedText(path.into()));
+        let command = Command::of_server(CommandAction::ForgetDeletedConfig(path.into()));
         member
             .proposer
             .submit(command, 256 + path.len(), Arc::new(IgnoreOutcome), 0);

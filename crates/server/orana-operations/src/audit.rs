@@ -52,7 +52,7 @@ pub(crate) fn unless_empty(text: &str) -> Option<String> {
 
 /// The configurations that a change has written.
 pub(crate) fn configs_of(entry: &AuditEntry) -> impl Iterator<Item = ConfigId> {
-    entry.texts.iter().filter_map(|path| ConfigId::of_path(path))
+    entry.configs.iter().filter_map(|path| ConfigId::of_path(path))
 }
 
 pub(crate) fn is_drain(entry: &AuditEntry) -> bool {
@@ -61,7 +61,7 @@ pub(crate) fn is_drain(entry: &AuditEntry) -> bool {
 
 /// In `public`, such a write has no entry at all. That of an operator is never routine.
 fn is_routine(entry: &AuditEntry) -> bool {
-    entry.protocol != "http" && !entry.texts.is_empty() && configs_of(entry).all(|id| id.is_generated())
+    entry.protocol != "http" && !entry.configs.is_empty() && configs_of(entry).all(|id| id.is_generated())
 }
 
 /// The namespace that the subject of an action names.
@@ -69,7 +69,7 @@ fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
     let of_service = |id: &'a str| ServiceIdParts::of(id).namespace.unwrap_or(DEFAULT_NAMESPACE);
     match action {
         "create namespace" | "change namespace" | "delete namespace" | "export" => Some(subject),
-        "gray release" | "end gray release" => Some(subject.split_once('/')?.0),
+        "canary release" | "end canary release" => Some(subject.split_once('/')?.0),
         "disable instance" | "enable instance" | "change instance" | "remove service" | "change service"
         | "create service" => Some(of_service(subject)),
         "add instance" | "remove instance" => Some(of_service(subject)),
@@ -108,7 +108,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         } else {
             AuditResult::Done
         },
-        texts: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
+        configs: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
         clauses: lines.as_ref().ok().and_then(|lines| lines.clauses.clone()),
         created: lines.as_ref().is_ok_and(|lines| lines.creates),
         change: match lines {
@@ -135,7 +135,7 @@ pub(crate) fn is_visible(state: &State, entry: &AuditEntry, caller: &Caller) -> 
     }
     caller.scopes().is_none()
         || entry.user == caller.name()
-        || (!entry.texts.is_empty() && entry.texts.iter().all(sees))
+        || (!entry.configs.is_empty() && entry.configs.iter().all(sees))
 }
 
 impl AuditQuery {
@@ -156,13 +156,13 @@ impl AuditQuery {
                 &note.action,
                 &note.subject,
                 &note.reason,
-                &entry.texts.join(" "),
+                &entry.configs.join(" "),
             ];
             let text = parts.join(" ");
             if words.occur_in(&text.replace('-', "")) {
                 return true;
             }
-            if entry.texts.is_empty() || Instant::now() > deadline {
+            if entry.configs.is_empty() || Instant::now() > deadline {
                 return false;
             }
             let lines = ChangedLines::read(state, entry, caller);
@@ -233,7 +233,7 @@ impl Operations {
             format,
         };
         let log = self
-            .audit_page(caller, request, |entry| !entry.texts.is_empty())
+            .audit_page(caller, request, |entry| !entry.configs.is_empty())
             .await?;
         Ok(ChangeList {
             revision: log.revision,
@@ -284,7 +284,7 @@ mod tests {
             ("disable instance", "h:1 of shop@G@dev", Some("dev")),
             ("remove service", "shop", Some("public")),
             ("call", "a.B::@DEFAULT_GROUP@dev find at h:1", Some("dev")),
-            ("gray release", "dev/G/shop.yaml", Some("dev")),
+            ("canary release", "dev/G/shop.yaml", Some("dev")),
             ("create namespace", "dev", Some("dev")),
             ("add user", "a@b@c (viewer)", None),
         ] {

@@ -41,8 +41,8 @@ fn is_loopback(address: SocketAddr) -> bool {
 }
 
 /// What the anonymous clients of a port that other hosts reach may do.
-fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configurations: bool) -> Diagnostic {
-    let (level, text) = match (protocol, protects_configurations) {
+fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configs: bool) -> Diagnostic {
+    let (level, text) = match (protocol, protects_configs) {
         (ProtocolKind::ZooKeeper, true) => (
             DiagnosticLevel::Danger,
             message!(
@@ -111,7 +111,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
     let subject = &format!("{} {}", port.protocol.name(), port.address);
     let is_remote = !is_loopback(port.address) || policy.has_only_remote_clients;
     if port.anonymous.is_some() && is_remote {
-        check_open_port(subject, port.protocol, policy.anonymous.protects_configurations())
+        check_open_port(subject, port.protocol, policy.anonymous.protects_configs())
     } else if port.anonymous.is_some() {
         let text = if has_administrator {
             message!(

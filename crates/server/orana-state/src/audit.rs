@@ -94,7 +94,7 @@ pub struct AuditEntry {
     /// The description.
     pub note: AuditNote,
     /// The paths of the texts of which the command has written a version.
-    pub texts: Vec<Arc<str>>,
+    pub configs: Vec<Arc<str>>,
 }
 
 /// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
@@ -277,7 +277,7 @@ impl State {
             address,
             session: command.issuer,
             note,
-            texts,
+            configs: texts,
         };
         // Writing to memory cannot fail.
         self.append_audit_entry(area, &postcard::to_allocvec(&entry).unwrap_or_default());

@@ -194,7 +194,7 @@ pub enum CommandAction {
         directories: Vec<ServiceDirectory>,
     },
     /// Removes the versions of the deleted text with this path, to free memory. Since log format 3.
-    ForgetDeletedText(Arc<str>),
+    ForgetDeletedConfig(Arc<str>),
     /// Gives copied nodes the counters, versions and times of their originals. Since log format 4.
     ImportStats(Box<StatImport>),
     /// Writes copies of the instances of another site. Since log format 5.

@@ -31,7 +31,7 @@ const RETENTION_MS: i64 = 90 * 86_400_000;
 
 /// One version of a text.
 #[derive(Clone, Copy, Debug)]
-pub struct TextVersion<'s> {
+pub struct ConfigVersion<'s> {
     /// Counts the versions of this text from 1. The content from before the first recorded change has 0.
     pub number: u64,
     /// The command that has written it.
@@ -62,14 +62,14 @@ pub(crate) fn is_text(path: &str) -> bool {
 
 impl State {
     /// The versions of the text at `path`, the newest one first.
-    pub fn versions(&self, path: &str) -> impl Iterator<Item = TextVersion<'_>> + use<'_> {
+    pub fn versions(&self, path: &str) -> impl Iterator<Item = ConfigVersion<'_>> + use<'_> {
         let versions = self.system_node(&[AREA, path]);
         let newest = versions.and_then(|versions| self.tree.node(versions).last_child.some());
         let slots = std::iter::successors(newest, |slot| self.tree.node(*slot).previous.some());
         slots.map(|slot| {
             let node = self.tree.node(slot);
             let attributes = node.first_child.some().and_then(|slot| self.tree.node(slot).data());
-            TextVersion {
+            ConfigVersion {
                 number: node.system_name().parse().unwrap_or_default(),
                 zxid: node.czxid,
                 at: node.mtime,
@@ -86,7 +86,7 @@ impl State {
     }
 
     /// The paths of the deleted texts that still have versions, with the size of those in bytes.
-    pub fn deleted_texts(&self) -> impl Iterator<Item = (&str, u64)> {
+    pub fn deleted_configs(&self) -> impl Iterator<Item = (&str, u64)> {
         let deleted = self.histories().filter(|(path, _)| self.stored_text(path).is_empty());
         deleted.map(|(path, versions)| (path, self.bytes_below(versions)))
     }
@@ -100,7 +100,7 @@ impl State {
         slots.map(|slot| (self.tree.node(slot).system_name(), slot))
     }
 
-    pub(crate) fn forget_deleted_text(&mut self, path: &str) -> Result<CommandEffect, RejectionReason> {
+    pub(crate) fn forget_deleted_config(&mut self, path: &str) -> Result<CommandEffect, RejectionReason> {
         if !self.stored_text(path).is_empty() {
             return Err(RejectionReason::NodeExists);
         }

@@ -233,7 +233,7 @@ impl State {
             } => self.report_heartbeat_status(*lease, *has_missed_heartbeats, changes),
             CommandAction::Preserve { term, .. } if *term != self.term => Err(RejectionReason::LeaseRenewed),
             CommandAction::Preserve { lease, .. } => self.preserve(*lease, changes),
-            CommandAction::ForgetDeletedText(path) => self.forget_deleted_text(path),
+            CommandAction::ForgetDeletedConfig(path) => self.forget_deleted_config(path),
             CommandAction::ImportStats(import) => Ok(self.import_stats(import, changes)),
             CommandAction::WriteSiteCopies(write) => self.write_site_copies(write, changes),
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),

@@ -297,7 +297,7 @@ pub struct AuditEntry {
     /// Whether it had an effect.
     pub result: AuditResult,
     /// The configurations that it has written.
-    pub texts: Vec<ConfigName>,
+    pub configs: Vec<ConfigName>,
     /// Whether one of them was new.
     #[serde(default)]
     pub created: bool,

@@ -1,16 +1,16 @@
 //! Configurations with their versions, canary releases and drafts. A rule is a configuration that Dubbo reads,
 //! so each request for one configuration also has a path below `/v1/rules`.
 
+mod canary;
 mod drafts;
-mod gray;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
-pub use self::gray::{
-    ConfigListener, EndGrayRelease, GrayRelease, GrayResult, ListListeners, ListenerCounts, ListenerList,
-    StartGrayRelease,
+pub use self::canary::{
+    CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, ListListeners, ListenerCounts, ListenerList,
+    StartCanaryRelease,
 };
+pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use crate::changes::ChangeResult;
 use crate::rules::RuleClause;
 use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpan};
@@ -27,26 +27,26 @@ pub struct ConfigName {
     /// Such as `DEFAULT_GROUP` or `dubbo`.
     pub group: String,
     /// The data ID.
-    pub key: String,
+    pub data_id: String,
 }
 
 /// The configuration that a request concerns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigPath {
-    /// `/v1/configs/{namespace}/{group}/{key}`.
+    /// `/v1/configs/{namespace}/{group}/{data_id}`.
     Config(ConfigName),
-    /// `/v1/rules/{key}`: a rule in the namespace `public`, in the group where Dubbo reads it. With the parameter
+    /// `/v1/rules/{data_id}`: a rule in the namespace `public`, in the group where Dubbo reads it. With the parameter
     /// `namespace`, the server reads that path as the other one.
     Rule(String),
 }
 
 impl ConfigPath {
     /// The path of any configuration.
-    pub fn new(namespace: &str, group: &str, key: &str) -> ConfigPath {
+    pub fn new(namespace: &str, group: &str, data_id: &str) -> ConfigPath {
         ConfigPath::Config(ConfigName {
             namespace: namespace.to_owned(),
             group: group.to_owned(),
-            key: key.to_owned(),
+            data_id: data_id.to_owned(),
         })
     }
 }
@@ -66,20 +66,20 @@ impl Default for ConfigPath {
 impl PathField for ConfigPath {
     fn write(&self, _: &str, values: &mut PathValues) {
         match self {
-            ConfigPath::Rule(key) => key.write("key", values),
+            ConfigPath::Rule(data_id) => data_id.write("data_id", values),
             ConfigPath::Config(name) => {
                 name.namespace.write("namespace", values);
                 name.group.write("group", values);
-                name.key.write("key", values);
+                name.data_id.write("data_id", values);
             }
         }
     }
 
     fn read(_: &str, values: &PathValues) -> Result<ConfigPath, Box<Problem>> {
-        let key = String::read("key", values)?;
+        let data_id = String::read("data_id", values)?;
         match values.get("namespace") {
-            Some(namespace) => Ok(ConfigPath::new(namespace, &String::read("group", values)?, &key)),
-            None => Ok(ConfigPath::Rule(key)),
+            Some(namespace) => Ok(ConfigPath::new(namespace, &String::read("group", values)?, &data_id)),
+            None => Ok(ConfigPath::Rule(data_id)),
         }
     }
 }
@@ -138,7 +138,7 @@ pub struct ConfigSummary {
     #[serde(flatten)]
     pub current: VersionSummary,
     /// The start of its active canary release, in milliseconds since the Unix epoch.
-    pub gray_since: Option<i64>,
+    pub canary_since: Option<i64>,
 }
 
 list_request! {
@@ -194,7 +194,7 @@ pub struct ConfigListDetails {
     /// The number of deleted configurations that can be restored.
     pub deleted: usize,
     /// The number of active canary releases.
-    pub gray_releases: usize,
+    pub canary_releases: usize,
     /// One for each row, in the same order.
     pub activity: Vec<ConfigActivity>,
 }
@@ -280,7 +280,7 @@ pub struct GetConfig {
     #[serde(skip)]
     pub config: ConfigPath,
 }
-endpoint!(GetConfig => Config, GET "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Query, path(config));
+endpoint!(GetConfig => Config, GET "/v1/configs/{namespace}/{group}/{data_id}" | "/v1/rules/{data_id}", Query, path(config));
 
 /// A configuration with its content.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -290,9 +290,9 @@ pub struct Config {
     #[serde(flatten)]
     pub summary: ConfigSummary,
     /// Its content. Viewers see no secrets.
-    pub text: ContentBytes,
-    /// The content as viewers see it, if it differs from `text`.
-    pub masked_text: Option<ContentBytes>,
+    pub content: ContentBytes,
+    /// The content as viewers see it, if it differs from `content`.
+    pub masked_content: Option<ContentBytes>,
     /// The syntax that is checked: its format, or else the suffix of its data ID. That of a rule is `yaml`.
     #[serde(default)]
     pub syntax: String,
@@ -308,11 +308,11 @@ pub struct Config {
     /// The clients of all members that listen to it.
     pub listeners: Vec<ConfigListener>,
     /// Its active canary release.
-    pub gray: Option<GrayRelease>,
+    pub canary: Option<CanaryRelease>,
     /// The clients that get the content of a canary release by address.
-    pub gray_addresses: Option<Vec<String>>,
+    pub canary_addresses: Option<Vec<String>>,
     /// The content of the canary release.
-    pub gray_text: Option<String>,
+    pub canary_content: Option<String>,
 }
 
 /// Checks and writes a configuration. Absent attributes stay as they are.
@@ -325,7 +325,7 @@ pub struct PutConfig {
     pub config: ConfigPath,
     /// The new content: at most 10 MiB, in any encoding.
     #[serde(skip)]
-    pub text: ContentBytes,
+    pub content: ContentBytes,
     /// Such as `text`, `yaml`, `json` or `properties`.
     pub format: Option<String>,
     /// For people.
@@ -350,8 +350,8 @@ pub struct PutConfig {
     pub reason: Option<String>,
 }
 endpoint!(
-    PutConfig => WrittenConfig, PUT "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Text,
-    path(config), text(text), dry_run(dry_run)
+    PutConfig => WrittenConfig, PUT "/v1/configs/{namespace}/{group}/{data_id}" | "/v1/rules/{data_id}", Text,
+    path(config), text(content), dry_run(dry_run)
 );
 
 /// The result of a write of one configuration.
@@ -386,7 +386,7 @@ pub struct DeleteConfig {
     pub reason: Option<String>,
 }
 endpoint!(
-    DeleteConfig => ChangeResult, DELETE "/v1/configs/{namespace}/{group}/{key}" | "/v1/rules/{key}", Query,
+    DeleteConfig => ChangeResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}" | "/v1/rules/{data_id}", Query,
     path(config), dry_run(dry_run)
 );
 
@@ -428,7 +428,7 @@ pub struct RestoreVersion {
 }
 endpoint!(
     RestoreVersion => ChangeResult,
-    POST "/v1/configs/{namespace}/{group}/{key}/versions/{number}/restore" | "/v1/rules/{key}/versions/{number}/restore",
+    POST "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}/restore" | "/v1/rules/{data_id}/versions/{number}/restore",
     Json, path(config, number), dry_run(dry_run)
 );
 
@@ -441,7 +441,7 @@ list_request! {
     }
 }
 endpoint!(
-    ListVersions => VersionList, GET "/v1/configs/{namespace}/{group}/{key}/versions" | "/v1/rules/{key}/versions",
+    ListVersions => VersionList, GET "/v1/configs/{namespace}/{group}/{data_id}/versions" | "/v1/rules/{data_id}/versions",
     Query, path(config)
 );
 
@@ -470,7 +470,7 @@ pub struct GetVersion {
 }
 endpoint!(
     GetVersion => ConfigVersion,
-    GET "/v1/configs/{namespace}/{group}/{key}/versions/{number}" | "/v1/rules/{key}/versions/{number}", Query,
+    GET "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}" | "/v1/rules/{data_id}/versions/{number}", Query,
     path(config, number)
 );
 
@@ -482,7 +482,7 @@ pub struct ConfigVersion {
     #[serde(flatten)]
     pub summary: VersionSummary,
     /// Its content; empty for a deletion. Viewers see no secrets.
-    pub text: ContentBytes,
+    pub content: ContentBytes,
 }
 
 /// Shows the difference between two versions.
@@ -501,7 +501,7 @@ pub struct DiffVersions {
 }
 endpoint!(
     DiffVersions => VersionDiff,
-    GET "/v1/configs/{namespace}/{group}/{key}/versions/{number}/diff" | "/v1/rules/{key}/versions/{number}/diff", Query,
+    GET "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}/diff" | "/v1/rules/{data_id}/versions/{number}/diff", Query,
     path(config, number)
 );
 

@@ -165,7 +165,7 @@ impl BodyField for ContentBytes {
 
 impl BodyField for String {
     fn from_body(body: Vec<u8>) -> Result<String, Box<Problem>> {
-        String::from_utf8(body).map_err(|_| Problem::field("text", "this request only accepts UTF-8").into())
+        String::from_utf8(body).map_err(|_| Problem::field("content", "this request only accepts UTF-8").into())
     }
 }
 
@@ -304,7 +304,7 @@ mod tests {
         ] {
             let put = PutConfig {
                 config,
-                text: "a: 1".into(),
+                content: "a: 1".into(),
                 dry_run: true,
                 ..PutConfig::default()
             };

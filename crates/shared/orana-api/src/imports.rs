@@ -142,7 +142,7 @@ pub struct ConfigTimes {
     /// Its group.
     pub group: String,
     /// Its key.
-    pub key: String,
+    pub data_id: String,
     /// The checksum of its content. The times are rejected if the copy has different content.
     pub md5: String,
     /// Milliseconds since the Unix epoch.

@@ -55,5 +55,5 @@ pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues,
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
 pub use mask::{MASK, masked_lines};
 pub use message::Message;
-pub use problem::{CurrentText, ExplainProblem, Problem, ProblemCode, ProblemHint, TextError};
+pub use problem::{ContentError, CurrentContent, ExplainProblem, Problem, ProblemCode, ProblemHint};
 pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written, parse_term};

@@ -78,7 +78,7 @@ pub enum OpenProblemKind {
     /// The share of failed calls of a service has risen.
     ErrorJump,
     /// A canary release is in progress.
-    GrayRelease,
+    CanaryRelease,
     /// The cluster has lost quorum. `count` is the number of provisional registrations, and `null` if
     /// these are disabled.
     NoQuorum,
@@ -232,7 +232,7 @@ pub struct SearchHit {
     /// The group of a service or a configuration.
     pub group: Option<String>,
     /// The data ID of a configuration.
-    pub key: Option<String>,
+    pub data_id: Option<String>,
     /// The services of an address, or the providers of a service.
     pub count: Option<usize>,
     /// The state of a service.

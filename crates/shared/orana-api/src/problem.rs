@@ -38,7 +38,7 @@ pub enum ProblemCode {
     /// 422: `field` has a wrong value.
     InvalidField,
     /// 422: the content has the `errors`.
-    InvalidText,
+    InvalidContent,
     /// 428: the write needs `If-Match` or `If-None-Match`.
     PreconditionRequired,
     /// 429: too many logins have failed.
@@ -83,10 +83,10 @@ pub struct Problem {
     pub instance: Option<String>,
     /// The validation errors in the content.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub errors: Vec<TextError>,
+    pub errors: Vec<ContentError>,
     /// The content that another client has written in the meantime.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub current: Option<CurrentText>,
+    pub current: Option<CurrentContent>,
     /// The difference from `current` to the content of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diff: Option<String>,
@@ -98,7 +98,7 @@ pub struct Problem {
 /// A validation error in the content of a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct TextError {
+pub struct ContentError {
     /// From 1.
     pub line: u32,
     /// From 1.
@@ -110,9 +110,9 @@ pub struct TextError {
 /// The current content of a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct CurrentText {
+pub struct CurrentContent {
     /// Empty if the configuration does not exist.
-    pub text: crate::ContentBytes,
+    pub content: crate::ContentBytes,
     /// The value for `If-Match`; `null` if the configuration does not exist.
     pub etag: Option<String>,
 }
@@ -149,7 +149,7 @@ const STATUSES: [(ProblemCode, StatusCode); 18] = [
     (ProblemCode::PreconditionFailed, StatusCode::PRECONDITION_FAILED),
     (ProblemCode::PayloadTooLarge, StatusCode::PAYLOAD_TOO_LARGE),
     (ProblemCode::InvalidField, StatusCode::UNPROCESSABLE_ENTITY),
-    (ProblemCode::InvalidText, StatusCode::UNPROCESSABLE_ENTITY),
+    (ProblemCode::InvalidContent, StatusCode::UNPROCESSABLE_ENTITY),
     (ProblemCode::PreconditionRequired, StatusCode::PRECONDITION_REQUIRED),
     (ProblemCode::TooManyRequests, StatusCode::TOO_MANY_REQUESTS),
     (ProblemCode::Internal, StatusCode::INTERNAL_SERVER_ERROR),

@@ -131,7 +131,7 @@ pub struct RuleChange {
 pub struct SwitchRule {
     /// The data ID of the rule.
     #[serde(skip)]
-    pub key: String,
+    pub data_id: String,
     /// Its namespace; `public` if absent.
     pub namespace: Option<String>,
     /// Whether it shall be in force.
@@ -142,7 +142,7 @@ pub struct SwitchRule {
     /// For the audit log.
     pub reason: Option<String>,
 }
-endpoint!(SwitchRule => ChangeResult, POST "/v1/rules/{key}/switch", Json, path(key), dry_run(dry_run));
+endpoint!(SwitchRule => ChangeResult, POST "/v1/rules/{data_id}/switch", Json, path(data_id), dry_run(dry_run));
 
 /// What a change does to the consumers of one application that fare alike.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -23,7 +23,7 @@ pub struct TransferFile {
     /// `GROUP/KEY`, or `.metadata.yml`.
     pub path: String,
     /// Its content.
-    pub text: crate::ContentBytes,
+    pub content: crate::ContentBytes,
 }
 
 /// What happens if a configuration exists with different content or other attributes.
@@ -156,7 +156,7 @@ pub struct PlannedConfig {
     /// The line of the first syntax error. Such content is transferred as it is.
     pub error_line: Option<u32>,
     /// Whether the target has a canary release, whose clients keep its content.
-    pub has_gray_release: bool,
+    pub has_canary_release: bool,
     /// The number of clients that listen to it. A dry run counts them for the first 200 new and changed ones.
     pub listeners: Option<usize>,
 }
@@ -282,7 +282,7 @@ pub struct ComparedConfig {
     /// Its group.
     pub group: String,
     /// Its key.
-    pub key: String,
+    pub data_id: String,
     /// The result.
     pub state: ComparisonState,
     /// From the first content to the second one, in the unified format. Viewers see no secrets. `null` unless the

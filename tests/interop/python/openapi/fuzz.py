@@ -24,11 +24,11 @@ parameters = { "path.host" = "127.0.0.4", "path.address" = "127.0.0.4" }
 
 [[operations]]
 include-path-regex = "^/v1/configs/"
-parameters = { "path.namespace" = "public", "path.group" = "G", "path.key" = "shop.yaml", "path.number" = "1" }
+parameters = { "path.namespace" = "public", "path.group" = "G", "path.data_id" = "shop.yaml", "path.number" = "1" }
 
 [[operations]]
 include-path-regex = "^/v1/rules/"
-parameters = { "path.key" = "a.Stock::.configurators", "path.number" = "1" }
+parameters = { "path.data_id" = "a.Stock::.configurators", "path.number" = "1" }
 
 [[operations]]
 include-path-regex = "^/v1/instances/"

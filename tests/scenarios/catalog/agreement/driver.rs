@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_api::changes::UndoChange;
-use orana_api::configs::{DeleteConfig, EndGrayRelease, GetConfig, ListVersions, PutConfig, StartGrayRelease};
+use orana_api::configs::{DeleteConfig, EndCanaryRelease, GetConfig, ListVersions, PutConfig, StartCanaryRelease};
 use orana_api::drains::{EndDrain, StartDrain};
 use orana_api::encode_segment;
 use orana_api::services::ChangeInstance;
@@ -97,13 +97,13 @@ impl OperationDriver {
             Operation::Publish { config, channel, mark } => self.publish(config, channel, mark),
             Operation::Delete { config, channel } => self.delete(config, channel),
             Operation::Undo { config } => self.undo(config),
-            Operation::StartGray {
+            Operation::StartCanary {
                 config,
                 channel,
                 mark,
                 includes_reader,
-            } => self.start_gray(config, channel, mark, if includes_reader { HOST } else { "127.0.0.9" }),
-            Operation::EndGray { config, channel } => self.end_gray(config, channel),
+            } => self.start_canary(config, channel, mark, if includes_reader { HOST } else { "127.0.0.9" }),
+            Operation::EndCanary { config, channel } => self.end_canary(config, channel),
             Operation::Restart { member } => self.restart(member, model),
         }
     }
@@ -260,16 +260,20 @@ impl OperationDriver {
     }
 
     fn publish(&mut self, config: FullName, channel: Channel, mark: usize) -> Result<()> {
-        let text = text_of(mark);
+        let content = text_of(mark);
         let description = description_of(mark);
         match channel {
-            Channel::ZooKeeper => write_node(self.session(0)?, &config.config_node(), &text, NodeMode::Persistent),
+            Channel::ZooKeeper => write_node(self.session(0)?, &config.config_node(), &content, NodeMode::Persistent),
             Channel::Document => self
                 .member()
-                .http(&format!("PUT /v1/documents{}", config.config_node()), &text)
+                .http(&format!("PUT /v1/documents{}", config.config_node()), &content)
                 .map(drop),
             Channel::Nacos => {
-                let fields = [config.config_fields(), vec![("content", &text), ("desc", &description)]].concat();
+                let fields = [
+                    config.config_fields(),
+                    vec![("content", &content), ("desc", &description)],
+                ]
+                .concat();
                 self.member().nacos("POST cs/configs", &fields).map(drop)
             }
             _ => {
@@ -280,7 +284,7 @@ impl OperationDriver {
                     if_none_match: present.is_none().then(|| "*".to_owned()),
                     if_match: present.map(|present| present.etag),
                     config: config.config_path(),
-                    text: text.into(),
+                    content: content.into(),
                     description: Some(description),
                     ..PutConfig::default()
                 };
@@ -323,32 +327,32 @@ impl OperationDriver {
             .map(drop)
     }
 
-    fn start_gray(&self, config: FullName, channel: Channel, mark: usize, addresses: &str) -> Result<()> {
-        let text = text_of(mark);
+    fn start_canary(&self, config: FullName, channel: Channel, mark: usize, addresses: &str) -> Result<()> {
+        let content = text_of(mark);
         if channel == Channel::Nacos {
-            let fields = [config.config_fields(), vec![("content", &text)]].concat();
+            let fields = [config.config_fields(), vec![("content", &content)]].concat();
             let response = self
                 .member()
                 .try_nacos("POST cs/configs", &format!("betaIps: {addresses}\r\n"), &fields)?;
             ensure!(response.0 == 200, "{response:?}");
             return Ok(());
         }
-        let request = StartGrayRelease {
+        let request = StartCanaryRelease {
             config: config.config_path(),
-            text,
+            content,
             addresses: addresses.to_owned(),
-            ..StartGrayRelease::default()
+            ..StartCanaryRelease::default()
         };
         self.member().operate(&request).map(drop)
     }
 
-    fn end_gray(&self, config: FullName, channel: Channel) -> Result<()> {
+    fn end_canary(&self, config: FullName, channel: Channel) -> Result<()> {
         if channel == Channel::Nacos {
             let fields = [config.config_fields(), vec![("beta", "true")]].concat();
             return self.member().nacos("DELETE cs/configs", &fields).map(drop);
         }
         self.member()
-            .operate(&EndGrayRelease {
+            .operate(&EndCanaryRelease {
                 config: config.config_path(),
                 reason: None,
             })

@@ -147,13 +147,13 @@ impl OperationGenerator {
             0..45 => Some(Operation::Publish { config, channel, mark }),
             45..57 => exists.then_some(Operation::Delete { config, channel }),
             57..75 => known.map(|_| Operation::Undo { config }),
-            75..87 => exists.then_some(Operation::StartGray {
+            75..87 => exists.then_some(Operation::StartCanary {
                 config,
                 channel: of_operator,
                 mark,
                 includes_reader: self.rng.chance(70),
             }),
-            _ => known?.gray.as_ref().map(|_| Operation::EndGray {
+            _ => known?.canary.as_ref().map(|_| Operation::EndCanary {
                 config,
                 channel: of_operator,
             }),

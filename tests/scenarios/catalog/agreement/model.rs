@@ -92,13 +92,13 @@ pub(super) enum Operation {
     Undo {
         config: FullName,
     },
-    StartGray {
+    StartCanary {
         config: FullName,
         channel: Channel,
         mark: usize,
         includes_reader: bool,
     },
-    EndGray {
+    EndCanary {
         config: FullName,
         channel: Channel,
     },
@@ -129,18 +129,18 @@ pub(super) struct ModelInstance {
 pub(super) struct ModelConfig {
     /// The oldest change first; `None` for a deletion.
     pub history: Vec<Option<ModelVersion>>,
-    pub gray: Option<ModelGray>,
+    pub canary: Option<ModelCanary>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ModelVersion {
-    pub text: String,
+    pub content: String,
     pub description: String,
 }
 
 #[derive(Debug)]
-pub(super) struct ModelGray {
-    pub text: String,
+pub(super) struct ModelCanary {
+    pub content: String,
     pub includes_reader: bool,
 }
 
@@ -267,10 +267,10 @@ impl Model {
                 };
                 // For an operator, the next version is the end of the trial.
                 if channel == Channel::Api {
-                    config.gray = None;
+                    config.canary = None;
                 }
                 config.history.push(Some(ModelVersion {
-                    text: text_of(mark),
+                    content: text_of(mark),
                     description,
                 }));
             }
@@ -278,29 +278,29 @@ impl Model {
                 let config = self.config(config);
                 config.history.push(None);
                 if channel == Channel::Api {
-                    config.gray = None;
+                    config.canary = None;
                 }
             }
             Operation::Undo { config } => {
                 let config = self.config(config);
                 let before = config.history.iter().nth_back(1).cloned().flatten();
                 if before.is_none() {
-                    config.gray = None;
+                    config.canary = None;
                 }
                 config.history.push(before);
             }
-            Operation::StartGray {
+            Operation::StartCanary {
                 config,
                 mark,
                 includes_reader,
                 ..
             } => {
-                self.config(config).gray = Some(ModelGray {
-                    text: text_of(mark),
+                self.config(config).canary = Some(ModelCanary {
+                    content: text_of(mark),
                     includes_reader,
                 });
             }
-            Operation::EndGray { config, .. } => self.config(config).gray = None,
+            Operation::EndCanary { config, .. } => self.config(config).canary = None,
             Operation::Restart { .. } => {}
         }
     }

@@ -47,8 +47,9 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// The number at the end of a text, or the number itself.
 fn number(value: &Value) -> usize {
-    let text = value.as_str().map_or(value.to_string(), str::to_owned);
-    text.rsplit(':')
+    let content = value.as_str().map_or(value.to_string(), str::to_owned);
+    content
+        .rsplit(':')
         .next()
         .and_then(|last| last.parse().ok())
         .unwrap_or_default()
@@ -247,9 +248,9 @@ impl<'v> MemberViews<'v> {
                 ..ListConfigs::default()
             })?;
             let configs = configs.into_iter().flat_map(|list| list.configs);
-            let configs: BTreeSet<_> = configs.map(|config| (config.name.group, config.name.key)).collect();
+            let configs: BTreeSet<_> = configs.map(|config| (config.name.group, config.name.data_id)).collect();
             let existing = self.model.configs.iter().filter(|(name, config)| {
-                name.namespace == namespace && (config.current().is_some() || config.gray.is_some())
+                name.namespace == namespace && (config.current().is_some() || config.canary.is_some())
             });
             let existing = existing
                 .map(|(name, _)| (name.group.to_owned(), name.name.to_owned()))
@@ -278,36 +279,36 @@ impl<'v> MemberViews<'v> {
     fn check_config(&mut self, name: FullName) -> Result<()> {
         let unknown = ModelConfig::default();
         let config = self.model.configs.get(&name).unwrap_or(&unknown);
-        let text = config.current().map(|version| version.text.clone());
+        let content = config.current().map(|version| version.content.clone());
 
         let (status, body) = self.clients.try_nacos("GET cs/configs", "", &name.config_fields())?;
-        let gray = config
-            .gray
+        let canary = config
+            .canary
             .as_ref()
-            .filter(|gray| gray.includes_reader)
-            .map(|gray| gray.text.clone());
-        ensure_equal("nacos", (status != 404).then_some(body), gray.or(text.clone()))?;
+            .filter(|canary| canary.includes_reader)
+            .map(|canary| canary.content.clone());
+        ensure_equal("nacos", (status != 404).then_some(body), canary.or(content.clone()))?;
         if name.namespace == "public" {
-            ensure_equal("zookeeper", &self.read_node(&name.config_node())?, &text)?;
+            ensure_equal("zookeeper", &self.read_node(&name.config_node())?, &content)?;
             let document = self
                 .clients
                 .http(&format!("GET /v1/documents{}", name.config_node()), "")?;
-            ensure_equal("the document", document["text"].as_str(), text.as_deref())?;
+            ensure_equal("the document", document["text"].as_str(), content.as_deref())?;
         }
         let shown = self.clients.find(&GetConfig {
             config: name.config_path(),
         })?;
         let shown = shown.map(|one| {
             (
-                one.text.display().into_owned(),
+                one.content.display().into_owned(),
                 one.summary.current.attributes.description,
-                one.gray_addresses.is_some(),
+                one.canary_addresses.is_some(),
             )
         });
-        let has_gray = config.gray.is_some();
+        let has_canary = config.canary.is_some();
         let expected = match config.current() {
-            Some(one) => Some((one.text.clone(), one.description.clone(), has_gray)),
-            None => has_gray.then(|| (String::new(), String::new(), true)),
+            Some(one) => Some((one.content.clone(), one.description.clone(), has_canary)),
+            None => has_canary.then(|| (String::new(), String::new(), true)),
         };
         ensure_equal("text, description and gray release in the API", shown, expected)?;
         self.check_history(name, config)
@@ -333,7 +334,7 @@ impl<'v> MemberViews<'v> {
             let description = version.as_ref().map(|version| version.description.clone());
             (
                 Some(position as u64 + 1),
-                version.as_ref().map(|version| version.text.len()),
+                version.as_ref().map(|version| version.content.len()),
                 description.unwrap_or_default(),
             )
         });

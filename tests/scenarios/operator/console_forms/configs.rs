@@ -46,7 +46,7 @@ impl Browser {
     }
 
     fn review_text(&mut self, text: &str, etag: &str) -> Result<&Browser> {
-        self.submit(&format!("{PAGE}/publish"), "", &[("text", text), ("etag", etag)])
+        self.submit(&format!("{PAGE}/publish"), "", &[("content", text), ("etag", etag)])
     }
 }
 
@@ -79,7 +79,7 @@ fn nothing_is_published_or_deleted_without_its_review() {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
-        browser.submit("/configs/new", "confirm", &[("key", "pay.yaml"), ("group", "G")])?;
+        browser.submit("/configs/new", "confirm", &[("data_id", "pay.yaml"), ("group", "G")])?;
         browser.shows(&["A new configuration in the group G"])?;
         browser.review_text("size: 1\r\npassword: sesame\r\n", "")?;
         browser.confirm_review(&[])?.shows(&["Version 1 is live"])?;
@@ -112,13 +112,13 @@ fn nothing_is_published_or_deleted_without_its_review() {
 
         browser.open(&format!("{PAGE}/delete"))?.shows(&["1 client listens"])?;
         browser
-            .confirm_review(&[("key", "other")])?
+            .confirm_review(&[("data_id", "other")])?
             .shows(&["Nothing was deleted"])?;
         write(&api, "size: 2")?;
         browser
-            .confirm_review(&[("key", "pay.yaml")])?
+            .confirm_review(&[("data_id", "pay.yaml")])?
             .shows(&["in the meantime"])?;
-        browser.confirm_review(&[("key", "pay.yaml")])?;
+        browser.confirm_review(&[("data_id", "pay.yaml")])?;
         ensure!(listeners[0].read().is_err());
         browser.open("/configs/deleted")?.shows(&["restore?version=5"])?;
         browser.open(&format!("{PAGE}/restore?version=5"))?;
@@ -133,7 +133,7 @@ fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
-        let stored = |text: &str| ensure_fields(&api.get(&PAGE[1..])?, json!({"text": text}));
+        let stored = |text: &str| ensure_fields(&api.get(&PAGE[1..])?, json!({"content": text}));
         let base = write(&api, "a: 1\r\nb: 1\r\nc: 1\r\n")?;
         browser
             .review_text("a: 1\nb: 1\nc: 1\n", &base)?
@@ -163,8 +163,8 @@ fn an_edit_is_merged_with_a_later_version_and_keeps_its_line_ends() {
 }
 
 #[tier(basic)]
-fn a_gray_release_is_started_stopped_and_published_with_forms() {
-    run_scenario("console-config-gray", 0, |scenario| {
+fn a_canary_release_is_started_stopped_and_published_with_forms() {
+    run_scenario("console-config-canary", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
@@ -174,32 +174,34 @@ fn a_gray_release_is_started_stopped_and_published_with_forms() {
             Listener::start(cluster.ports[0].nacos, "10.1.0.2", "canary")?,
         ];
         let start = |browser: &mut Browser, by: &str, value: &str| {
-            let fields = [("text", "a: 2"), ("etag", &etag), ("by", by), (by, value)];
-            browser.submit(&format!("{PAGE}/gray/start"), "", &fields)?;
+            let fields = [("content", "a: 2"), ("etag", &etag), ("by", by), (by, value)];
+            browser.submit(&format!("{PAGE}/canary/start"), "", &fields)?;
             browser.confirm_review(&[]).map(drop)
         };
-        let gray = format!("{PAGE}/gray");
-        browser.submit(&gray, "", &[("text", "a: 2"), ("etag", &etag)])?;
+        let canary = format!("{PAGE}/canary");
+        browser.submit(&canary, "", &[("content", "a: 2"), ("etag", &etag)])?;
         browser.shows(&[r#"name="address" value="10.1.0.2""#, "zone=canary"])?;
         start(&mut browser, "address", "10.9.9.9")?;
         browser.shows(&["No listening Nacos client matches"])?;
-        ensure!(api.get(&PAGE[1..])?["gray"].is_null());
+        ensure!(api.get(&PAGE[1..])?["canary"].is_null());
 
         start(&mut browser, "address", "10.1.0.1")?;
         ensure_texts(&listeners, &["a: 2", "a: 1"])?;
-        browser.open(&gray)?.shows(&["1 of 2 clients has the canary content"])?;
-        browser.open(&format!("{gray}/stop"))?;
+        browser
+            .open(&canary)?
+            .shows(&["1 of 2 clients has the canary content"])?;
+        browser.open(&format!("{canary}/stop"))?;
         browser.confirm_review(&[])?.shows(&["stopped the canary release"])?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
 
         start(&mut browser, "label", "zone=canary")?;
         ensure_texts(&listeners, &["a: 1", "a: 2"])?;
         browser
-            .open(&format!("{gray}/publish"))?
+            .open(&format!("{canary}/publish"))?
             .shows(&["Publish to 1 client"])?;
         browser.confirm_review(&[])?;
         ensure_texts(&listeners, &["a: 2", "a: 2"])?;
-        ensure!(api.get(&PAGE[1..])?["gray"].is_null());
+        ensure!(api.get(&PAGE[1..])?["canary"].is_null());
         Ok(())
     });
 }
@@ -211,10 +213,10 @@ fn invalid_json_and_invalid_rules_are_published_after_a_confirmation() {
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         for path in ["configs/public/G/a.json", "configs/public/dubbo/a.tag-router"] {
-            browser.submit(&format!("/{path}/publish"), "confirm", &[("text", "{")])?;
+            browser.submit(&format!("/{path}/publish"), "confirm", &[("content", "{")])?;
             api.expect(404, &format!("GET /v1/{path}"), "")?;
             browser.confirm_review(&[("despite_warning", "true")])?;
-            ensure_fields(&api.get(path)?, json!({"text": "{"}))?;
+            ensure_fields(&api.get(path)?, json!({"content": "{"}))?;
         }
         Ok(())
     });
@@ -228,10 +230,10 @@ fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         let review = format!("/configs/public/dubbo/{STOCK}::.condition-router/publish");
-        browser.submit(&review, "confirm", &[("text", "conditions: [")])?;
+        browser.submit(&review, "confirm", &[("content", "conditions: [")])?;
         browser.shows(&["Line 1 has an error"])?;
         let rule = format!("scope: service\nkey: '{STOCK}::'\nforce: true\nconditions:\n- => region=nowhere\n");
-        browser.submit(&review, "confirm", &[("text", &rule)])?;
+        browser.submit(&review, "confirm", &[("content", &rule)])?;
         browser.shows(&["checkout", r#"name="accept""#])?;
         ensure_fields(&api.get("rules")?, json!({"total": 0}))?;
         browser.confirm_review(&[("accept", "true")])?;
@@ -240,25 +242,25 @@ fn a_rule_that_cuts_consumers_off_needs_a_tick_in_the_editor_too() {
 }
 
 #[tier(basic)]
-fn a_gray_text_is_merged_with_what_was_written_since_its_start() {
-    run_scenario("console-config-gray-merge", 0, |scenario| {
+fn a_canary_text_is_merged_with_what_was_written_since_its_start() {
+    run_scenario("console-config-canary-merge", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         write(&api, "a: 1\nb: 1\nd: 1\n")?;
-        let release = format!("PUT /v1{PAGE}/gray?label=zone%3Dcanary");
+        let release = format!("PUT /v1{PAGE}/canary?label=zone%3Dcanary");
         api.expect(200, &release, "a: first\nb: 1\nd: 1\n")?;
         let hotfix = "POST /nacos/v1/cs/configs?dataId=pay.yaml&group=G&content=a:%201%0Ab:%201%0Ad:%20hotfix%0A";
         AdminClient::new(cluster.ports[0].nacos).expect(200, hotfix, "")?;
         api.expect(200, &release, "a: gray\nb: 1\nd: 1\n")?;
 
         browser
-            .open(&format!("{PAGE}/gray/publish"))?
+            .open(&format!("{PAGE}/canary/publish"))?
             .shows(&["has published version 2 in the meantime"])?;
         browser.confirm_review(&[])?;
         ensure_fields(
             &api.get(&PAGE[1..])?,
-            json!({"text": "a: gray\nb: 1\nd: hotfix\n", "gray": null}),
+            json!({"content": "a: gray\nb: 1\nd: hotfix\n", "canary": null}),
         )
     });
 }
@@ -278,8 +280,8 @@ fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
 
         for (page, may_write) in [("/configs/dev/G/pay.yaml", true), (PAGE, false)] {
             root.expect(201, &format!("PUT /v1{page}?if_none_match=*"), "a: 1")?;
-            root.expect(200, &format!("PUT /v1{page}/gray?addresses=10.1.0.1"), "a: 2")?;
-            for (tab, action) in [("", "/edit"), ("", "/delete"), ("/gray", "/gray/stop")] {
+            root.expect(200, &format!("PUT /v1{page}/canary?addresses=10.1.0.1"), "a: 2")?;
+            for (tab, action) in [("", "/edit"), ("", "/delete"), ("/canary", "/canary/stop")] {
                 browser.open(&format!("{page}{tab}"))?.shows(&["pay.yaml"])?;
                 let is_offered = browser.html.contains(&format!("{page}{action}"));
                 ensure!(is_offered == may_write, "{page}{action}: {}", browser.html);
@@ -322,11 +324,11 @@ fn content_that_a_browser_would_corrupt_is_read_only_but_can_be_restored() {
             write_bytes(ports, "G/pay.yaml", content)?;
             let stored = api.get("configs/public/G/pay.yaml")?;
             let form = [
-                ("text", "a: \u{fffd}"),
+                ("content", "a: \u{fffd}"),
                 ("etag", stored["etag"].as_str().context("no ETag")?),
             ];
             browser.open(PAGE)?.shows(&explanation)?;
-            for page in ["edit", "check", "publish", "gray/start", "gray/publish"] {
+            for page in ["edit", "check", "publish", "canary/start", "canary/publish"] {
                 browser
                     .submit(&format!("{PAGE}/{page}"), "confirm", &form)?
                     .shows(&explanation)?;

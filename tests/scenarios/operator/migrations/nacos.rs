@@ -83,7 +83,7 @@ fn addresses(nacos: &MigrationServer, gateway: &Nacos3Gateway) -> [String; 2] {
 }
 
 #[tier(basic)]
-fn both_versions_of_nacos_are_imported_with_the_times_of_configurations() {
+fn both_versions_of_nacos_are_imported_with_the_times_of_configs() {
     run_scenario("import-nacos-versions", 0, |scenario| {
         let nacos = MigrationServer::start(scenario, &[])?;
         let gateway = Nacos3Gateway::start(nacos.nacos_port)?;

@@ -135,7 +135,7 @@ impl RouteWalk<'_> {
         let mut templates: Vec<_> = templates.iter().map(|path| format!("{path}?{fields}")).collect();
         let document = self.fixture.root.api().get("openapi.json")?;
         for path in document["paths"].as_object().context("paths")?.keys() {
-            let path = path.replace("{namespace}/{group}/{key}", "public/G/{name}");
+            let path = path.replace("{namespace}/{group}/{data_id}", "public/G/{name}");
             let path = path.replace("{key}", "{name}.tag-router").replace("{number}", "1");
             templates.push(path.replace("{id}", "{name}").replace("{service}", "{name}"));
         }

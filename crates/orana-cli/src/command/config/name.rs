@@ -15,7 +15,7 @@ const MIGRATION_GROUP: &str = "DUBBO_SERVICEDISCOVERY_MIGRATION";
 const RULE_ENDINGS: [&str; 4] = [".configurators", ".condition-router", ".tag-router", ".migration"];
 
 /// Where a command looks for its text.
-pub(in crate::command) struct TextScope<'a> {
+pub(in crate::command) struct ConfigScope<'a> {
     pub(in crate::command) client: &'a OperatorArgs,
     /// The id that `-n` names.
     pub(in crate::command) namespace: Option<String>,
@@ -53,7 +53,7 @@ fn choose_group(key: &str, groups: &[String], may_create: bool) -> Result<String
     }
 }
 
-impl TextScope<'_> {
+impl ConfigScope<'_> {
     pub(super) fn namespace_or_default(&self) -> Result<String, CommandError> {
         match &self.namespace {
             Some(id) => Ok(id.clone()),
@@ -106,7 +106,11 @@ impl TextScope<'_> {
                 choose_group(&key, &groups, may_create)?
             }
         };
-        Ok(ConfigName { namespace, group, key })
+        Ok(ConfigName {
+            namespace,
+            group,
+            data_id: key,
+        })
     }
 
     fn groups_with(&self, namespace: &str, key: &str, are_deleted: bool) -> Result<Vec<String>, CommandError> {
@@ -118,7 +122,10 @@ impl TextScope<'_> {
             ..ListConfigs::default()
         })?;
         let names = list.configs.into_iter().map(|config| config.name);
-        Ok(names.filter(|name| name.key == key).map(|name| name.group).collect())
+        Ok(names
+            .filter(|name| name.data_id == key)
+            .map(|name| name.group)
+            .collect())
     }
 }
 

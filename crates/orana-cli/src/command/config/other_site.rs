@@ -11,7 +11,7 @@ use orana_api::{ContentBytes, MASK, masked_lines};
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Serialize;
 
-use super::name::{NameArgs, TextScope, is_rule_key};
+use super::name::{ConfigScope, NameArgs, is_rule_key};
 use super::transfer::{failure, print_skipped};
 use crate::failure::{CommandError, FailureKind};
 use crate::namespace_args::namespace_id;
@@ -23,7 +23,7 @@ use crate::table_cell::row;
 const HERE: &str = "here";
 
 /// By group and key.
-type Texts = BTreeMap<(String, String), ContentBytes>;
+type Contents = BTreeMap<(String, String), ContentBytes>;
 
 /// The second server of a comparison.
 pub(super) struct OtherSite<'a> {
@@ -39,7 +39,7 @@ struct SiteComparison {
     skipped: Vec<SkippedFile>,
 }
 
-fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
+fn compare(first: &Contents, second: &Contents) -> Vec<ComparedConfig> {
     let names: BTreeSet<_> = first.keys().chain(second.keys()).collect();
     let mut rows = Vec::new();
     for name in names {
@@ -53,10 +53,10 @@ fn compare(first: &Texts, second: &Texts) -> Vec<ComparedConfig> {
             (Some(_), None) => ComparisonState::OnlyFirst,
             (None, _) => ComparisonState::OnlySecond,
         };
-        let (group, key) = name.clone();
+        let (group, data_id) = name.clone();
         rows.push(ComparedConfig {
             group,
-            key,
+            data_id,
             state,
             diff,
         });
@@ -76,7 +76,7 @@ fn unless_missing<T>(response: Result<T, CommandError>) -> Result<Option<T>, Com
 fn to_configs(files: Vec<TransferFile>) -> Result<Vec<ArchivedConfig>, CommandError> {
     let files = files.into_iter().map(|file| ArchiveFile {
         path: file.path,
-        data: file.text.into_bytes(),
+        data: file.content.into_bytes(),
     });
     Ok(archive::to_configs(files.collect()).map_err(failure)?.configs)
 }
@@ -86,10 +86,10 @@ pub(super) fn in_group(files: Vec<TransferFile>, group: &str) -> Result<Vec<Tran
     let mut configs = to_configs(files)?;
     let mut keys = BTreeSet::new();
     for config in &mut configs {
-        if !keys.insert(config.key.clone()) {
-            let key = &config.key;
+        if !keys.insert(config.data_id.clone()) {
+            let data_id = &config.data_id;
             return Err(failure(format_args!(
-                "several configurations would get the name `{key}` in the group `{group}`"
+                "several configurations would get the name `{data_id}` in the group `{group}`"
             )));
         }
         config.group = group.to_owned();
@@ -98,7 +98,7 @@ pub(super) fn in_group(files: Vec<TransferFile>, group: &str) -> Result<Vec<Tran
     for file in archive::to_files(configs, ArchiveForm::New) {
         files.push(TransferFile {
             path: file.path,
-            text: file.data.into(),
+            content: file.data.into(),
         });
     }
     Ok(files)
@@ -116,17 +116,17 @@ pub(super) fn check_complete(skipped: &[SkippedFile]) -> Result<(), CommandError
     }
 }
 
-fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Texts, CommandError> {
+fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Contents, CommandError> {
     let config = ConfigPath::Config(name.clone());
     let Some(stored) = unless_missing(client.send(&GetConfig { config }))? else {
-        return Ok(Texts::new());
+        return Ok(Contents::new());
     };
-    if masked_lines(&stored.text.display()).next().is_some() {
+    if masked_lines(&stored.content.display()).next().is_some() {
         print::note(format_args!(
             "warning: a viewer gets `{MASK}` instead of secrets, so these are not compared"
         ));
     }
-    Ok(Texts::from([((name.group, name.key), stored.text)]))
+    Ok(Contents::from([((name.group, name.data_id), stored.content)]))
 }
 
 impl OtherSite<'_> {
@@ -137,7 +137,7 @@ impl OtherSite<'_> {
     }
 
     /// Compares one configuration or rule. Viewers may do that.
-    pub(super) fn compare_one(&self, scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+    pub(super) fn compare_one(&self, scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
         let own = scope.find_name(name)?;
         let (other, namespace) = self.connect(scope.client, &own.namespace)?;
         let second = read_one(
@@ -157,11 +157,11 @@ impl OtherSite<'_> {
     }
 
     /// Compares a namespace or a group. It reads them as an export does, which needs operators.
-    pub(super) fn compare_all(&self, scope: &TextScope<'_>, group: Option<&str>) -> Result<(), CommandError> {
+    pub(super) fn compare_all(&self, scope: &ConfigScope<'_>, group: Option<&str>) -> Result<(), CommandError> {
         let namespace = &scope.namespace_or_default()?;
         let (other, other_namespace) = self.connect(scope.client, namespace)?;
         let mut skipped = Vec::new();
-        let mut read = |client: &OperatorArgs, namespace: &str| -> Result<Texts, CommandError> {
+        let mut read = |client: &OperatorArgs, namespace: &str| -> Result<Contents, CommandError> {
             let request = ExportConfigs {
                 namespace: namespace.to_owned(),
                 group: group.map(str::to_owned),
@@ -170,16 +170,18 @@ impl OtherSite<'_> {
             let exported: ExportedConfigs = unless_missing(client.send(&request))?.unwrap_or_default();
             skipped.extend(exported.skipped);
             let configs = to_configs(exported.files)?.into_iter();
-            Ok(configs.map(|one| ((one.group, one.key), one.text.into())).collect())
+            Ok(configs
+                .map(|one| ((one.group, one.data_id), one.content.into()))
+                .collect())
         };
         let mut configs = compare(&read(scope.client, namespace)?, &read(&other, &other_namespace)?);
         if scope.is_rule {
-            configs.retain(|config| is_rule_key(&config.key));
+            configs.retain(|config| is_rule_key(&config.data_id));
             skipped.retain(|file| is_rule_key(&file.path));
         }
         // One that a server has left out would seem to exist only at the other.
         let unread: BTreeSet<&str> = skipped.iter().map(|file| file.path.as_str()).collect();
-        configs.retain(|config| !unread.contains(&*format!("{}/{}", config.group, config.key)));
+        configs.retain(|config| !unread.contains(&*format!("{}/{}", config.group, config.data_id)));
         let comparison = SiteComparison { configs, skipped };
         self.print(scope.client, &comparison)?;
         print_skipped(&comparison.skipped);
@@ -194,16 +196,19 @@ impl OtherSite<'_> {
                 ComparisonState::OnlySecond => format!("only in {context}"),
                 state => state.to_string(),
             };
-            row([&config.group, &config.key, &state])
+            row([&config.group, &config.data_id, &state])
         });
         client.print_rows(comparison, ["GROUP", "DATA_ID", "STATE"], rows, None)?;
         if client.is_structured() {
             return Ok(());
         }
-        for ComparedConfig { group, key, diff, .. } in &comparison.configs {
+        for ComparedConfig {
+            group, data_id, diff, ..
+        } in &comparison.configs
+        {
             if let Some(diff) = diff {
                 print::diff(&format!(
-                    "--- {HERE}/{group}/{key}\n+++ {context}/{group}/{key}\n{diff}"
+                    "--- {HERE}/{group}/{data_id}\n+++ {context}/{group}/{data_id}\n{diff}"
                 ))?;
             }
         }

@@ -6,7 +6,7 @@ use clap::Args;
 use orana_api::configs::{ConfigListener, DiffVersions, GetConfig, GetVersion, ListListeners, ListVersions};
 use orana_api::{ContentBytes, MASK, MAX_PAGE_SIZE, masked_lines};
 
-use super::name::{NameArgs, TextScope};
+use super::name::{ConfigScope, NameArgs};
 use super::other_site::OtherSite;
 use super::write::read_text;
 use crate::failure::{CommandError, FailureKind};
@@ -63,7 +63,7 @@ fn print_text(content: &ContentBytes) -> Result<(), CommandError> {
 }
 
 impl GetArgs {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
         let config = scope.find(&self.name)?;
         if let Some(number) = self.version {
@@ -71,30 +71,30 @@ impl GetArgs {
             if client.is_structured() {
                 return client.print(&version);
             }
-            return print_text(&version.text);
+            return print_text(&version.content);
         }
         let stored = client.send(&GetConfig { config })?;
-        match &stored.gray_text {
+        match &stored.canary_content {
             _ if client.is_structured() => client.print(&stored),
-            Some(text) if self.canary => print_text(&text.as_str().into()),
+            Some(content) if self.canary => print_text(&content.as_str().into()),
             None if self.canary => {
                 let message = format!("`{}` has no canary release", self.name.key());
                 Err(CommandError::new(FailureKind::NotFound, message))
             }
-            Some(_) if stored.text.is_empty() => {
+            Some(_) if stored.content.is_empty() => {
                 let message = format!(
                     "`{}` has only a canary release; `--canary` shows its content",
                     self.name.key()
                 );
                 Err(CommandError::new(FailureKind::NotFound, message))
             }
-            _ => print_text(&stored.text),
+            _ => print_text(&stored.content),
         }
     }
 }
 
 impl DiffArgs {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
         let has_key = self.key.is_some();
         let name = NameArgs::new(self.key.unwrap_or_default(), self.group.clone());
@@ -110,9 +110,9 @@ impl DiffArgs {
         let config = scope.find(&name)?;
         if let Some(file) = &self.file {
             // Unlike a dry run, this also works for a file with errors.
-            let text = read_text(file)?;
+            let content = read_text(file)?;
             let stored = client.send(&GetConfig { config })?;
-            let diff = orana_diff::patch(&stored.text.display(), &text.display(), None);
+            let diff = orana_diff::patch(&stored.content.display(), &content.display(), None);
             if client.is_structured() {
                 return client.print(&serde_json::json!({"diff": diff}));
             }
@@ -137,7 +137,7 @@ impl DiffArgs {
     }
 }
 
-pub(super) fn history(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+pub(super) fn history(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     let list = scope.client.send(&ListVersions {
         config: scope.find(name)?,
         size: Some(MAX_PAGE_SIZE),
@@ -169,7 +169,7 @@ pub(super) fn listener_host(listener: &ConfigListener) -> String {
     listener.reported_address.clone().unwrap_or_else(connected)
 }
 
-pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+pub(super) fn listeners(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     let config = scope.find(name)?;
     let mut list = scope.client.send(&ListListeners { config })?;
     // The server sorts by connection, which behind a proxy has nothing to do with the address in the table.
@@ -178,7 +178,7 @@ pub(super) fn listeners(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), Co
         print::note("warning: the list is incomplete, because a member of the cluster is not responding");
     }
     let rows = list.listeners.iter().map(|listener| {
-        let state = match (listener.current, listener.gray) {
+        let state = match (listener.current, listener.canary) {
             (false, _) => "behind",
             (true, true) => "gray",
             (true, false) => "current",

@@ -320,7 +320,7 @@ impl PlanArgs {
             row([
                 &config.name.namespace,
                 &config.name.group,
-                &config.name.key,
+                &config.name.data_id,
                 &status,
                 &action,
                 &config.listeners,
@@ -336,7 +336,7 @@ impl PlanArgs {
             if self.diff && !config.diff.is_empty() {
                 print::diff(&format!(
                     "--- {}/{}/{}\n{}",
-                    config.name.namespace, config.name.group, config.name.key, config.diff
+                    config.name.namespace, config.name.group, config.name.data_id, config.diff
                 ))?;
             }
         }
@@ -379,13 +379,13 @@ pub(super) fn action_of(status: TransferStatus, is_written: bool, policy: Policy
 }
 
 fn print_warnings(config: &PlannedConfig) {
-    let key = &config.name.key;
+    let data_id = &config.name.data_id;
     if let Some(line) = config.error_line {
-        print::note(format_args!("warning: `{key}` has a syntax error in line {line}"));
+        print::note(format_args!("warning: `{data_id}` has a syntax error in line {line}"));
     }
-    if config.has_gray_release && config.written {
+    if config.has_canary_release && config.written {
         print::note(format_args!(
-            "warning: the clients of the canary release of `{key}` keep its content"
+            "warning: the clients of the canary release of `{data_id}` keep its content"
         ));
     }
 }

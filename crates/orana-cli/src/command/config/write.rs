@@ -9,7 +9,7 @@ use orana_api::changes::ChangeResult;
 use orana_api::configs::{DeleteConfig, GetConfig, PutConfig, RestoreVersion};
 use orana_api::{ContentBytes, TimeSpan};
 
-use super::name::{NameArgs, TextScope};
+use super::name::{ConfigScope, NameArgs};
 use crate::command::change::report;
 use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
@@ -82,13 +82,13 @@ pub(in crate::command) struct DeleteArgs {
 }
 
 pub(super) fn read_text(file: &Path) -> Result<ContentBytes, CommandError> {
-    let text = if file == Path::new("-") {
+    let content = if file == Path::new("-") {
         let mut bytes = Vec::new();
         io::stdin().read_to_end(&mut bytes).map(|_| bytes)
     } else {
         std::fs::read(file)
     };
-    text.map(ContentBytes::from).map_err(|error| {
+    content.map(ContentBytes::from).map_err(|error| {
         CommandError::new(
             FailureKind::Failed,
             format!("cannot read `{}`: {error}", file.display()),
@@ -105,7 +105,7 @@ impl ChangeArgs {
     /// `send` makes the change, or a dry run if its argument is true.
     fn apply(
         &self,
-        scope: &TextScope<'_>,
+        scope: &ConfigScope<'_>,
         outcome: &str,
         send: impl Fn(bool) -> Result<ChangeResult, CommandError>,
     ) -> Result<(), CommandError> {
@@ -115,7 +115,7 @@ impl ChangeArgs {
         report(scope.client, &send(self.dry_run)?, outcome)
     }
 
-    fn publish(&self, scope: &TextScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
+    fn publish(&self, scope: &ConfigScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
         self.apply(scope, "published", |dry_run| {
             let request = PutConfig {
                 dry_run,
@@ -129,8 +129,8 @@ impl ChangeArgs {
 }
 
 /// The type that Nacos clients should be told for a new configuration.
-pub(super) fn type_of_key(key: &str) -> Option<String> {
-    match key.rsplit_once('.')?.1 {
+pub(super) fn type_of_data_id(data_id: &str) -> Option<String> {
+    match data_id.rsplit_once('.')?.1 {
         "yml" => Some("yaml".to_owned()),
         ending @ ("yaml" | "json" | "xml" | "html" | "toml" | "properties") => Some(ending.to_owned()),
         _ => None,
@@ -138,8 +138,8 @@ pub(super) fn type_of_key(key: &str) -> Option<String> {
 }
 
 impl PutArgs {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
-        let text = read_text(&self.file)?;
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
+        let content = read_text(&self.file)?;
         let config = scope.find_or_new(&self.name)?;
         let etag = match scope.client.send(&GetConfig { config: config.clone() }) {
             Ok(stored) => Some(stored.etag),
@@ -149,8 +149,8 @@ impl PutArgs {
         let is_new = etag.is_none();
         let write = PutConfig {
             config,
-            text,
-            format: self.config_type.or(type_of_key(self.name.key()).filter(|_| is_new)),
+            content,
+            format: self.config_type.or(type_of_data_id(self.name.key()).filter(|_| is_new)),
             description: self.description,
             tags: self.tags,
             application: self.application,
@@ -164,9 +164,9 @@ impl PutArgs {
 }
 
 /// Keeps a text that was not published in a file that only this user can read.
-fn rescue(text: &ContentBytes) -> io::Result<PathBuf> {
+fn rescue(content: &ContentBytes) -> io::Result<PathBuf> {
     let file = tempfile::Builder::new().prefix("orana-edit-").tempfile()?;
-    std::fs::write(file.path(), text)?;
+    std::fs::write(file.path(), content)?;
     Ok(file.into_temp_path().keep()?)
 }
 
@@ -201,28 +201,28 @@ fn run_editor(content: &ContentBytes, syntax: &str) -> io::Result<ContentBytes> 
 }
 
 impl EditArgs {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let config = scope.find(&self.name)?;
         let stored = scope.client.send(&GetConfig { config: config.clone() })?;
-        let text = run_editor(&stored.text, &stored.syntax).map_err(|error| {
+        let content = run_editor(&stored.content, &stored.syntax).map_err(|error| {
             CommandError::new(
                 FailureKind::Failed,
                 format!("the editor failed: {error}; nothing was changed"),
             )
         })?;
-        if text == stored.text {
+        if content == stored.content {
             print::note("the content is identical; nothing was changed");
             return Ok(());
         }
         let write = PutConfig {
             config,
-            text,
+            content,
             if_match: Some(stored.etag),
             ..PutConfig::default()
         };
         let published = self.change.publish(scope, &write);
         if matches!(published, Err(CommandError::Message(..))) {
-            match rescue(&write.text) {
+            match rescue(&write.content) {
                 Ok(file) => print::note(format_args!("your edits are saved in {}", file.display())),
                 Err(error) => print::note(format_args!("warning: cannot keep your content: {error}")),
             }
@@ -232,7 +232,7 @@ impl EditArgs {
 }
 
 impl RollbackArgs {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let config = scope.find(&self.name)?;
         self.change.apply(scope, "published", |dry_run| {
             scope.client.send(&RestoreVersion {
@@ -247,7 +247,7 @@ impl RollbackArgs {
 }
 
 impl DeleteArgs {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let config = scope.find(&self.name)?;
         let stored = scope.client.send(&GetConfig { config: config.clone() })?;
         if !self.change.dry_run && !stored.listeners.is_empty() {

@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::configurations::{GROUP, PAYMENT};
+use super::configs::{GROUP, PAYMENT};
 use super::dubbo_shop::GATEWAY_HOST;
 use super::environment::{CLIENT_PARAMETERS, Environment};
 use super::{failure, with_restarts};

@@ -256,7 +256,7 @@ fn print_warnings(survey: &ExportSurvey, drained: &[String]) -> usize {
             id.path()
         ));
     }
-    for id in &survey.gray {
+    for id in &survey.canary {
         print::note(format_args!(
             "warning: the canary release of `{}` is skipped; publish or end it first",
             id.path()
@@ -273,5 +273,5 @@ fn print_warnings(survey: &ExportSurvey, drained: &[String]) -> usize {
              its applications get calls again when they register there; end the drain first"
         ));
     }
-    survey.skipped.len() + survey.gray.len() + drained.len()
+    survey.skipped.len() + survey.canary.len() + drained.len()
 }

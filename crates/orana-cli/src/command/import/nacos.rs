@@ -13,8 +13,8 @@ use super::report::ImportAction;
 use super::stat_copier::send_stats;
 use crate::failure::{CommandError, FailureKind};
 use crate::nacos_api::{
-    ApiVersion, CONCURRENCY, ConfigurationPages, ConfigurationTimes, DocumentId, ListedConfiguration, NacosApi,
-    NacosDocument, server_address,
+    ApiVersion, CONCURRENCY, ConfigPages, DocumentId, DocumentTimes, ListedConfig, NacosApi, NacosDocument,
+    server_address,
 };
 use crate::namespace_args::PUBLIC;
 
@@ -52,15 +52,15 @@ impl NacosRegistry {
         }
     }
 
-    fn is_settled(&self, listed: &ListedConfiguration) -> bool {
+    fn is_settled(&self, listed: &ListedConfig) -> bool {
         listed.md5.is_some() && self.settled.get(&listed.id) == listed.md5.as_ref()
     }
 
     /// Copies some configurations of a list, with their times.
-    async fn copy_configurations(
+    async fn copy_configs(
         &mut self,
         source: &NacosApi,
-        batch: &[ListedConfiguration],
+        batch: &[ListedConfig],
         import: &mut PolledImport<'_>,
     ) -> Result<(), CommandError> {
         let mut documents = Vec::new();
@@ -134,12 +134,12 @@ impl PolledRegistry for NacosRegistry {
         let mut live = LiveInstances::new();
         let mut unlisted = UnlistedInstances::new();
         for namespace in &namespaces {
-            let mut pages = ConfigurationPages::new(&source, namespace);
+            let mut pages = ConfigPages::new(&source, namespace);
             while let Some(mut listed) = pages.next_page().await? {
                 seen.extend(listed.iter().map(|listed| listed.id.clone()));
                 listed.retain(|listed| import.includes(&listed.id.path()) && !self.is_settled(listed));
                 for batch in listed.chunks(CONCURRENCY) {
-                    self.copy_configurations(&source, batch, import).await?;
+                    self.copy_configs(&source, batch, import).await?;
                 }
             }
             let mut persistent = read_instances(&source, namespace, &mut live, &mut unlisted).await?;
@@ -170,14 +170,14 @@ fn unless_unreachable<T>(result: Result<T, CommandError>) -> Result<Result<T, St
     }
 }
 
-fn config_times(id: &DocumentId, md5: &str, times: ConfigurationTimes) -> Option<ConfigTimes> {
+fn config_times(id: &DocumentId, md5: &str, times: DocumentTimes) -> Option<ConfigTimes> {
     let DocumentId::Configuration { namespace, group, key } = id else {
         return None;
     };
     Some(ConfigTimes {
         namespace: if namespace.is_empty() { PUBLIC } else { namespace }.to_owned(),
         group: group.clone(),
-        key: key.clone(),
+        data_id: key.clone(),
         md5: md5.to_owned(),
         created_at: times.created_at,
         modified_at: times.modified_at,
@@ -298,7 +298,7 @@ impl PolledImport<'_> {
             }
             Err(reason) => {
                 for config in &request.configs {
-                    let path = format!("/{}/{}/{}", config.namespace, config.group, config.key);
+                    let path = format!("/{}/{}/{}", config.namespace, config.group, config.data_id);
                     self.report
                         .fail(&path, &format!("only its content was copied; {reason}"));
                 }

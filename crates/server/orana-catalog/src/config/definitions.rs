@@ -23,7 +23,7 @@ struct DefinitionFields {
 }
 
 /// The key of the node with these names below the root, if it is a definition.
-fn definition_key(names: &[String], text: &[u8]) -> Option<String> {
+fn definition_key(names: &[String], content: &[u8]) -> Option<String> {
     let [interface, middle @ .., side, application] = names else {
         return None;
     };
@@ -35,7 +35,7 @@ fn definition_key(names: &[String], text: &[u8]) -> Option<String> {
         [version, group] => (version.as_str(), group.as_str()),
         // Only the text tells which of the two this is.
         [name] => {
-            let mut fields: DefinitionFields = serde_json::from_slice(text).unwrap_or_default();
+            let mut fields: DefinitionFields = serde_json::from_slice(content).unwrap_or_default();
             let fields = fields.parameters.take().map_or(fields, |parameters| *parameters);
             match (fields.version == *name, fields.group == *name) {
                 (true, true) => (name.as_str(), name.as_str()),
@@ -51,9 +51,9 @@ fn definition_key(names: &[String], text: &[u8]) -> Option<String> {
 fn collect(directory: &NodeRef<'_>, names: &mut Vec<String>, found: &mut Vec<ConfigId>) {
     for node in directory.children() {
         names.push(node.name().into_owned());
-        let text = node.data().filter(|text| !text.is_empty());
-        if let Some(key) = text.and_then(|text| definition_key(names, text)) {
-            found.push(ConfigId::of_names(PUBLIC_NAMESPACE, DUBBO_GROUP, &key));
+        let content = node.data().filter(|content| !content.is_empty());
+        if let Some(data_id) = content.and_then(|content| definition_key(names, content)) {
+            found.push(ConfigId::of_names(PUBLIC_NAMESPACE, DUBBO_GROUP, &data_id));
         }
         if names.len() < MAX_DEPTH {
             collect(&node, names, found);
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn the_text_tells_a_version_from_a_group() {
-        for (path, text, expected) in [
+        for (path, content, expected) in [
             ("a.B/provider/app", "{}", Some("a.B:::provider:app")),
             ("a.B/1/g/consumer/app", "{}", Some("a.B:1:g:consumer:app")),
             ("a.B/1/provider/app", "no JSON", Some("a.B:1::provider:app")),
@@ -92,7 +92,11 @@ mod tests {
             ("app/5f0c", "{}", None),
         ] {
             let names: Vec<String> = path.split('/').map(str::to_owned).collect();
-            assert_eq!(definition_key(&names, text.as_bytes()).as_deref(), expected, "{path}");
+            assert_eq!(
+                definition_key(&names, content.as_bytes()).as_deref(),
+                expected,
+                "{path}"
+            );
         }
     }
 }

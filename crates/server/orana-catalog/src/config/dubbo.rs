@@ -21,11 +21,11 @@ pub(crate) fn mapped_applications(state: &State, providers: &ServiceDirectory) -
     let Some(interface) = tree::interface_in_path(tree::DEFAULT_ROOT, path::parent(&providers.path)) else {
         return Vec::new();
     };
-    let text = read_text(
+    let content = read_text(
         state,
         &ConfigId::of_names(&providers.namespace, MAPPING_GROUP, &interface),
     );
-    let names = ApplicationNames::parse(&text.unwrap_or_default());
+    let names = ApplicationNames::parse(&content.unwrap_or_default());
     names.iter().take(MAX_MAPPED_APPLICATIONS).map(str::to_owned).collect()
 }
 
@@ -39,11 +39,11 @@ pub(crate) fn provided_services(
     let id = ConfigId::new(namespace, revision, application).ok()?;
     // ZooKeeper clients can use any text as revision.
     let in_tree = state.node(&format!("/dubbo/metadata/{application}/{revision}"));
-    let text = match in_tree.filter(|_| namespace == orana_state::registration::PUBLIC_NAMESPACE) {
+    let content = match in_tree.filter(|_| namespace == orana_state::registration::PUBLIC_NAMESPACE) {
         Some(node) => String::from_utf8_lossy(node.data()?).into_owned(),
         None => read_text(state, &id)?,
     };
-    let document = MetadataInfo::from_json(&text).ok()?;
+    let document = MetadataInfo::from_json(&content).ok()?;
     let services = document.services.values();
     let keys = services.map(|service| ServiceKey::new(&service.name, Some(&service.group), Some(&service.version)));
     Some(keys.collect())
@@ -51,7 +51,7 @@ pub(crate) fn provided_services(
 
 fn read_text(state: &State, id: &ConfigId) -> Option<String> {
     match Config::read(state, id) {
-        Ok(config) => Some(config.current?.version.text.display().into_owned()),
+        Ok(config) => Some(config.current?.version.content.display().into_owned()),
         Err(error) => {
             tracing::warn!(%error, "the providers of an interface may be incomplete");
             None
@@ -60,7 +60,7 @@ fn read_text(state: &State, id: &ConfigId) -> Option<String> {
 }
 
 /// Whether the text is Dubbo's metadata document with this key and group.
-pub(super) fn is_metadata_document(id: &ConfigId, text: &str) -> bool {
+pub(super) fn is_metadata_document(id: &ConfigId, content: &str) -> bool {
     #[derive(Deserialize)]
     struct DocumentHead {
         app: String,
@@ -69,9 +69,9 @@ pub(super) fn is_metadata_document(id: &ConfigId, text: &str) -> bool {
         _services: IgnoredAny,
     }
     // Almost all other texts need no parser.
-    if !id.may_be_metadata_document() || !text.trim_start().starts_with('{') {
+    if !id.may_be_metadata_document() || !content.trim_start().starts_with('{') {
         return false;
     }
-    let head = serde_json::from_str::<DocumentHead>(text);
+    let head = serde_json::from_str::<DocumentHead>(content);
     head.is_ok_and(|head| ConfigId::of_names(&id.namespace, &head.revision, &head.app) == *id)
 }

@@ -1,7 +1,7 @@
 //! The one history of configurations. The state records it; this file decodes it.
 
 use orana_state::audit::AuditEntry;
-use orana_state::history::{CONFIG_AREA_PATH, TextVersion};
+use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
 use orana_state::{State, Zxid};
 
 use super::stored::VersionRecord;
@@ -56,7 +56,7 @@ pub fn latest_change(state: &State, id: &ConfigId) -> Result<Option<HistoryEntry
     newest.map(|stored| read_entry(state, &path, &stored)).transpose()
 }
 
-fn read_entry(state: &State, path: &str, stored: &TextVersion<'_>) -> Result<HistoryEntry, CorruptRecord> {
+fn read_entry(state: &State, path: &str, stored: &ConfigVersion<'_>) -> Result<HistoryEntry, CorruptRecord> {
     Ok(HistoryEntry {
         number: stored.number,
         zxid: stored.zxid,
@@ -72,7 +72,7 @@ fn read_entry(state: &State, path: &str, stored: &TextVersion<'_>) -> Result<His
 /// If a version cannot be read.
 pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<RecordedWrite>, CorruptRecord> {
     let mut writes = Vec::new();
-    for path in &entry.texts {
+    for path in &entry.configs {
         let mut versions = state.versions(path).skip_while(|version| version.zxid != entry.zxid);
         let (Some(id), Some(after)) = (ConfigId::of_path(path), versions.next()) else {
             continue;
@@ -89,7 +89,7 @@ pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<Recorded
     Ok(writes)
 }
 
-fn decode(path: &str, stored: &TextVersion<'_>) -> Result<Option<Version>, CorruptRecord> {
+fn decode(path: &str, stored: &ConfigVersion<'_>) -> Result<Option<Version>, CorruptRecord> {
     if stored.data.is_empty() {
         return Ok(None);
     }
@@ -108,6 +108,6 @@ fn decode(path: &str, stored: &TextVersion<'_>) -> Result<Option<Version>, Corru
     } else {
         record::decode(&names, stored.attributes)?
     };
-    let text = stored.data.to_vec().into();
-    Ok(Some(Version { text, attributes }))
+    let content = stored.data.to_vec().into();
+    Ok(Some(Version { content, attributes }))
 }

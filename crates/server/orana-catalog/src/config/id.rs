@@ -28,8 +28,8 @@ const CONFIG_ROOT: &str = "/dubbo/config";
 pub(super) const MAPPING_ROOT: &str = "/dubbo/mapping";
 pub(super) const METADATA_ROOT: &str = "/dubbo/metadata";
 /// The area of the canary releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
-pub(super) const GRAY_AREA: &str = "nacos-config-releases";
-const GRAY_AREA_PATH: &str = "\0/nacos-config-releases/";
+pub(super) const CANARY_AREA: &str = "nacos-config-releases";
+const CANARY_AREA_PATH: &str = "\0/nacos-config-releases/";
 
 /// The group of the mapping from interfaces to applications.
 pub(super) const MAPPING_GROUP: &str = "mapping";
@@ -47,7 +47,7 @@ pub struct ConfigId {
     /// With `___` for `$`.
     pub group: Arc<str>,
     /// With `___` for `$`.
-    pub key: Arc<str>,
+    pub data_id: Arc<str>,
 }
 
 /// Where a configuration can be.
@@ -66,8 +66,8 @@ impl ConfigId {
     ///
     /// # Errors
     /// If a name is empty, has more than 512 bytes, or contains a slash or a control character.
-    pub fn new(namespace: &str, group: &str, key: &str) -> Result<ConfigId, CatalogError> {
-        for (field, name) in [("namespace", namespace), ("group", group), ("key", key)] {
+    pub fn new(namespace: &str, group: &str, data_id: &str) -> Result<ConfigId, CatalogError> {
+        for (field, name) in [("namespace", namespace), ("group", group), ("data_id", data_id)] {
             let is_name = matches!(name, "." | "..") || path::is_valid_name(name);
             if !is_name || name.contains('/') || name.len() > MAX_NAME_BYTES {
                 return Err(CatalogError::Invalid(format!(
@@ -75,14 +75,14 @@ impl ConfigId {
                 )));
             }
         }
-        Ok(ConfigId::of_names(namespace, group, key))
+        Ok(ConfigId::of_names(namespace, group, data_id))
     }
 
-    pub(crate) fn of_names(namespace: &str, group: &str, key: &str) -> ConfigId {
+    pub(crate) fn of_names(namespace: &str, group: &str, data_id: &str) -> ConfigId {
         ConfigId {
             namespace: namespace.into(),
             group: to_config_name(group).into(),
-            key: to_config_name(key).into(),
+            data_id: to_config_name(data_id).into(),
         }
     }
 
@@ -90,13 +90,13 @@ impl ConfigId {
     ///
     /// # Errors
     /// As [`ConfigId::new`].
-    pub fn of_rule(namespace: &str, key: &str) -> Result<ConfigId, CatalogError> {
-        ConfigId::new(namespace, rule_group(key), key)
+    pub fn of_rule(namespace: &str, data_id: &str) -> Result<ConfigId, CatalogError> {
+        ConfigId::new(namespace, rule_group(data_id), data_id)
     }
 
     /// Whether Dubbo reads this configuration as a rule.
     pub fn is_rule(&self) -> bool {
-        subject_of_key(&self.key) != &*self.key && *self.group == *rule_group(&self.key)
+        subject_of_key(&self.data_id) != &*self.data_id && *self.group == *rule_group(&self.data_id)
     }
 
     /// Whether Dubbo applications write it by themselves, in any namespace: a mapping, or the definition of a service.
@@ -106,15 +106,15 @@ impl ConfigId {
 
     /// The key as Dubbo spells it, with `$`.
     pub fn dubbo_key(&self) -> String {
-        to_node_name(&self.key)
+        to_node_name(&self.data_id)
     }
 
     /// The key as its clients spell it: that of a rule as in Dubbo, any other as in Nacos.
-    pub fn shown_key(&self) -> String {
+    pub fn display_data_id(&self) -> String {
         if self.is_rule() {
             self.dubbo_key()
         } else {
-            self.key.to_string()
+            self.data_id.to_string()
         }
     }
 
@@ -157,7 +157,7 @@ impl ConfigId {
     }
 
     fn literal_path(&self) -> String {
-        format!("{CONFIG_ROOT}/{}/{}", self.group, self.key)
+        format!("{CONFIG_ROOT}/{}/{}", self.group, self.data_id)
     }
 
     /// The node of the metadata document that has this key and group, if there can be one.
@@ -172,7 +172,7 @@ impl ConfigId {
     }
 
     pub(crate) fn record_names(&self) -> [&str; 4] {
-        [CONFIG_AREA, &self.namespace, &self.group, &self.key]
+        [CONFIG_AREA, &self.namespace, &self.group, &self.data_id]
     }
 
     /// The path under which the state keeps its versions, and which the audit log names.
@@ -195,7 +195,7 @@ impl ConfigId {
                 .collect(),
         };
         paths.dedup();
-        paths.push(format!("{GRAY_AREA_PATH}{self}"));
+        paths.push(format!("{CANARY_AREA_PATH}{self}"));
         paths
     }
 
@@ -203,7 +203,7 @@ impl ConfigId {
     pub(crate) fn may_be_at(path: &str) -> bool {
         let is_below = |root: &str| path.strip_prefix(root).is_some_and(|rest| rest.starts_with('/'));
         [CONFIG_ROOT, MAPPING_ROOT, METADATA_ROOT].into_iter().any(is_below)
-            || [CONFIG_AREA_PATH, GRAY_AREA_PATH, ATTRIBUTE_AREA_PATH]
+            || [CONFIG_AREA_PATH, CANARY_AREA_PATH, ATTRIBUTE_AREA_PATH]
                 .iter()
                 .any(|area| path.starts_with(area))
     }
@@ -211,17 +211,17 @@ impl ConfigId {
     /// The configuration at a path of the tree or of its history.
     pub fn of_path(path: &str) -> Option<ConfigId> {
         if let Some(names) = path.strip_prefix(CONFIG_AREA_PATH) {
-            let [namespace, group, key] = names.split('/').collect::<Vec<_>>()[..] else {
+            let [namespace, group, data_id] = names.split('/').collect::<Vec<_>>()[..] else {
                 return None;
             };
-            return Some(ConfigId::of_names(namespace, group, key));
+            return Some(ConfigId::of_names(namespace, group, data_id));
         }
-        let (group, key) = match path.split('/').collect::<Vec<_>>()[..] {
-            ["", "dubbo", "mapping", key] => (MAPPING_GROUP, key),
-            ["", "dubbo", "config", group, key] | ["", "dubbo", "metadata", key, group] => (group, key),
+        let (group, data_id) = match path.split('/').collect::<Vec<_>>()[..] {
+            ["", "dubbo", "mapping", data_id] => (MAPPING_GROUP, data_id),
+            ["", "dubbo", "config", group, data_id] | ["", "dubbo", "metadata", data_id, group] => (group, data_id),
             _ => return None,
         };
-        Some(ConfigId::of_names(PUBLIC_NAMESPACE, group, key))
+        Some(ConfigId::of_names(PUBLIC_NAMESPACE, group, data_id))
     }
 
     /// The configurations that people write, in one namespace or in all, sorted. Their texts are not read.
@@ -237,8 +237,10 @@ impl ConfigId {
         }
         if is_wanted(PUBLIC_NAMESPACE) {
             for group in child_names(state, CONFIG_ROOT) {
-                let keys = names_with_text(state, &format!("{CONFIG_ROOT}/{group}"));
-                let found = keys.iter().map(|key| ConfigId::of_names(PUBLIC_NAMESPACE, &group, key));
+                let keys = names_with_content(state, &format!("{CONFIG_ROOT}/{group}"));
+                let found = keys
+                    .iter()
+                    .map(|data_id| ConfigId::of_names(PUBLIC_NAMESPACE, &group, data_id));
                 ids.extend(found.filter(|id| id.location() == ConfigLocation::Node));
             }
         }
@@ -248,21 +250,25 @@ impl ConfigId {
     /// [`ConfigId::all`], and the configurations of which only a canary release is left.
     pub fn all_in_use(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = ConfigId::all(state, namespace);
-        ids.extend(ConfigId::with_gray_release(state, namespace));
+        ids.extend(ConfigId::with_canary_release(state, namespace));
         ids.sort();
         ids.dedup();
         ids
     }
 
     /// The configurations that have a canary release, in one namespace or in all.
-    pub fn with_gray_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+    pub fn with_canary_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = Vec::new();
         let is_wanted = |name: &&str| namespace.is_none_or(|wanted| wanted == *name);
-        for namespace in state.record_names(&[GRAY_AREA]).filter(is_wanted) {
-            for group in state.record_names(&[GRAY_AREA, namespace]) {
-                for key in state.record_names(&[GRAY_AREA, namespace, group]) {
-                    if state.records(&[GRAY_AREA, namespace, group, key]).next().is_some() {
-                        ids.push(ConfigId::of_names(namespace, group, key));
+        for namespace in state.record_names(&[CANARY_AREA]).filter(is_wanted) {
+            for group in state.record_names(&[CANARY_AREA, namespace]) {
+                for data_id in state.record_names(&[CANARY_AREA, namespace, group]) {
+                    if state
+                        .records(&[CANARY_AREA, namespace, group, data_id])
+                        .next()
+                        .is_some()
+                    {
+                        ids.push(ConfigId::of_names(namespace, group, data_id));
                     }
                 }
             }
@@ -272,7 +278,7 @@ impl ConfigId {
 
     /// The deleted configurations of which the history still has a text, sorted.
     pub fn deleted(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
-        let ids = state.deleted_texts().filter_map(|(path, _)| ConfigId::of_path(path));
+        let ids = state.deleted_configs().filter_map(|(path, _)| ConfigId::of_path(path));
         let wanted = ids.filter(|id| namespace.is_none_or(|wanted| *id.namespace == *wanted));
         wanted.collect::<BTreeSet<_>>().into_iter().collect()
     }
@@ -282,11 +288,11 @@ impl ConfigId {
     pub fn generated(state: &State) -> Vec<ConfigId> {
         let mut ids = ConfigId::mappings(state);
         ids.retain(|id| *id.namespace == *PUBLIC_NAMESPACE);
-        for key in child_names(state, METADATA_ROOT) {
-            let revisions = names_with_text(state, &format!("{METADATA_ROOT}/{key}"));
+        for data_id in child_names(state, METADATA_ROOT) {
+            let revisions = names_with_content(state, &format!("{METADATA_ROOT}/{data_id}"));
             let found = revisions
                 .iter()
-                .map(|group| ConfigId::of_names(PUBLIC_NAMESPACE, group, &key));
+                .map(|group| ConfigId::of_names(PUBLIC_NAMESPACE, group, &data_id));
             ids.extend(found.filter(ConfigId::may_be_metadata_document));
         }
         ids
@@ -300,10 +306,10 @@ impl ConfigId {
 
     /// Dubbo's mappings of interfaces to applications, in all namespaces.
     pub(crate) fn mappings(state: &State) -> Vec<ConfigId> {
-        let keys = names_with_text(state, MAPPING_ROOT);
+        let keys = names_with_content(state, MAPPING_ROOT);
         let mut ids: Vec<_> = keys
             .iter()
-            .map(|key| ConfigId::of_names(PUBLIC_NAMESPACE, MAPPING_GROUP, key))
+            .map(|data_id| ConfigId::of_names(PUBLIC_NAMESPACE, MAPPING_GROUP, data_id))
             .collect();
         for namespace in state.record_names(&[CONFIG_AREA]) {
             let records = state.records(&[CONFIG_AREA, namespace, MAPPING_GROUP]);
@@ -320,7 +326,7 @@ impl ConfigId {
 
 impl fmt::Display for ConfigId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}/{}", self.namespace, self.group, self.key)
+        write!(f, "{}/{}/{}", self.namespace, self.group, self.data_id)
     }
 }
 
@@ -329,14 +335,14 @@ fn child_names(state: &State, path: &str) -> Vec<String> {
     children.map(|child| child.name().into_owned()).collect()
 }
 
-fn names_with_text(state: &State, path: &str) -> Vec<String> {
+fn names_with_content(state: &State, path: &str) -> Vec<String> {
     let children = state.node(path).into_iter().flat_map(|node| node.children());
     let with_text = children.filter(|child| child.data().is_some_and(|data| !data.is_empty()));
     with_text.map(|child| child.name().into_owned()).collect()
 }
 
-fn rule_group(key: &str) -> &'static str {
-    if key.ends_with(".migration") {
+fn rule_group(data_id: &str) -> &'static str {
+    if data_id.ends_with(".migration") {
         MIGRATION_GROUP
     } else {
         DUBBO_GROUP
@@ -363,8 +369,8 @@ fn to_config_name(name: &str) -> String {
 }
 
 /// The node in which Dubbo stores the definition of a service.
-fn definition_path(group: &str, key: &str) -> Option<String> {
-    let parts: Vec<&str> = key.split(':').collect();
+fn definition_path(group: &str, data_id: &str) -> Option<String> {
+    let parts: Vec<&str> = data_id.split(':').collect();
     let [interface, _, _, "provider" | "consumer", application] = *parts else {
         return None;
     };
@@ -386,13 +392,13 @@ fn definition_path(group: &str, key: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn id(group: &str, key: &str) -> ConfigId {
-        ConfigId::new(PUBLIC_NAMESPACE, group, key).expect("a valid id")
+    fn id(group: &str, data_id: &str) -> ConfigId {
+        ConfigId::new(PUBLIC_NAMESPACE, group, data_id).expect("a valid id")
     }
 
     #[test]
-    fn configurations_are_where_dubbo_looks_for_them_in_zookeeper() {
-        for (group, key, path) in [
+    fn configs_are_where_dubbo_looks_for_them_in_zookeeper() {
+        for (group, data_id, path) in [
             ("mapping", "com.a.B___C", "/dubbo/mapping/com.a.B$C"),
             (
                 "dubbo",
@@ -415,7 +421,7 @@ mod tests {
                 "/dubbo/config/other/com.a.B:::provider:shop",
             ),
         ] {
-            assert_eq!(id(group, key).path(), path);
+            assert_eq!(id(group, data_id).path(), path);
         }
         assert_eq!(
             id("dubbo", "..").location(),
@@ -424,7 +430,7 @@ mod tests {
         );
         assert_eq!(id("g", "a$b"), id("g", "a___b"));
         assert_eq!(
-            id("dubbo", "a.B___C::.configurators").shown_key(),
+            id("dubbo", "a.B___C::.configurators").display_data_id(),
             "a.B$C::.configurators"
         );
     }
@@ -440,8 +446,8 @@ mod tests {
             .flat_map(|one| parts.iter().map(move |other| format!("{one}{other}")));
         let names: Vec<String> = pairs.filter(|name| !name.is_empty()).collect();
         for group in &names {
-            for key in &names {
-                let id = id(group, key);
+            for data_id in &names {
+                let id = id(group, data_id);
                 if id.location() != ConfigLocation::Record {
                     assert_eq!(ConfigId::of_path(&id.path()), Some(id));
                 }

@@ -31,7 +31,7 @@ pub use id::ConfigId;
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_permissions};
 pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
 pub(crate) use stored::VersionRecord;
-pub use stored::{Config, GrayRelease, Release, StoredVersion};
+pub use stored::{CanaryRelease, Config, Release, StoredVersion};
 pub use watches::ConfigSubscription;
 pub(crate) use watches::ConfigWatches;
 
@@ -42,7 +42,7 @@ pub const MAX_CONFIG_BYTES: usize = 10 << 20;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Version {
     /// Never empty: an empty text is a missing configuration.
-    pub text: ContentBytes,
+    pub content: ContentBytes,
     /// What describes the text.
     pub attributes: ConfigAttributes,
 }
@@ -129,7 +129,7 @@ impl Version {
             claimed_user: String::new(),
             ..version.attributes.clone()
         };
-        self.text == other.text && content(self) == content(other)
+        self.content == other.content && content(self) == content(other)
     }
 }
 

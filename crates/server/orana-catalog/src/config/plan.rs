@@ -13,7 +13,7 @@ use orana_state::{
 use orana_wire::nacos::content_md5;
 
 use super::dubbo::is_metadata_document;
-use super::id::{ConfigLocation, GRAY_AREA};
+use super::id::{CANARY_AREA, ConfigLocation};
 use super::stored::{VersionRecord, holds_document};
 use super::{Audience, Config, ConfigAttributes, ConfigId, MAX_CONFIG_BYTES, Version};
 use crate::catalog::MAX_ATTEMPTS;
@@ -85,8 +85,8 @@ pub fn check_permissions(
         }
     }
     if !caller.overrides_acls() && !is_permitted_by_acls(state, id, access) {
-        let denial = AccessDenied::Forbidden(CatalogError::Protected(id.shown_key()).to_string());
-        return Err(caller.reject("access", &id.key, denial).into());
+        let denial = AccessDenied::Forbidden(CatalogError::Protected(id.display_data_id()).to_string());
+        return Err(caller.reject("access", &id.data_id, denial).into());
     }
     Ok(())
 }
@@ -95,8 +95,8 @@ fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &C
     if caller.scopes().is_none() || !id.is_rule() {
         return false;
     }
-    let key = id.dubbo_key();
-    let (subject, _) = key.rsplit_once('.').unwrap_or_default();
+    let data_id = id.dubbo_key();
+    let (subject, _) = data_id.rsplit_once('.').unwrap_or_default();
     let is_governed = |service: &Service| {
         service.id.namespace == id.namespace
             && *service.id.group == *crate::DEFAULT_GROUP
@@ -161,11 +161,17 @@ impl ConfigPlan {
         if let Author::Client(caller) = author {
             check_permissions(state, services, caller, &write.id, Access::Write)?;
         }
-        let version = write.version.as_ref().filter(|version| !version.text.is_empty());
+        let version = write.version.as_ref().filter(|version| !version.content.is_empty());
         version.map_or(Ok(()), check_size)?;
         let id = &write.id;
         if let Some(audience) = &write.audience {
-            let names = [GRAY_AREA, &id.namespace, &id.group, &id.key, &audience.record_name()];
+            let names = [
+                CANARY_AREA,
+                &id.namespace,
+                &id.group,
+                &id.data_id,
+                &audience.record_name(),
+            ];
             let data = version.map(|version| VersionRecord::encode(version, Some(audience)));
             self.write_record(state, &names, data, write.expected);
             return Ok(());
@@ -204,9 +210,9 @@ impl ConfigPlan {
             let is_shown = state.node(&document).is_some_and(|node| holds_document(id, &node));
             let is_document = |version: &Version| {
                 version
-                    .text
+                    .content
                     .as_utf8()
-                    .is_some_and(|text| is_metadata_document(id, text))
+                    .is_some_and(|content| is_metadata_document(id, content))
             };
             if version.map_or(is_shown, is_document) {
                 return self.write_node(state, document, version, expected.filter(|_| is_shown));
@@ -238,7 +244,7 @@ impl ConfigPlan {
         self.change
             .expected
             .extend(expected.map(|expected| (path.clone(), expected)));
-        let data = version.map(|version| version.text.clone().into_bytes());
+        let data = version.map(|version| version.content.clone().into_bytes());
         let write = match node {
             None if data.is_none() => return,
             None => WriteOp::CreateWithParents {
@@ -264,8 +270,8 @@ impl ConfigPlan {
 }
 
 fn check_size(version: &Version) -> Result<(), CatalogError> {
-    if version.text.len() > MAX_CONFIG_BYTES {
-        return Err(CatalogError::TooLarge(version.text.len()));
+    if version.content.len() > MAX_CONFIG_BYTES {
+        return Err(CatalogError::TooLarge(version.content.len()));
     }
     if record::encode(&version.attributes).len() > MAX_ATTRIBUTE_BYTES {
         let reason = format!("description, tags and the other attributes may have {MAX_ATTRIBUTE_BYTES} bytes in all");
@@ -279,24 +285,24 @@ impl Publication {
     pub(super) fn to_write(&self, config: &Config) -> Result<Option<ConfigWrite>, CatalogError> {
         let (present, changed) = match &self.audience {
             Some(audience) => {
-                let gray = config.gray_like(audience);
+                let canary = config.canary_like(audience);
                 (
-                    gray.map(|gray| &gray.stored.version),
-                    gray.map_or(Zxid(0), |gray| gray.changed),
+                    canary.map(|canary| &canary.stored.version),
+                    canary.map_or(Zxid(0), |canary| canary.changed),
                 )
             }
             None => (config.version(), config.changed),
         };
         if let (Some(md5), Some(present)) = (&self.replaced_md5, present)
-            && content_md5(&present.text) != *md5
+            && content_md5(&present.content) != *md5
         {
-            return Err(CatalogError::Replaced(config.id.key.to_string()));
+            return Err(CatalogError::Replaced(config.id.data_id.to_string()));
         }
-        let has_audience = |audience: &Audience| config.gray.iter().any(|gray| gray.audience == *audience);
+        let has_audience = |audience: &Audience| config.canary.iter().any(|canary| canary.audience == *audience);
         let is_same = match (present, &self.version) {
             (None, None) => true,
             (Some(present), Some(wanted)) if config.is_generated && self.audience.is_none() => {
-                present.text == wanted.text
+                present.content == wanted.content
             }
             (Some(present), Some(wanted)) => {
                 present.has_same_content(wanted) && self.audience.as_ref().is_none_or(has_audience)
@@ -316,8 +322,8 @@ impl Publication {
         match (&self.audience, &self.version) {
             (None, Some(_)) => "write",
             (None, None) => "delete",
-            (Some(_), Some(_)) => "gray release",
-            (Some(_), None) => "end gray release",
+            (Some(_), Some(_)) => "canary release",
+            (Some(_), None) => "end canary release",
         }
     }
 }
@@ -329,7 +335,7 @@ impl Catalog {
     /// If the caller may not write it, the version is too large, the text is not the one to replace, or this
     /// member cannot write.
     pub async fn publish(&self, caller: &Caller, id: &ConfigId, publication: &Publication) -> Result<(), CatalogError> {
-        caller.require(Role::Client, publication.action(), &id.key)?;
+        caller.require(Role::Client, publication.action(), &id.data_id)?;
         for _ in 0..MAX_ATTEMPTS {
             let mut plan = ConfigPlan::default();
             {
@@ -347,7 +353,7 @@ impl Catalog {
                 subject: publication
                     .audience
                     .as_ref()
-                    .map_or_else(|| id.shown_key(), |_| id.to_string()),
+                    .map_or_else(|| id.display_data_id(), |_| id.to_string()),
                 ..AuditNote::default()
             };
             match self.commit(Author::Client(caller), note, plan).await {
@@ -355,7 +361,7 @@ impl Catalog {
                 committed => return committed.map(drop),
             }
         }
-        Err(CatalogError::Contested(id.key.to_string()))
+        Err(CatalogError::Contested(id.data_id.to_string()))
     }
 
     /// Applies a plan as one command with one entry in the audit log, and returns the command. What Dubbo

@@ -49,8 +49,8 @@ pub fn offered_document(
         return None;
     }
     let config = Config::read(state, &id).ok().filter(|config| !config.is_protected)?;
-    let text = config.version()?.text.as_utf8()?.to_owned();
-    is_metadata_document(&id, &text).then_some(text)
+    let content = config.version()?.content.as_utf8()?.to_owned();
+    is_metadata_document(&id, &content).then_some(content)
 }
 
 /// The letters of the interfaces of Java, Go and Protocol Buffers.
@@ -66,9 +66,9 @@ fn local_services(state: &State, namespace: &str) -> Vec<ServiceId> {
         if ServiceId::namespace_of(&directory) != namespace {
             continue;
         }
-        for (key, policy) in state.site_policies(&directory) {
+        for (data_id, policy) in state.site_policies(&directory) {
             if policy == SitePolicy::Local {
-                services.push(ServiceId::of_directory(&directory, key.as_ref()));
+                services.push(ServiceId::of_directory(&directory, data_id.as_ref()));
             }
         }
     }
@@ -122,13 +122,13 @@ impl SiteDocumentPlan {
         }
         // Two spellings can name one configuration.
         let mut texts = BTreeMap::new();
-        for (revision, text) in documents {
+        for (revision, content) in documents {
             let id = document_id(&application, revision);
-            let id = id.filter(|id| is_metadata_document(id, text) && MetadataInfo::from_json(text).is_ok());
+            let id = id.filter(|id| is_metadata_document(id, content) && MetadataInfo::from_json(content).is_ok());
             let id = id.ok_or_else(|| CatalogError::Invalid("the content is not a metadata document".to_owned()))?;
             let config = Config::read(state, &id)?;
             if !config.exists() {
-                texts.insert(id, (text.clone(), config.changed));
+                texts.insert(id, (content.clone(), config.changed));
             }
         }
         let local = LazyCell::new(|| local_services(state, &application.namespace));
@@ -138,7 +138,7 @@ impl SiteDocumentPlan {
             }
             let id = ConfigId::new(&application.namespace, MAPPING_GROUP, interface)?;
             let config = Config::read(state, &id)?;
-            let Some(mapping) = config.version().map_or(Some(""), |version| version.text.as_utf8()) else {
+            let Some(mapping) = config.version().map_or(Some(""), |version| version.content.as_utf8()) else {
                 let reason = format!("the mapping of `{interface}` is not valid UTF-8; correct or delete it");
                 return Err(CatalogError::Invalid(reason));
             };
@@ -154,12 +154,12 @@ impl SiteDocumentPlan {
                 texts.insert(id, (names.to_string(), config.changed));
             }
         }
-        for (id, (text, changed)) in texts {
+        for (id, (content, changed)) in texts {
             let write = ConfigWrite {
                 id,
                 audience: None,
                 version: Some(Version {
-                    text: text.into(),
+                    content: content.into(),
                     ..Version::default()
                 }),
                 expected: Some(changed),

@@ -6,7 +6,7 @@ use orana_state::{NodeRef, Permission, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
-use super::id::{ConfigLocation, GRAY_AREA};
+use super::id::{CANARY_AREA, ConfigLocation};
 use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_permissions, select};
 use crate::{Catalog, CatalogError, CorruptRecord, record};
 
@@ -22,7 +22,7 @@ pub struct Config {
     /// The version for all clients.
     pub current: Option<StoredVersion>,
     /// The versions for some clients.
-    pub gray: Vec<GrayRelease>,
+    pub canary: Vec<CanaryRelease>,
     /// The command that has last written its node or record; 0 if there is none.
     pub changed: Zxid,
     /// Whether an ACL hides it from clients without a ZooKeeper password.
@@ -46,7 +46,7 @@ pub struct StoredVersion {
 
 /// A version for some clients.
 #[derive(Clone, Debug, PartialEq)]
-pub struct GrayRelease {
+pub struct CanaryRelease {
     /// The clients.
     pub audience: Audience,
     /// What they get.
@@ -83,7 +83,7 @@ pub(crate) struct VersionRecord {
 impl VersionRecord {
     pub(super) fn encode(version: &Version, audience: Option<&Audience>) -> Vec<u8> {
         record::encode(&VersionRecord {
-            content: version.text.clone(),
+            content: version.content.clone(),
             addresses: match audience {
                 Some(Audience::Addresses(addresses)) => addresses.clone(),
                 _ => Vec::new(),
@@ -98,7 +98,7 @@ impl VersionRecord {
 
     pub(super) fn into_version(self) -> Version {
         Version {
-            text: self.content,
+            content: self.content,
             attributes: self.attributes,
         }
     }
@@ -123,7 +123,7 @@ impl Config {
         let mut config = Config {
             id: id.clone(),
             current: None,
-            gray: read_gray(state, id)?,
+            canary: read_canary(state, id)?,
             changed: Zxid(0),
             is_protected: false,
             is_generated: false,
@@ -154,8 +154,8 @@ impl Config {
         }
         // Nacos clients name no format for a canary release.
         if let Some(current) = &config.current {
-            for gray in &mut config.gray {
-                let format = &mut gray.stored.version.attributes.format;
+            for canary in &mut config.canary {
+                let format = &mut canary.stored.version.attributes.format;
                 if format.is_empty() {
                     format.clone_from(&current.version.attributes.format);
                 }
@@ -177,7 +177,7 @@ impl Config {
         let attributes = record::read(state, &[ATTRIBUTE_AREA, path])?;
         self.current = Some(StoredVersion {
             version: Version {
-                text: data.to_vec().into(),
+                content: data.to_vec().into(),
                 attributes: attributes.map(|stored| stored.value).unwrap_or_default(),
             },
             created: stat.czxid,
@@ -189,7 +189,7 @@ impl Config {
 
     /// Whether it has a version for all clients, or a canary release.
     pub fn exists(&self) -> bool {
-        self.current.is_some() || !self.gray.is_empty()
+        self.current.is_some() || !self.canary.is_empty()
     }
 
     /// The version for all clients.
@@ -202,15 +202,15 @@ impl Config {
     /// not UTF-8 is hidden too: a client could only get a lossy copy, and might publish that again.
     pub fn releases(&self) -> impl Iterator<Item = Release<'_>> {
         let current = self.current.iter().map(|stored| Release { audience: None, stored });
-        let gray = self.gray.iter().map(|gray| Release {
-            audience: Some(&gray.audience),
-            stored: &gray.stored,
+        let canary = self.canary.iter().map(|canary| Release {
+            audience: Some(&canary.audience),
+            stored: &canary.stored,
         });
         let is_readable = |release: &Release<'_>| {
-            let text = release.stored.version.text.as_utf8();
-            !self.is_protected && text.is_some_and(|text| !text.trim().is_empty())
+            let content = release.stored.version.content.as_utf8();
+            !self.is_protected && content.is_some_and(|content| !content.trim().is_empty())
         };
-        current.chain(gray).filter(is_readable)
+        current.chain(canary).filter(is_readable)
     }
 
     /// The version that a client gets.
@@ -219,15 +219,15 @@ impl Config {
     }
 
     /// The canary release by address, the one by label, or the one for the same tag.
-    pub fn gray_like(&self, audience: &Audience) -> Option<&GrayRelease> {
+    pub fn canary_like(&self, audience: &Audience) -> Option<&CanaryRelease> {
         let name = audience.record_name();
-        self.gray.iter().find(|gray| gray.audience.record_name() == name)
+        self.canary.iter().find(|canary| canary.audience.record_name() == name)
     }
 }
 
 pub(super) fn holds_document(id: &ConfigId, node: &NodeRef<'_>) -> bool {
-    let text = std::str::from_utf8(node.data().unwrap_or_default());
-    text.is_ok_and(|text| is_metadata_document(id, text))
+    let content = std::str::from_utf8(node.data().unwrap_or_default());
+    content.is_ok_and(|content| is_metadata_document(id, content))
 }
 
 fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
@@ -239,10 +239,10 @@ fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
     }
 }
 
-fn read_gray(state: &State, id: &ConfigId) -> Result<Vec<GrayRelease>, CorruptRecord> {
+fn read_canary(state: &State, id: &ConfigId) -> Result<Vec<CanaryRelease>, CorruptRecord> {
     let mut releases = Vec::new();
-    for name in state.record_names(&[GRAY_AREA, &id.namespace, &id.group, &id.key]) {
-        let names = [GRAY_AREA, &id.namespace, &id.group, &id.key, name];
+    for name in state.record_names(&[CANARY_AREA, &id.namespace, &id.group, &id.data_id]) {
+        let names = [CANARY_AREA, &id.namespace, &id.group, &id.data_id, name];
         let Some(mut stored) = record::read::<VersionRecord>(state, &names)? else {
             continue;
         };
@@ -251,7 +251,7 @@ fn read_gray(state: &State, id: &ConfigId) -> Result<Vec<GrayRelease>, CorruptRe
             None if name == BY_LABEL => Audience::Label(std::mem::take(&mut stored.value.label)),
             None => Audience::Addresses(std::mem::take(&mut stored.value.addresses)),
         };
-        releases.push(GrayRelease {
+        releases.push(CanaryRelease {
             audience,
             changed: stored.changed,
             stored: stored_version(stored),

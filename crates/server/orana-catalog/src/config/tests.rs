@@ -7,13 +7,13 @@ use super::*;
 use crate::fixture::Fixture;
 use crate::{Author, CatalogError};
 
-fn id(namespace: &str, group: &str, key: &str) -> ConfigId {
-    ConfigId::new(namespace, group, key).expect("an id")
+fn id(namespace: &str, group: &str, data_id: &str) -> ConfigId {
+    ConfigId::new(namespace, group, data_id).expect("an id")
 }
 
-fn version(text: &str, format: &str) -> Option<Version> {
+fn version(content: &str, format: &str) -> Option<Version> {
     Some(Version {
-        text: text.into(),
+        content: content.into(),
         attributes: ConfigAttributes {
             format: format.to_owned(),
             ..ConfigAttributes::default()
@@ -124,7 +124,7 @@ fn a_client_gets_the_most_special_release() {
             labels: [label.to_owned()].into(),
         };
         assert_eq!(
-            config.release_for(&client).expect("a release").stored.version.text,
+            config.release_for(&client).expect("a release").stored.version.content,
             expected
         );
     }

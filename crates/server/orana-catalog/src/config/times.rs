@@ -23,7 +23,7 @@ impl ConfigId {
         let Some(current) = &config.current else {
             return Err(CatalogError::NotFound(format!("`{self}` does not exist")));
         };
-        if content_md5(&current.version.text) != md5 {
+        if content_md5(&current.version.content) != md5 {
             return Err(CatalogError::Replaced(self.to_string()));
         }
         if current.created_at == times.created_at && current.modified_at == times.modified_at {

@@ -141,7 +141,7 @@ impl Catalog {
         on_change: impl Fn() + Send + Sync + 'static,
     ) -> Result<ConfigSubscription, CatalogError> {
         caller.check_reading(&id.namespace, &id.path())?;
-        let reservation = share.reserve_subscription(id.namespace.len() + id.group.len() + id.key.len())?;
+        let reservation = share.reserve_subscription(id.namespace.len() + id.group.len() + id.data_id.len())?;
         let watches = &self.feed.configs;
         let number = watches.next_number.fetch_add(1, Ordering::Relaxed);
         let mut table = watches.table.lock();
@@ -232,7 +232,7 @@ impl WatchedConfig {
             Ok(config) => {
                 let releases = config.releases();
                 let checksums =
-                    releases.map(|release| (release.audience.cloned(), content_md5(&release.stored.version.text)));
+                    releases.map(|release| (release.audience.cloned(), content_md5(&release.stored.version.content)));
                 Arc::new(checksums.collect())
             }
             Err(error) => {

@@ -6,8 +6,8 @@ message-change-without-effect = The providers, weights, timeouts and retries of 
 message-change-weights-ignored = Some consumers use <code>consistenthash</code>, which ignores weights.
 message-unknown-change = There is no change { $id }.
 message-undo-without-versions = This change did not write any content, or its versions are no longer kept.
-message-rule-not-utf8 = <code>{ $key }</code> is not valid UTF-8, so it cannot be changed automatically. Use <code>orana rule edit</code>.
-message-undo-changed-again = <code>{ $key }</code> was changed again. Undo the later changes first, or edit the content.
+message-rule-not-utf8 = <code>{ $data_id }</code> is not valid UTF-8, so it cannot be changed automatically. Use <code>orana rule edit</code>.
+message-undo-changed-again = <code>{ $data_id }</code> was changed again. Undo the later changes first, or edit the content.
 
 ## Differences
 
@@ -104,8 +104,8 @@ changes-did-roll-back = <b>{ $user }</b> rolled back { $subject }
 changes-did-restore = <b>{ $user }</b> restored { $subject }
 changes-did-import = <b>{ $user }</b> imported { $subject }
 changes-did-clone = <b>{ $user }</b> cloned { $subject }
-changes-did-gray-release = <b>{ $user }</b> started a canary release of { $subject }
-changes-did-end-gray-release = <b>{ $user }</b> stopped the canary release of { $subject }
+changes-did-canary-release = <b>{ $user }</b> started a canary release of { $subject }
+changes-did-end-canary-release = <b>{ $user }</b> stopped the canary release of { $subject }
 changes-did-weight = <b>{ $user }</b> changed weights of { $subject }
 changes-did-share = <b>{ $user }</b> changed the traffic split of { $subject }
 changes-did-balance = <b>{ $user }</b> changed the load balancer of { $subject }

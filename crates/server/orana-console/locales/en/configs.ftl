@@ -1,14 +1,14 @@
 ## Messages of the API
 
 message-invalid-syntax = Line { $line } is not valid { $syntax }: { $reason }
-message-invalid-text = Line { $line } has an error: { $reason }
+message-invalid-content = Line { $line } has an error: { $reason }
 message-syntax-not-checked = The content is too large for syntax validation.
-message-unknown-config = There is no configuration <code>{ $key }</code> in the group <code>{ $group }</code>.
-message-unknown-version = Version { $number } of <code>{ $key }</code> is no longer kept.
+message-unknown-config = There is no configuration <code>{ $data_id }</code> in the group <code>{ $group }</code>.
+message-unknown-version = Version { $number } of <code>{ $data_id }</code> is no longer kept.
 message-version-without-text = Version { $number } has no content.
 message-not-utf8 = <code>{ $key }</code> is not valid UTF-8, so Nacos clients see it as missing. Convert it if they need it.
 message-content-read-only = This content is not UTF-8 text, so editing it in a browser would corrupt it. Use <code>orana config edit</code>, which keeps every byte.
-message-config-only-gray = Only the clients of a canary release get this configuration.
+message-config-only-canary = Only the clients of a canary release get this configuration.
 message-config-protected = A ZooKeeper ACL protects <code>{ $key }</code>. Only administrators, and ZooKeeper clients with its password, can use it.
 message-config-replaced = Someone else changed <code>{ $key }</code> in the meantime.
 message-config-contested = Other clients keep changing <code>{ $key }</code>. Try again.
@@ -16,17 +16,17 @@ message-config-too-large = The content is { $count } bytes. The limit is 10 MB.
 message-configs-not-selected = Select from 1 to { $count } configurations.
 message-too-many-drafts = You have { $own } of { $all } drafts. Publish or discard some.
 message-draft-too-large = A draft is limited to { $count } bytes.
-message-gray-not-an-address = <code>{ $address }</code> is not an IP address.
-message-gray-not-a-label = A label has the form <code>zone=canary</code>.
-message-gray-no-audience = Choose either listeners, at most { $count }, or a label.
-message-gray-unmatched = No listening Nacos client matches <code>{ $selector }</code>.
-message-gray-not-open = <code>{ $key }</code> has no canary release.
+message-canary-not-an-address = <code>{ $address }</code> is not an IP address.
+message-canary-not-a-label = A label has the form <code>zone=canary</code>.
+message-canary-no-audience = Choose either listeners, at most { $count }, or a label.
+message-canary-unmatched = No listening Nacos client matches <code>{ $selector }</code>.
+message-canary-not-open = <code>{ $data_id }</code> has no canary release.
 message-config-name-invalid = A name must not be empty or contain a slash.
-message-config-exists = <code>{ $key }</code> already exists in this group.
+message-config-exists = <code>{ $data_id }</code> already exists in this group.
 
 ## The list
 
-configs-key = Data ID
+configs-data-id = Data ID
 configs-group = Group
 configs-type = Type
 configs-application = Application
@@ -53,13 +53,13 @@ configs-headline-current = { $count ->
     [one] 1 configuration. All listeners are up to date.
    *[other] { $count } configurations. All listeners are up to date.
   }
-configs-headline-gray = { $count ->
+configs-headline-canary = { $count ->
     [one] One canary release is in progress.
    *[other] { $count } canary releases are in progress.
   }
 configs-listeners-none = None
 configs-listeners-behind = { $behind } behind, { $count } up to date
-configs-listeners-gray = { $gray } canary, { $count } up to date
+configs-listeners-canary = { $canary } canary, { $count } up to date
 configs-listeners-current = { $count } up to date
 configs-none = { $namespace } has no configuration yet. Create one, or import them from Nacos.
 configs-no-match = No configuration in { $namespace } matches these filters.
@@ -107,7 +107,7 @@ configs-delete-accept = { $count ->
 
 configs-content = Content
 configs-listeners = Listeners
-configs-gray = Canary release
+configs-canary = Canary release
 configs-history = History
 configs-attributes = Attributes
 configs-about = About this configuration
@@ -121,7 +121,7 @@ configs-some-behind = { $count ->
     [one] { $count } of { $all } listeners has not received it yet.
    *[other] { $count } of { $all } listeners have not received it yet.
   }
-configs-some-gray = { $count ->
+configs-some-canary = { $count ->
     [one] { $count } of { $all } listeners has the canary content instead.
    *[other] { $count } of { $all } listeners have the canary content instead.
   }
@@ -183,7 +183,7 @@ configs-draft-unsaved = Not saved as a draft. { $reason }
 configs-save-draft = Save draft
 configs-discard = Discard draft
 configs-review = Review and publish
-configs-review-gray = Review canary content
+configs-review-canary = Review canary content
 configs-preview = Preview
 configs-key-leave = <kbd>Esc</kbd> <kbd>Tab</kbd> leaves the field
 configs-key-review = <kbd>Ctrl Enter</kbd> review
@@ -199,8 +199,8 @@ configs-publish-title = Publish { $key } to
 configs-review-hint = Group { $group } · you can undo this afterwards
 configs-check-valid = The content is valid { $syntax }
 configs-check-newest = Version { $version } is still the newest
-configs-check-no-gray = No canary release is in progress
-configs-check-is-gray = This completes the canary release. Its clients already have this content
+configs-check-no-canary = No canary release is in progress
+configs-check-is-canary = This completes the canary release. Its clients already have this content
 configs-check-attribute = { $name } will be “{ $value }”
 configs-check-cleared = { $name } will be empty
 configs-revert-after = Undo automatically
@@ -227,50 +227,50 @@ configs-keep-both = Both, mine last
 
 ## Canary releases
 
-configs-gray-text = Canary content
-configs-side-gray = <b>Canary content</b>
-configs-gray-show = Show
-configs-gray-open-for = Running for { $duration }
-configs-gray-none = None in progress. Test a draft on a few listeners before you publish it to all.
-configs-gray-closed = No canary release is in progress
-configs-gray-how = Write a draft first, then choose which Nacos clients receive it, either here or when you review it. Nacos calls this a gray or beta release.
-configs-gray-write = Write a draft
-configs-gray-instead = Start a canary release instead
-configs-gray-state = { $count ->
+configs-canary-text = Canary content
+configs-side-canary = <b>Canary content</b>
+configs-canary-show = Show
+configs-canary-open-for = Running for { $duration }
+configs-canary-none = None in progress. Test a draft on a few listeners before you publish it to all.
+configs-canary-closed = No canary release is in progress
+configs-canary-how = Write a draft first, then choose which Nacos clients receive it, either here or when you review it. Nacos calls this a gray or beta release.
+configs-canary-write = Write a draft
+configs-canary-instead = Start a canary release instead
+configs-canary-state = { $count ->
     [one] { $count } of { $all } clients has the canary content
    *[other] { $count } of { $all } clients have the canary content
   }
-configs-gray-started = It has been running for { $duration }.
-configs-gray-started-by = { $user } started it { $duration } ago.
-configs-gray-for-label = It targets the label <code>{ $label }</code>.
-configs-gray-who = Which listeners receive your draft?
-configs-gray-who-has = Which listeners receive the canary content?
-configs-gray-by = How to select listeners
-configs-gray-by-address = By address
-configs-gray-by-label = By label
-configs-gray-other-addresses = Other addresses
-configs-gray-label = Label
-configs-gray-label-hint = Clients set it with <code>-Dnacos.app.conn.labels=zone=canary</code>
-configs-gray-label-count = { $count ->
+configs-canary-started = It has been running for { $duration }.
+configs-canary-started-by = { $user } started it { $duration } ago.
+configs-canary-for-label = It targets the label <code>{ $label }</code>.
+configs-canary-who = Which listeners receive your draft?
+configs-canary-who-has = Which listeners receive the canary content?
+configs-canary-by = How to select listeners
+configs-canary-by-address = By address
+configs-canary-by-label = By label
+configs-canary-other-addresses = Other addresses
+configs-canary-label = Label
+configs-canary-label-hint = Clients set it with <code>-Dnacos.app.conn.labels=zone=canary</code>
+configs-canary-label-count = { $count ->
     [one] 1 listener
    *[other] { $count } listeners
   }
-configs-gray-no-listeners = No Nacos client is listening. Only Nacos clients can receive a canary release.
-configs-gray-apply = Apply selection
-configs-gray-start = Start canary release
-configs-gray-change = Update canary release
-configs-gray-edit = Edit canary content
-configs-gray-publish = Review and publish to all
-configs-gray-stop = Stop canary release
-configs-gray-title = Canary release of { $key } in
-configs-gray-hint = All other clients get the live version.
-configs-gray-accept-nobody = Continue even though no running client will receive it. Matching clients that start later will.
-configs-gray-stop-title = Stop the canary release of { $key } in
-configs-gray-stop-hint = Its clients get the live version again. The canary content is not kept.
+configs-canary-no-listeners = No Nacos client is listening. Only Nacos clients can receive a canary release.
+configs-canary-apply = Apply selection
+configs-canary-start = Start canary release
+configs-canary-change = Update canary release
+configs-canary-edit = Edit canary content
+configs-canary-publish = Review and publish to all
+configs-canary-stop = Stop canary release
+configs-canary-title = Canary release of { $key } in
+configs-canary-hint = All other clients get the live version.
+configs-canary-accept-nobody = Continue even though no running client will receive it. Matching clients that start later will.
+configs-canary-stop-title = Stop the canary release of { $key } in
+configs-canary-stop-hint = Its clients get the live version again. The canary content is not kept.
 
 ## Findings of a write
 
-message-ends-gray-release = This ends the canary release of <code>{ $key }</code>. An undo does not restore it.
-message-gray-release-stays = The canary release of <code>{ $key }</code> continues, so its clients do not receive this change.
+message-ends-canary-release = This ends the canary release of <code>{ $data_id }</code>. An undo does not restore it.
+message-canary-release-stays = The canary release of <code>{ $data_id }</code> continues, so its clients do not receive this change.
 message-adds-mask = Line { $line } of <code>{ $key }</code> has the mask that viewers see instead of a secret. Clients would get the mask.
 configs-listeners-incomplete = The list of listeners is incomplete, because a member of the cluster is not responding.

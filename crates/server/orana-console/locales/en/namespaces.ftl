@@ -10,10 +10,10 @@ message-namespace-has-drains = End the drains of { $namespace } before you delet
 message-transfer-too-large = A transfer is limited to { $count } configurations and 10 MiB of content. Transfer one group at a time.
 message-clone-onto-itself = Choose another namespace or another group.
 message-transfer-aborted = Nothing was written, because some configurations exist with different content ({ $count }). Choose Skip or Overwrite.
-message-transfer-missing = There is no configuration { $key } in the group { $group }.
+message-transfer-missing = There is no configuration { $data_id } in the group { $group }.
 message-transfer-nothing-selected = { $scope } has no configurations.
-message-transfer-outdated = { $key } was changed after the preview. Load the preview again.
-message-transfer-duplicate = Several configurations would get the name { $key } in the group { $group }.
+message-transfer-outdated = { $data_id } was changed after the preview. Load the preview again.
+message-transfer-duplicate = Several configurations would get the name { $data_id } in the group { $group }.
 message-archive-unreadable = This is neither a readable ZIP file nor a SQL dump with the table config_info ({ $reason }).
 message-dump-malformed = Line { $line } of the SQL dump: { $reason }.
 message-dump-empty = The SQL dump has no configs to import. It needs INSERT INTO config_info statements in MySQL syntax.
@@ -96,7 +96,7 @@ plan-invalid = { $count ->
    *[other] { $count } have a syntax error, which would be copied too.
   }
 plan-error-line = Error in line { $line }
-plan-gray-stays = Its canary release continues
+plan-canary-stays = Its canary release continues
 plan-status = Status
 plan-status-new = New
 plan-status-changed = Changed

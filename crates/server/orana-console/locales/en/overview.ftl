@@ -83,9 +83,9 @@ problem-action-no-match = Open rule
 problem-misplaced = The rule has no effect
 problem-cause-misplaced = Dubbo reads rules only in the group <code>dubbo</code>.
 problem-action-misplaced = Open rule
-problem-gray-release = A canary release is in progress
-problem-cause-gray-release = Some clients receive different content than the rest. Publish it to all clients, or stop the release.
-problem-action-gray-release = Finish release
+problem-canary-release = A canary release is in progress
+problem-cause-canary-release = Some clients receive different content than the rest. Publish it to all clients, or stop the release.
+problem-action-canary-release = Finish release
 
 ## Problems of the server
 

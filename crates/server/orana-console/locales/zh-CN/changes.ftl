@@ -6,8 +6,8 @@ message-change-without-effect = 所有已注册消费者的提供者、权重、
 message-change-weights-ignored = 部分消费者使用 <code>consistenthash</code>，它会忽略权重。
 message-unknown-change = 没有变更 { $id }。
 message-undo-without-versions = 此变更没有写入内容，或其版本已不再保留。
-message-rule-not-utf8 = <code>{ $key }</code> 不是有效的 UTF-8，无法自动修改。请使用 <code>orana rule edit</code>。
-message-undo-changed-again = <code>{ $key }</code> 之后又被修改过。请先撤销之后的变更，或直接编辑内容。
+message-rule-not-utf8 = <code>{ $data_id }</code> 不是有效的 UTF-8，无法自动修改。请使用 <code>orana rule edit</code>。
+message-undo-changed-again = <code>{ $data_id }</code> 之后又被修改过。请先撤销之后的变更，或直接编辑内容。
 
 ## Differences
 
@@ -86,8 +86,8 @@ changes-did-roll-back = <b>{ $user }</b> 回滚了 { $subject }
 changes-did-restore = <b>{ $user }</b> 恢复了 { $subject }
 changes-did-import = <b>{ $user }</b> 导入了 { $subject }
 changes-did-clone = <b>{ $user }</b> 克隆了 { $subject }
-changes-did-gray-release = <b>{ $user }</b> 灰度发布了 { $subject }
-changes-did-end-gray-release = <b>{ $user }</b> 停止了 { $subject } 的灰度
+changes-did-canary-release = <b>{ $user }</b> 灰度发布了 { $subject }
+changes-did-end-canary-release = <b>{ $user }</b> 停止了 { $subject } 的灰度
 changes-did-weight = <b>{ $user }</b> 修改了 { $subject } 的权重
 changes-did-share = <b>{ $user }</b> 修改了 { $subject } 的流量占比
 changes-did-balance = <b>{ $user }</b> 修改了 { $subject } 的负载均衡

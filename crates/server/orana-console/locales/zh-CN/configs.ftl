@@ -1,14 +1,14 @@
 ## Messages of the API
 
 message-invalid-syntax = 第 { $line } 行不是有效的 { $syntax }：{ $reason }
-message-invalid-text = 第 { $line } 行有错误：{ $reason }
+message-invalid-content = 第 { $line } 行有错误：{ $reason }
 message-syntax-not-checked = 内容过大，未检查语法。
-message-unknown-config = 分组 <code>{ $group }</code> 中没有配置 <code>{ $key }</code>。
-message-unknown-version = <code>{ $key }</code> 的版本 { $number } 已不再保留。
+message-unknown-config = 分组 <code>{ $group }</code> 中没有配置 <code>{ $data_id }</code>。
+message-unknown-version = <code>{ $data_id }</code> 的版本 { $number } 已不再保留。
 message-version-without-text = 版本 { $number } 没有内容。
 message-not-utf8 = <code>{ $key }</code> 不是有效的 UTF-8，Nacos 客户端会认为该配置不存在。如需供其读取，请先转换编码。
 message-content-read-only = 配置内容不是 UTF-8 文本，在浏览器中编辑会损坏内容。请使用 <code>orana config edit</code>，它会保留所有字节。
-message-config-only-gray = 只有灰度客户端能获取此配置。
+message-config-only-canary = 只有灰度客户端能获取此配置。
 message-config-protected = <code>{ $key }</code> 受 ZooKeeper ACL 保护，只有管理员和持有其密码的 ZooKeeper 客户端可以使用。
 message-config-replaced = <code>{ $key }</code> 已被他人修改。
 message-config-contested = 其他客户端正在不断修改 <code>{ $key }</code>，请重试。
@@ -16,17 +16,17 @@ message-config-too-large = 内容有 { $count } 字节，上限为 10 MB。
 message-configs-not-selected = 请选择 1 至 { $count } 个配置。
 message-too-many-drafts = { $all } 份草稿中有 { $own } 份属于你，请先发布或丢弃一些。
 message-draft-too-large = 草稿最多 { $count } 字节。
-message-gray-not-an-address = <code>{ $address }</code> 不是 IP 地址。
-message-gray-not-a-label = 标签的格式如 <code>zone=canary</code>。
-message-gray-no-audience = 请选择监听者（最多 { $count } 个）或一个标签，二者择一。
-message-gray-unmatched = 当前没有 Nacos 监听者匹配 <code>{ $selector }</code>。
-message-gray-not-open = <code>{ $key }</code> 没有灰度发布。
+message-canary-not-an-address = <code>{ $address }</code> 不是 IP 地址。
+message-canary-not-a-label = 标签的格式如 <code>zone=canary</code>。
+message-canary-no-audience = 请选择监听者（最多 { $count } 个）或一个标签，二者择一。
+message-canary-unmatched = 当前没有 Nacos 监听者匹配 <code>{ $selector }</code>。
+message-canary-not-open = <code>{ $data_id }</code> 没有灰度发布。
 message-config-name-invalid = 名称不能为空，也不能包含斜杠。
-message-config-exists = 此分组中已存在 <code>{ $key }</code>。
+message-config-exists = 此分组中已存在 <code>{ $data_id }</code>。
 
 ## The list
 
-configs-key = Data ID
+configs-data-id = Data ID
 configs-group = 分组
 configs-type = 类型
 configs-application = 应用
@@ -44,10 +44,10 @@ configs-filter-names = 按 Data ID 或分组筛选
 configs-headline-behind = { $count } 个监听者尚未获取最新内容。
 configs-headline-count = 共 { $count } 个配置。
 configs-headline-current = 共 { $count } 个配置，所有监听者已是最新。
-configs-headline-gray = 有 { $count } 个灰度发布进行中。
+configs-headline-canary = 有 { $count } 个灰度发布进行中。
 configs-listeners-none = 无
 configs-listeners-behind = { $behind } 个落后，{ $count } 个已是最新
-configs-listeners-gray = { $gray } 个灰度，{ $count } 个已是最新
+configs-listeners-canary = { $canary } 个灰度，{ $count } 个已是最新
 configs-listeners-current = { $count } 个已是最新
 configs-none = { $namespace } 中还没有配置。可以新建，或从 Nacos 导入。
 configs-no-match = { $namespace } 中没有符合筛选条件的配置。
@@ -86,7 +86,7 @@ configs-delete-accept = 有 { $count } 个客户端正在监听，仍要删除�
 
 configs-content = 内容
 configs-listeners = 监听者
-configs-gray = 灰度发布
+configs-canary = 灰度发布
 configs-history = 历史版本
 configs-attributes = 属性
 configs-about = 关于此配置
@@ -97,7 +97,7 @@ configs-published = 版本 { $version }，由 { $user } 于 { $time } 发布。
 configs-published-earlier = 历史中没有此版本。
 configs-nobody-listens = 没有客户端监听。
 configs-some-behind = { $all } 个监听者中有 { $count } 个尚未获取。
-configs-some-gray = { $all } 个监听者中有 { $count } 个使用灰度内容。
+configs-some-canary = { $all } 个监听者中有 { $count } 个使用灰度内容。
 configs-all-have-it = { $count } 个监听者均已获取。
 configs-version-number = 版本 { $version }
 configs-read-only = 只读
@@ -153,7 +153,7 @@ configs-draft-unsaved = 未保存为草稿。{ $reason }
 configs-save-draft = 保存草稿
 configs-discard = 丢弃草稿
 configs-review = 确认并发布
-configs-review-gray = 确认灰度内容
+configs-review-canary = 确认灰度内容
 configs-preview = 预览
 configs-key-leave = <kbd>Esc</kbd> <kbd>Tab</kbd> 离开编辑区
 configs-key-review = <kbd>Ctrl Enter</kbd> 确认
@@ -166,8 +166,8 @@ configs-publish-title = 发布 { $key } 到
 configs-review-hint = 分组 { $group } · 之后可以撤销
 configs-check-valid = 内容是有效的 { $syntax }
 configs-check-newest = 版本 { $version } 仍是最新版本
-configs-check-no-gray = 没有进行中的灰度发布
-configs-check-is-gray = 灰度发布将结束，灰度客户端已持有此内容
+configs-check-no-canary = 没有进行中的灰度发布
+configs-check-is-canary = 灰度发布将结束，灰度客户端已持有此内容
 configs-check-attribute = { $name }将设为“{ $value }”
 configs-check-cleared = { $name }将被清空
 configs-revert-after = 自动撤销
@@ -191,44 +191,44 @@ configs-keep-both = 两者都保留，我的在后
 
 ## Canary releases
 
-configs-gray-text = 灰度内容
-configs-side-gray = <b>灰度内容</b>
-configs-gray-show = 查看
-configs-gray-open-for = 已进行 { $duration }
-configs-gray-none = 暂无灰度。可先让少数监听者试用草稿，再全量发布。
-configs-gray-closed = 没有进行中的灰度发布
-configs-gray-how = 先编写草稿，然后在此处或确认页面选择试用它的 Nacos 客户端。
-configs-gray-write = 编写草稿
-configs-gray-instead = 改为灰度发布
-configs-gray-state = { $all } 个客户端中有 { $count } 个持有灰度内容
-configs-gray-started = 已进行 { $duration }。
-configs-gray-started-by = 由 { $user } 发起，已进行 { $duration }。
-configs-gray-for-label = 面向标签 <code>{ $label }</code>。
-configs-gray-who = 哪些监听者接收你的草稿？
-configs-gray-who-has = 哪些监听者接收灰度内容？
-configs-gray-by = 监听者的选择方式
-configs-gray-by-address = 按地址
-configs-gray-by-label = 按标签
-configs-gray-other-addresses = 其他地址
-configs-gray-label = 标签
-configs-gray-label-hint = 客户端通过 <code>-Dnacos.app.conn.labels=zone=canary</code> 设置
-configs-gray-label-count = { $count } 个监听者
-configs-gray-no-listeners = 当前没有 Nacos 客户端监听。只有 Nacos 客户端能接收灰度发布。
-configs-gray-apply = 应用选择
-configs-gray-start = 开始灰度发布
-configs-gray-change = 更新灰度发布
-configs-gray-edit = 编辑灰度内容
-configs-gray-publish = 确认并全量发布
-configs-gray-stop = 停止灰度
-configs-gray-title = 灰度发布 { $key }
-configs-gray-hint = 其他客户端使用当前生效的版本。
-configs-gray-accept-nobody = 没有运行中的客户端会收到，仍要继续。之后启动的客户端将会收到。
-configs-gray-stop-title = 停止 { $key } 的灰度
-configs-gray-stop-hint = 灰度客户端将重新获取当前版本，灰度内容不会保留。
+configs-canary-text = 灰度内容
+configs-side-canary = <b>灰度内容</b>
+configs-canary-show = 查看
+configs-canary-open-for = 已进行 { $duration }
+configs-canary-none = 暂无灰度。可先让少数监听者试用草稿，再全量发布。
+configs-canary-closed = 没有进行中的灰度发布
+configs-canary-how = 先编写草稿，然后在此处或确认页面选择试用它的 Nacos 客户端。
+configs-canary-write = 编写草稿
+configs-canary-instead = 改为灰度发布
+configs-canary-state = { $all } 个客户端中有 { $count } 个持有灰度内容
+configs-canary-started = 已进行 { $duration }。
+configs-canary-started-by = 由 { $user } 发起，已进行 { $duration }。
+configs-canary-for-label = 面向标签 <code>{ $label }</code>。
+configs-canary-who = 哪些监听者接收你的草稿？
+configs-canary-who-has = 哪些监听者接收灰度内容？
+configs-canary-by = 监听者的选择方式
+configs-canary-by-address = 按地址
+configs-canary-by-label = 按标签
+configs-canary-other-addresses = 其他地址
+configs-canary-label = 标签
+configs-canary-label-hint = 客户端通过 <code>-Dnacos.app.conn.labels=zone=canary</code> 设置
+configs-canary-label-count = { $count } 个监听者
+configs-canary-no-listeners = 当前没有 Nacos 客户端监听。只有 Nacos 客户端能接收灰度发布。
+configs-canary-apply = 应用选择
+configs-canary-start = 开始灰度发布
+configs-canary-change = 更新灰度发布
+configs-canary-edit = 编辑灰度内容
+configs-canary-publish = 确认并全量发布
+configs-canary-stop = 停止灰度
+configs-canary-title = 灰度发布 { $key }
+configs-canary-hint = 其他客户端使用当前生效的版本。
+configs-canary-accept-nobody = 没有运行中的客户端会收到，仍要继续。之后启动的客户端将会收到。
+configs-canary-stop-title = 停止 { $key } 的灰度
+configs-canary-stop-hint = 灰度客户端将重新获取当前版本，灰度内容不会保留。
 
 ## Findings of a write
 
-message-ends-gray-release = 这会结束 <code>{ $key }</code> 的灰度发布，撤销也无法恢复。
-message-gray-release-stays = <code>{ $key }</code> 的灰度发布仍会保留，灰度客户端不会收到此变更。
+message-ends-canary-release = 这会结束 <code>{ $data_id }</code> 的灰度发布，撤销也无法恢复。
+message-canary-release-stays = <code>{ $data_id }</code> 的灰度发布仍会保留，灰度客户端不会收到此变更。
 message-adds-mask = <code>{ $key }</code> 的第 { $line } 行是只读用户看到的掩码，而不是真实的密钥。客户端会收到该掩码。
 configs-listeners-incomplete = 集群中有节点未响应，监听者列表不完整。

@@ -68,9 +68,9 @@ problem-action-no-match = 查看规则
 problem-misplaced = 规则未生效
 problem-cause-misplaced = Dubbo 只读取 <code>dubbo</code> 分组中的规则。
 problem-action-misplaced = 查看规则
-problem-gray-release = 灰度发布进行中
-problem-cause-gray-release = 部分客户端获得的内容与其他客户端不同。请全量发布或停止灰度。
-problem-action-gray-release = 处理灰度
+problem-canary-release = 灰度发布进行中
+problem-cause-canary-release = 部分客户端获得的内容与其他客户端不同。请全量发布或停止灰度。
+problem-action-canary-release = 处理灰度
 
 ## Problems of the server
 

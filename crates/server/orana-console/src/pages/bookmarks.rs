@@ -28,7 +28,7 @@ pub(super) fn current_location(request: &PageRequest, segments: &[&str]) -> Opti
                 "dubbo"
             }
             .to_owned(),
-            key: (*key).to_owned(),
+            data_id: (*key).to_owned(),
         }),
         _ => return None,
     })

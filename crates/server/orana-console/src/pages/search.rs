@@ -160,7 +160,7 @@ fn page_of(request: &PageRequest, hit: &SearchHit) -> Link {
         Kind::Rule | Kind::Config => Link::config(&ConfigName {
             namespace: namespace.to_owned(),
             group: hit.group.clone().unwrap_or_default(),
-            key: hit.key.clone().unwrap_or_default(),
+            data_id: hit.data_id.clone().unwrap_or_default(),
         }),
     }
 }

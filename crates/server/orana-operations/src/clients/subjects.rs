@@ -169,7 +169,7 @@ impl<'s> SubjectResolver<'s> {
             } else {
                 UseState::Current
             }),
-            ..plain_use(UseKind::Listens, &id.namespace, id.shown_key())
+            ..plain_use(UseKind::Listens, &id.namespace, id.display_data_id())
         };
         // Protocol adapters name a revision only for a listener that is behind.
         Some(ResolvedSubject::new(row, i64::MAX))

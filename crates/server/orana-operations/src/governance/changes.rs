@@ -170,7 +170,7 @@ fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditE
 fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationResult<ChangeDetails> {
     let state = &snapshot.state;
     let entry = find_change(state, id)?;
-    if entry.texts.is_empty() && !audit::is_visible(state, &entry, caller) {
+    if entry.configs.is_empty() && !audit::is_visible(state, &entry, caller) {
         return Err(unknown_change(id.0));
     }
     check_change_permissions(snapshot, caller, &entry)?;

@@ -11,8 +11,8 @@ use orana_api::configs::{
 use orana_catalog::{Config, ConfigId, Version};
 use orana_state::State;
 
+use super::canary::open_canary_releases;
 use super::drafts::has_draft;
-use super::gray::open_gray_releases;
 use super::versions::summarize_config;
 use crate::masking::{mask_text, sees_secrets};
 use crate::search_words::SearchWords;
@@ -34,7 +34,7 @@ impl ConfigSearch {
     fn matches(&mut self, state: &State, caller: &Caller, id: &ConfigId) -> bool {
         if self
             .words
-            .occur_in(&format!("{} {} {}", id.namespace, id.group, id.key))
+            .occur_in(&format!("{} {} {}", id.namespace, id.group, id.data_id))
         {
             return true;
         }
@@ -45,11 +45,11 @@ impl ConfigSearch {
         let Ok(Some(current)) = Config::read(state, id).map(|config| config.current) else {
             return false;
         };
-        let Version { text, attributes } = &current.version;
-        let view = text.display();
-        let text = mask_text(&view, sees_secrets(caller));
+        let Version { content, attributes } = &current.version;
+        let view = content.display();
+        let content = mask_text(&view, sees_secrets(caller));
         self.words
-            .occur_in(&format!("{} {} {text}", attributes.tags, attributes.description))
+            .occur_in(&format!("{} {} {content}", attributes.tags, attributes.description))
     }
 }
 
@@ -91,7 +91,7 @@ fn filter_choices(state: &State, caller: &Caller, namespace: Option<&str>) -> Co
         applications: choices(applications),
         tags: choices(tags),
         deleted: deleted.iter().filter(|id| !id.is_generated()).count(),
-        gray_releases: open_gray_releases(state, caller, namespace).len(),
+        canary_releases: open_canary_releases(state, caller, namespace).len(),
         activity: Vec::new(),
     }
 }
@@ -109,7 +109,7 @@ impl Operations {
             .await?;
         if let Some(details) = &mut list.details {
             for row in &list.configs {
-                let activity = match ConfigId::new(&row.name.namespace, &row.name.group, &row.name.key) {
+                let activity = match ConfigId::new(&row.name.namespace, &row.name.group, &row.name.data_id) {
                     Ok(id) => self.activity_of(caller, &id).await,
                     // A ZooKeeper client can create a node with a longer name than other clients can use.
                     Err(_) => ConfigActivity::default(),

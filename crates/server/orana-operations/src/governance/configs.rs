@@ -9,12 +9,12 @@ use orana_api::configs::{
     self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_api::{ContentBytes, CurrentText, Message, Problem, ProblemCode, TextList, message};
+use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_permissions};
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
-use super::{describe_config_id, gray, validation};
+use super::{canary, describe_config_id, validation};
 use crate::masking::sees_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -48,10 +48,10 @@ impl Precondition<'_> {
             return Ok(());
         }
         let present = text_of(write.before.as_ref());
-        let replaced = OperationError::from(CatalogError::Replaced(write.id.shown_key()));
+        let replaced = OperationError::from(CatalogError::Replaced(write.id.display_data_id()));
         Err(Problem {
-            current: Some(CurrentText {
-                text: visible_content(write.before.as_ref(), sees_secrets(caller)),
+            current: Some(CurrentContent {
+                content: visible_content(write.before.as_ref(), sees_secrets(caller)),
                 etag: tag,
             }),
             diff: Some(unified_diff(
@@ -67,13 +67,13 @@ impl Precondition<'_> {
 
 fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
     match path {
-        ConfigPath::Config(name) => Ok(ConfigId::new(&name.namespace, &name.group, &name.key)?),
-        ConfigPath::Rule(key) => Some(ConfigId::of_rule(DEFAULT_NAMESPACE, key)?)
+        ConfigPath::Config(name) => Ok(ConfigId::new(&name.namespace, &name.group, &name.data_id)?),
+        ConfigPath::Rule(data_id) => Some(ConfigId::of_rule(DEFAULT_NAMESPACE, data_id)?)
             .filter(ConfigId::is_rule)
             .ok_or_else(|| {
                 let expected = "expected `APPLICATION` or `INTERFACE:VERSION:GROUP`, then `.configurators`, \
                             `.condition-router` or `.tag-router`";
-                OperationError::field("key", expected)
+                OperationError::field("data_id", expected)
             }),
     }
 }
@@ -81,23 +81,23 @@ fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
 fn missing(id: &ConfigId) -> OperationError {
     OperationError::not_found(message!(
         "unknown-config",
-        "there is no configuration `{key}` in the group `{group}` of the namespace `{namespace}`",
-        key = id.shown_key(),
+        "there is no configuration `{data_id}` in the group `{group}` of the namespace `{namespace}`",
+        data_id = id.display_data_id(),
         group = id.group,
         namespace = id.namespace
     ))
 }
 
 /// A version with this text and the attributes of the present one.
-pub(super) fn next_version(present: Option<&Version>, text: ContentBytes) -> Version {
+pub(super) fn next_version(present: Option<&Version>, content: ContentBytes) -> Version {
     let mut attributes = present.map(|version| version.attributes.clone()).unwrap_or_default();
     // That name belongs to the Nacos client that has published the present version.
     attributes.claimed_user.clear();
-    Version { text, attributes }
+    Version { content, attributes }
 }
 
 fn requested_version(present: Option<&Version>, request: &mut PutConfig) -> Version {
-    let mut version = next_version(present, std::mem::take(&mut request.text));
+    let mut version = next_version(present, std::mem::take(&mut request.content));
     let attributes = &mut version.attributes;
     let tags = request.tags.as_deref().map(|tags| TextList::split(tags).0.join(","));
     for (attribute, wanted) in [
@@ -134,37 +134,38 @@ impl Operations {
         let mut validation_warnings = match config.version() {
             Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
             None => vec![message!(
-                "config-only-gray",
+                "config-only-canary",
                 "only the clients of a canary release get this configuration"
             )],
         };
         validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
         let shown = |version: Option<&Version>| visible_content(version, sees_secrets(caller));
         let current = describe_current(&snapshot.state, &config)?;
-        let release = gray::open_release(&config);
-        let gray = release.map(|release| gray::describe_release(&snapshot.state, &config, release));
+        let release = canary::open_release(&config);
+        let canary = release.map(|release| canary::describe_release(&snapshot.state, &config, release));
         drop(snapshot);
-        let text = shown(config.version());
-        let masked_text = visible_content(config.version(), false);
+        let content = shown(config.version());
+        let masked_content = visible_content(config.version(), false);
         let format = config.version().map_or("", |version| &version.attributes.format);
-        let addresses = gray.as_ref().map(|gray| gray.addresses.clone());
+        let addresses = canary.as_ref().map(|canary| canary.addresses.clone());
         Ok(api::Config {
             summary: ConfigSummary {
                 name: describe_config_id(&id),
                 current,
-                gray_since: gray::open_since(&config),
+                canary_since: canary::open_since(&config),
             },
-            masked_text: (masked_text != text).then_some(masked_text),
-            text,
-            syntax: validation::syntax_of(&id.shown_key(), format).to_owned(),
+            masked_content: (masked_content != content).then_some(masked_content),
+            content,
+            syntax: validation::syntax_of(&id.display_data_id(), format).to_owned(),
             etag: etag(config.changed),
             revision: config.changed.0,
             warnings: validation_warnings.iter().map(Message::to_string).collect(),
             validation_warnings,
             listeners: self.describe_listeners(&config).await,
-            gray,
-            gray_addresses: addresses.filter(|addresses| !addresses.is_empty()),
-            gray_text: release.and_then(|release| shown(Some(&release.stored.version)).as_utf8().map(str::to_owned)),
+            canary,
+            canary_addresses: addresses.filter(|addresses| !addresses.is_empty()),
+            canary_content: release
+                .and_then(|release| shown(Some(&release.stored.version)).as_utf8().map(str::to_owned)),
         })
     }
 
@@ -175,8 +176,8 @@ impl Operations {
         mut request: PutConfig,
     ) -> OperationResult<WrittenConfig> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        if request.text.is_empty() {
-            return Err(OperationError::missing("text"));
+        if request.content.is_empty() {
+            return Err(OperationError::missing("content"));
         }
         let config = Config::read(&snapshot.state, &id)?;
         let write = PlannedWrite::new(&config, Some(requested_version(config.version(), &mut request)));
@@ -189,9 +190,9 @@ impl Operations {
                 return Err(OperationError::new(ProblemCode::PreconditionRequired, detail));
             }
         }
-        let mut change = PlannedChange::new("write", &id.shown_key(), vec![write]);
+        let mut change = PlannedChange::new("write", &id.display_data_id(), vec![write]);
         change.allows_invalid_rules = request.force;
-        change.end_gray_release(&config);
+        change.end_canary_release(&config);
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
         let change = self.publish(snapshot, caller, change, &options).await?;
         if !request.dry_run
@@ -218,7 +219,7 @@ impl Operations {
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = Config::read(&snapshot.state, &id)?;
-        let mut change = PlannedChange::new("delete", &id.shown_key(), Vec::new());
+        let mut change = PlannedChange::new("delete", &id.display_data_id(), Vec::new());
         add_deletion(&mut change, &config)?;
         if let Some(known) = &request.if_match {
             Precondition::Matches(known).check(&PlannedWrite::new(&config, None), caller)?;
@@ -243,13 +244,13 @@ impl Operations {
         }
         let mut ids = BTreeSet::new();
         for name in &request.configs {
-            let Some((group, key)) = name.split_once('/') else {
+            let Some((group, data_id)) = name.split_once('/') else {
                 return Err(OperationError::field("configs", "expected `GROUP/KEY`"));
             };
-            ids.insert(ConfigId::new(&request.namespace, group, key)?);
+            ids.insert(ConfigId::new(&request.namespace, group, data_id)?);
         }
         let snapshot = self.catalog.snapshot().await?;
-        let keys: Vec<String> = ids.iter().map(ConfigId::shown_key).collect();
+        let keys: Vec<String> = ids.iter().map(ConfigId::display_data_id).collect();
         let mut change = PlannedChange::new("delete", &keys.join(", "), Vec::new());
         for id in &ids {
             check_permissions(&snapshot.state, &snapshot.services, caller, id, Access::Read)?;
@@ -295,8 +296,8 @@ mod tests {
 
     #[test]
     fn absent_attributes_stay_and_empty_ones_are_cleared() {
-        let version = |text: &str, description: &str, tags: &str| Version {
-            text: text.into(),
+        let version = |content: &str, description: &str, tags: &str| Version {
+            content: content.into(),
             attributes: ConfigAttributes {
                 format: "yaml".into(),
                 description: description.into(),
@@ -305,7 +306,7 @@ mod tests {
             },
         };
         let mut request = PutConfig {
-            text: "a: 2".into(),
+            content: "a: 2".into(),
             description: Some(String::new()),
             tags: Some("x, y".into()),
             ..PutConfig::default()

@@ -29,7 +29,8 @@ static SAVES: Semaphore = Semaphore::const_new(1);
 /// Stored as JSON.
 #[derive(Serialize, Deserialize)]
 struct DraftRecord {
-    text: String,
+    #[serde(rename = "text")]
+    content: String,
     based_on: Option<String>,
 }
 
@@ -51,7 +52,7 @@ fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
         reason: error.to_string(),
     })?;
     Ok(Draft {
-        text: stored.text,
+        content: stored.content,
         based_on: stored.based_on,
         at: record.changed_at,
     })
@@ -116,17 +117,17 @@ impl Operations {
     /// Saves a draft.
     pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> OperationResult<Written> {
         let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        if request.text.is_empty() {
-            return Err(OperationError::missing("text"));
+        if request.content.is_empty() {
+            return Err(OperationError::missing("content"));
         }
         let draft = DraftRecord {
-            text: request.text,
+            content: request.content,
             based_on: request.based_on,
         };
         let data = serde_json::to_vec(&draft).map_err(OperationError::internal)?;
         if data.len() > MAX_DRAFT_BYTES {
             return Err(OperationError::invalid(
-                "text",
+                "content",
                 message!(
                     "draft-too-large",
                     "a draft is limited to {count} bytes",

@@ -7,6 +7,7 @@
 //! ```
 
 mod caller_effects;
+pub(crate) mod canary;
 mod changed_lines;
 mod changes;
 mod clause_origins;
@@ -17,7 +18,6 @@ pub(crate) mod drafts;
 pub(crate) mod dry_run;
 mod example_arguments;
 mod explain;
-pub(crate) mod gray;
 mod legacy_rules;
 mod planned_change;
 mod routed_service;

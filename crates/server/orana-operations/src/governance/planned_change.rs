@@ -38,7 +38,7 @@ pub(crate) struct PlannedChange {
     action: String,
     pub(crate) subject: String,
     pub(super) writes: Vec<PlannedWrite>,
-    pub(super) gray_writes: Vec<ConfigWrite>,
+    pub(super) canary_writes: Vec<ConfigWrite>,
     /// Timers that start or end with the change.
     pub(super) records: Vec<RecordWrite>,
     pub(super) warnings: Vec<Message>,
@@ -86,7 +86,7 @@ impl PlannedWrite {
 
     fn added_mask(&self) -> Option<Message> {
         find_added_mask(
-            &self.id.shown_key(),
+            &self.id.display_data_id(),
             &text_of(self.before.as_ref()),
             &text_of(self.after.as_ref()),
         )
@@ -147,7 +147,7 @@ impl PlannedChange {
                 &text_of(write.after.as_ref()),
             ));
         }
-        for write in &self.gray_writes {
+        for write in &self.canary_writes {
             plan.add(state, services, author, write)?;
         }
         plan.change.records.extend(self.records.iter().cloned());
@@ -178,7 +178,7 @@ impl PlannedChange {
                 Err(error) if self.allows_invalid_rules => self.warnings.push(error.into_message()),
                 Err(error) => return Err(error),
             }
-            if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.text.display()) {
+            if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.content.display()) {
                 self.warnings.push(message!(
                     "rule-not-for-dubbo-2-6",
                     "Dubbo 2.6 does not get this rule, because it lists too many addresses"
@@ -209,7 +209,7 @@ impl Operations {
             check_permissions(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
         }
         change.validate()?;
-        change.report_gray_releases(&snapshot.state)?;
+        change.report_canary_releases(&snapshot.state)?;
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, &snapshot.state, &snapshot.services, Author::Client(caller))?;
         let effect = self.find_effect(&snapshot, caller, &mut change, options).await?;
@@ -279,12 +279,12 @@ impl Operations {
                 continue;
             }
             let present = book.texts(&service.id.namespace);
-            let planned = |key: &str| {
+            let planned = |data_id: &str| {
                 let is_written =
-                    |rule: &&&PlannedWrite| rule.id.namespace == service.id.namespace && rule.id.dubbo_key() == key;
+                    |rule: &&&PlannedWrite| rule.id.namespace == service.id.namespace && rule.id.dubbo_key() == data_id;
                 match rules.iter().find(is_written) {
-                    Some(rule) => rule.after.as_ref().map(|version| version.text.display().into()),
-                    None => present(key),
+                    Some(rule) => rule.after.as_ref().map(|version| version.content.display().into()),
+                    None => present(data_id),
                 }
             };
             if let Some(routed) = self.routed_with_subscribers(&book, &service).await {

@@ -102,7 +102,7 @@ pub(crate) fn summarize_rules(
                 config: ConfigSummary {
                     name: describe_config_id(&id),
                     current: VersionSummary::default(),
-                    gray_since: None,
+                    canary_since: None,
                 },
                 kind: kind.to_owned(),
                 subject: subject.to_owned(),
@@ -118,17 +118,17 @@ pub(crate) fn summarize_rules(
 /// Adds the clauses, unless an ACL hides the text from the caller.
 fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
     let name = &rule.config.name;
-    let Ok(id) = ConfigId::of_rule(&name.namespace, &name.key) else {
+    let Ok(id) = ConfigId::of_rule(&name.namespace, &name.data_id) else {
         return;
     };
-    let Some(text) = book.texts(&name.namespace)(&name.key) else {
+    let Some(text) = book.texts(&name.namespace)(&name.data_id) else {
         return;
     };
     let is_hidden = caller.is_guest() || (id.is_protected(&book.state) && !caller.overrides_acls());
     if is_hidden || rule.state == RuleState::Misplaced {
         return;
     }
-    let placed = clauses::of_document(&name.key, &text);
+    let placed = clauses::of_document(&name.data_id, &text);
     rule.clauses = placed.into_iter().map(|placed| placed.clause).collect();
     add_authors(&book.state, &id, &mut rule.clauses);
 }
@@ -158,12 +158,12 @@ impl Operations {
             let book = RuleIndex::read(snapshot.state);
             let words = SearchWords::new(request.q.as_deref());
             let is_in_scope = |rule: &RuleSummary, scope: &[Arc<Service>]| {
-                let id = ConfigId::of_rule(&rule.config.name.namespace, &rule.config.name.key);
+                let id = ConfigId::of_rule(&rule.config.name.namespace, &rule.config.name.data_id);
                 id.is_ok_and(|id| scope.iter().any(|service| governs(&id, service)))
             };
             let mut rules = summarize_rules(&book, &services, &caller, request.namespace.as_deref());
             rules.retain(|rule| {
-                words.occur_in(&rule.config.name.key) && scope.as_ref().is_none_or(|scope| is_in_scope(rule, scope))
+                words.occur_in(&rule.config.name.data_id) && scope.as_ref().is_none_or(|scope| is_in_scope(rule, scope))
             });
             let mut selected = operations.pages(&request).of(&rules)?;
             for rule in &mut selected.rows {

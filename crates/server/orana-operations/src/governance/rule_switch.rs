@@ -23,7 +23,7 @@ impl Operations {
     /// # Errors
     /// If there is no such override, route or tag rule, or if its layout allows no safe edit.
     pub async fn switch_rule(self: &Arc<Self>, caller: &Caller, request: SwitchRule) -> OperationResult<ChangeResult> {
-        let key = &request.key;
+        let key = &request.data_id;
         let id = ConfigId::of_rule(request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), key)?;
         let snapshot = self.catalog.snapshot().await?;
         check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
@@ -45,7 +45,7 @@ impl Operations {
         let text = text.map_err(|rejection| rejection.into_error(key))?;
         let write = PlannedWrite::new(&config, Some(next_version(Some(present), text.into())));
         let action = if request.enabled { "enable rule" } else { "disable rule" };
-        let change = PlannedChange::new(action, &id.shown_key(), vec![write]);
+        let change = PlannedChange::new(action, &id.display_data_id(), vec![write]);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
         self.publish(snapshot, caller, change, &options).await
     }

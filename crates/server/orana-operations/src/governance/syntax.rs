@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use orana_api::TextError;
+use orana_api::ContentError;
 use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
 
 /// The parsers of YAML, XML and TOML would hold up a request for too long with a larger text.
@@ -42,10 +42,10 @@ enum OpenCollection {
 }
 
 /// `offset` is in bytes.
-fn error_at(text: &str, offset: usize, message: &impl ToString) -> TextError {
+fn error_at(text: &str, offset: usize, message: &impl ToString) -> ContentError {
     let (before, _) = text.split_at(text.floor_char_boundary(offset));
     let last_line = before.rsplit('\n').next().unwrap_or_default();
-    TextError {
+    ContentError {
         line: before.matches('\n').count() as u32 + 1,
         column: last_line.chars().count() as u32 + 1,
         message: message.to_string(),
@@ -87,11 +87,11 @@ fn comment_length(text: &str) -> Option<usize> {
 
 /// As Jackson with `ALLOW_COMMENTS`. Any value can be the root, because Sentinel rules and gateway routes are arrays.
 /// Content after the root is an error: Jackson would silently drop it.
-pub(super) fn check_json(text: &str) -> Result<(), TextError> {
+pub(super) fn check_json(text: &str) -> Result<(), ContentError> {
     let json = blank_json_comments(text.trim_start_matches('\u{feff}'));
     match serde_json::from_str::<serde::de::IgnoredAny>(&json) {
         Ok(_) => Ok(()),
-        Err(error) => Err(TextError {
+        Err(error) => Err(ContentError {
             line: error.line() as u32,
             column: error.column() as u32,
             message: error.to_string(),
@@ -101,7 +101,7 @@ pub(super) fn check_json(text: &str) -> Result<(), TextError> {
 
 /// The only possible error is a malformed `\u` escape. Unlike `java.util.Properties`, Spring Boot also rejects one in
 /// a comment.
-pub(super) fn check_properties(text: &str) -> Result<(), TextError> {
+pub(super) fn check_properties(text: &str) -> Result<(), ContentError> {
     let mut bytes = text.bytes().enumerate();
     while let Some((offset, byte)) = bytes.next() {
         if byte == b'\\' && matches!(bytes.next(), Some((_, b'u'))) {
@@ -137,11 +137,11 @@ fn has_misplaced_tab(line: &str) -> bool {
 
 /// As SnakeYAML in Spring Boot: several documents are fine, but duplicate keys and custom tags are not. Our parser
 /// implements YAML 1.2, which is stricter about the indentation of continued lines in brackets and quotes.
-pub(super) fn check_yaml(text: &str) -> Result<(), TextError> {
+pub(super) fn check_yaml(text: &str) -> Result<(), ContentError> {
     if let Some(offset) = text.find(is_forbidden_in_yaml) {
         return Err(error_at(text, offset, &"control characters are not allowed"));
     }
-    let error = |at: &saphyr_parser::Marker, message: String| TextError {
+    let error = |at: &saphyr_parser::Marker, message: String| ContentError {
         line: at.line().min(text.lines().count()) as u32,
         column: at.col() as u32 + 1,
         message,
@@ -193,7 +193,7 @@ pub(super) fn check_yaml(text: &str) -> Result<(), TextError> {
     }
     for (number, line) in (1_usize..).zip(text.lines()) {
         if has_misplaced_tab(line) && !lines_in_scalars.contains(&number) {
-            return Err(TextError {
+            return Err(ContentError {
                 line: number as u32,
                 column: 1,
                 message: "a tab is not allowed here; use spaces".to_owned(),
@@ -223,7 +223,7 @@ fn check_attributes(element: &quick_xml::events::BytesStart<'_>, has_doctype: bo
 }
 
 /// Checks that the document is well-formed, as the JDK's parser does without namespaces. It never expands an entity.
-pub(super) fn check_xml(text: &str) -> Result<(), TextError> {
+pub(super) fn check_xml(text: &str) -> Result<(), ContentError> {
     use quick_xml::events::Event;
 
     let text = text.trim_start_matches('\u{feff}');
@@ -265,7 +265,7 @@ pub(super) fn check_xml(text: &str) -> Result<(), TextError> {
     }
 }
 
-pub(super) fn check_toml(text: &str) -> Result<(), TextError> {
+pub(super) fn check_toml(text: &str) -> Result<(), ContentError> {
     text.parse::<toml::Table>().map(drop).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
         error_at(text, offset, &error.message())
@@ -276,12 +276,12 @@ pub(super) fn check_toml(text: &str) -> Result<(), TextError> {
 mod tests {
     use super::*;
 
-    fn line(checked: Result<(), TextError>) -> Option<u32> {
+    fn line(checked: Result<(), ContentError>) -> Option<u32> {
         checked.err().map(|error| error.line)
     }
 
     /// Each case has the line of its first error.
-    fn assert_lines(check: fn(&str) -> Result<(), TextError>, cases: &[(&str, Option<u32>)]) {
+    fn assert_lines(check: fn(&str) -> Result<(), ContentError>, cases: &[(&str, Option<u32>)]) {
         for (text, expected) in cases {
             assert_eq!(line(check(text)), *expected, "{text:?}");
         }

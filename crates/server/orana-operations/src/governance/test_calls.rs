@@ -58,7 +58,7 @@ fn read_definition(
         if let Ok(id) = ConfigId::new(&service.id.namespace, "dubbo", &name)
             && let Some(published) = Config::read(state, &id)?.version()
         {
-            return Ok(serde_json::from_slice(published.text.as_bytes()).ok());
+            return Ok(serde_json::from_slice(published.content.as_bytes()).ok());
         }
     }
     Ok(None)

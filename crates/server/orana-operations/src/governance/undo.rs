@@ -55,15 +55,15 @@ fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Ver
         editable(made.after.as_ref())?,
         editable(present)?,
     );
-    let text = reverted.ok_or(ChangedAgain)?;
-    Ok((!text.is_empty()).then(|| next_version(present, text.into())))
+    let content = reverted.ok_or(ChangedAgain)?;
+    Ok((!content.is_empty()).then(|| next_version(present, content.into())))
 }
 
 /// The writes that undo a change, and that end its timer.
 pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChange> {
     let entry = find_change(state, id)?;
     let recorded = recorded_writes(state, &entry)?;
-    if recorded.is_empty() || recorded.len() < entry.texts.len() {
+    if recorded.is_empty() || recorded.len() < entry.configs.len() {
         return Err(OperationError::conflict(message!(
             "undo-without-versions",
             "this change did not write any content, or its versions are no longer kept"
@@ -81,8 +81,8 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
             }
             return Err(OperationError::conflict(message!(
                 "undo-changed-again",
-                "`{key}` was changed again; undo the later changes first, or edit the content",
-                key = made.id.shown_key()
+                "`{data_id}` was changed again; undo the later changes first, or edit the content",
+                data_id = made.id.display_data_id()
             )));
         };
         if after.is_none() {
@@ -104,13 +104,13 @@ mod tests {
 
     use super::*;
 
-    fn version(text: &str, tags: &str) -> Option<Version> {
+    fn version(content: &str, tags: &str) -> Option<Version> {
         let attributes = ConfigAttributes {
             tags: tags.to_owned(),
             ..ConfigAttributes::default()
         };
         Some(Version {
-            text: text.into(),
+            content: content.into(),
             attributes,
         })
     }
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn an_undo_restores_the_whole_version_unless_it_was_changed_again() {
         let (old, new) = (version("a: 1", "x"), version("a: 2", "y"));
-        for (key, before, after, present, expected) in [
+        for (data_id, before, after, present, expected) in [
             ("a.yaml", old.clone(), new.clone(), new.clone(), Ok(old.clone())),
             ("a.yaml", old.clone(), None, None, Ok(old.clone())),
             ("a.yaml", None, new.clone(), new.clone(), Ok(None)),
@@ -154,7 +154,7 @@ mod tests {
             ),
         ] {
             let made = RecordedWrite {
-                id: ConfigId::new("public", "dubbo", key).unwrap(),
+                id: ConfigId::new("public", "dubbo", data_id).unwrap(),
                 before,
                 after,
             };

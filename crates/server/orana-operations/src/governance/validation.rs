@@ -1,6 +1,6 @@
 //! Checks the syntax of a text before an operator writes it, with the parsers that the consumers of the SDK use.
 
-use orana_api::{Message, Problem, ProblemCode, TextError, message};
+use orana_api::{ContentError, Message, Problem, ProblemCode, message};
 use orana_catalog::{ConfigId, Version};
 use orana_core::rule::{OverrideRule, RuleError, TagRule};
 use orana_routing::cluster::check_setting;
@@ -15,8 +15,8 @@ use crate::OperationResult;
 fn warnings<T>(
     parsed: Result<ParsedRule<T>, RuleError>,
     problems: fn(&T) -> Vec<String>,
-) -> Result<Vec<Message>, TextError> {
-    let parsed = parsed.map_err(|error| TextError {
+) -> Result<Vec<Message>, ContentError> {
+    let parsed = parsed.map_err(|error| ContentError {
         line: error.location.line,
         column: error.location.column,
         message: error.reason.to_string(),
@@ -81,8 +81,8 @@ pub(super) fn syntax_of<'a>(key: &'a str, format: &'a str) -> &'a str {
 }
 
 /// Only warns, because clients may fill in placeholders before they parse a text.
-fn warn(syntax: &str, checked: Result<(), TextError>) -> Vec<Message> {
-    let warning = |error: TextError| {
+fn warn(syntax: &str, checked: Result<(), ContentError>) -> Vec<Message> {
+    let warning = |error: ContentError| {
         message!(
             "invalid-syntax",
             "line {line} is not valid {syntax}: {reason}",
@@ -115,7 +115,7 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
     };
     checked.map_err(|error| {
         let cause = message!(
-            "invalid-text",
+            "invalid-content",
             "`{key}` line {line}: {reason}",
             key = key,
             line = error.line,
@@ -123,7 +123,7 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
         );
         Problem {
             errors: vec![error],
-            ..Problem::new(ProblemCode::InvalidText, cause)
+            ..Problem::new(ProblemCode::InvalidContent, cause)
         }
         .into()
     })
@@ -131,18 +131,18 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
 
 pub(super) fn check_version(id: &ConfigId, version: &Version) -> OperationResult<Vec<Message>> {
     // Java decodes invalid bytes the same way. The backslashes of `display` would add syntax errors.
-    let text = String::from_utf8_lossy(version.text.as_bytes());
-    check(&id.shown_key(), &version.attributes.format, &text)
+    let text = String::from_utf8_lossy(version.content.as_bytes());
+    check(&id.display_data_id(), &version.attributes.format, &text)
 }
 
 /// Warns if a write introduces content that is not UTF-8. Editing a config that already has such content is routine.
 pub(super) fn check_encoding(id: &ConfigId, before: Option<&Version>, after: Option<&Version>) -> Option<Message> {
-    let is_utf8 = |version: Option<&Version>| version.is_none_or(|version| version.text.as_utf8().is_some());
+    let is_utf8 = |version: Option<&Version>| version.is_none_or(|version| version.content.as_utf8().is_some());
     (is_utf8(before) && !is_utf8(after)).then(|| {
         message!(
             "not-utf8",
             "`{key}` is not valid UTF-8, so Nacos clients see it as missing; convert it if they need it",
-            key = id.shown_key()
+            key = id.display_data_id()
         )
     })
 }

@@ -15,7 +15,7 @@ use orana_state::{State, Zxid};
 
 use super::configs::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
-use super::{ChangedLines, gray};
+use super::{ChangedLines, canary};
 use crate::audit::unless_empty;
 use crate::masking::{mask_content, mask_text, sees_secrets};
 use crate::{OperationError, OperationResult, Operations};
@@ -27,7 +27,7 @@ pub(crate) fn describe_config_id(id: &ConfigId) -> ConfigName {
     ConfigName {
         namespace: id.namespace.to_string(),
         group: id.group.to_string(),
-        key: id.shown_key(),
+        data_id: id.display_data_id(),
     }
 }
 
@@ -37,35 +37,35 @@ pub(super) fn etag(changed: Zxid) -> String {
 
 /// A view to show or analyze, never to store: see [`ContentBytes::display`]. Empty for a config that does not exist.
 pub(super) fn text_of(version: Option<&Version>) -> Cow<'_, str> {
-    version.map(|version| version.text.display()).unwrap_or_default()
+    version.map(|version| version.content.display()).unwrap_or_default()
 }
 
 /// The content for a response. Empty for a config that does not exist.
 pub(super) fn visible_content(version: Option<&Version>, sees_secrets: bool) -> ContentBytes {
     version
-        .map(|version| mask_content(&version.text, sees_secrets))
+        .map(|version| mask_content(&version.content, sees_secrets))
         .unwrap_or_default()
 }
 
 /// In bytes; 0 for a config that does not exist.
 pub(super) fn content_size(version: Option<&Version>) -> usize {
-    version.map_or(0, |version| version.text.len())
+    version.map_or(0, |version| version.content.len())
 }
 
 /// The content of a rule that the server is about to edit as text. Empty for a rule that does not exist.
 pub(super) fn editable_text<'v>(id: &ConfigId, version: Option<&'v Version>) -> OperationResult<&'v str> {
-    let text = version.map_or(Some(""), |version| version.text.as_utf8());
-    text.ok_or_else(|| {
+    let content = version.map_or(Some(""), |version| version.content.as_utf8());
+    content.ok_or_else(|| {
         OperationError::conflict(message!(
             "rule-not-utf8",
-            "cannot change `{key}` automatically, because it is not valid UTF-8; use `orana rule edit`",
-            key = id.shown_key()
+            "cannot change `{data_id}` automatically, because it is not valid UTF-8; use `orana rule edit`",
+            data_id = id.display_data_id()
         ))
     })
 }
 
 pub(super) fn unified_diff(before: &str, after: &str, sees_secrets: bool) -> String {
-    let [before, after] = [before, after].map(|text| mask_text(text, sees_secrets));
+    let [before, after] = [before, after].map(|content| mask_text(content, sees_secrets));
     orana_diff::unified_diff(&before, &after)
 }
 
@@ -104,7 +104,7 @@ pub(super) fn describe_current(state: &State, config: &Config) -> Result<Version
         .unwrap_or_default();
     if let Some(current) = &config.current {
         summary.at = summary.at.or(Some(current.modified_at));
-        summary.bytes = Some(current.version.text.len());
+        summary.bytes = Some(current.version.content.len());
         summary.attributes = describe_attributes(&current.version);
     }
     Ok(summary)
@@ -114,7 +114,7 @@ pub(super) fn describe_current(state: &State, config: &Config) -> Result<Version
 pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) -> ConfigSummary {
     let mut current = VersionSummary::default();
     let config = Config::read(state, id);
-    let gray_since = config.as_ref().ok().and_then(gray::open_since);
+    let canary_since = config.as_ref().ok().and_then(canary::open_since);
     match config.and_then(|config| describe_current(state, &config)) {
         Ok(summary) => current = summary,
         Err(corrupt) => current.attributes.description = corrupt.to_string(),
@@ -125,7 +125,7 @@ pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) ->
     ConfigSummary {
         name: describe_config_id(id),
         current,
-        gray_since,
+        canary_since,
     }
 }
 
@@ -138,9 +138,9 @@ fn find_version<'h>(
     match history.iter().find(|entry| entry.number == number) {
         None if number > 0 => Err(OperationError::not_found(message!(
             "unknown-version",
-            "version {number} of `{key}` is not kept",
+            "version {number} of `{data_id}` is not kept",
             number = number,
-            key = id.shown_key()
+            data_id = id.display_data_id()
         ))),
         entry => Ok(entry),
     }
@@ -183,7 +183,7 @@ impl Operations {
         let entry = find_version(&history, &id, request.number)?;
         Ok(ConfigVersion {
             summary: entry.map(describe_entry).unwrap_or_default(),
-            text: visible_content(entry.and_then(|entry| entry.version.as_ref()), sees_secrets(caller)),
+            content: visible_content(entry.and_then(|entry| entry.version.as_ref()), sees_secrets(caller)),
         })
     }
 
@@ -231,9 +231,9 @@ impl Operations {
         } else {
             "restore"
         };
-        let mut change = PlannedChange::new(action, &id.shown_key(), vec![write]);
+        let mut change = PlannedChange::new(action, &id.display_data_id(), vec![write]);
         change.allows_invalid_rules = true;
-        change.end_gray_release(&config);
+        change.end_canary_release(&config);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
         self.publish(snapshot, caller, change, &options).await
     }

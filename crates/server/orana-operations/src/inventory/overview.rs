@@ -15,7 +15,7 @@ use super::visible_services;
 use crate::audit::{self, AuditQuery};
 use crate::drains::DrainRecord;
 use crate::events::{self, EventQuery};
-use crate::governance::gray::open_gray_releases;
+use crate::governance::canary::open_canary_releases;
 use crate::governance::rule_list::summarize_rules;
 use crate::{OperationResult, Operations};
 
@@ -65,7 +65,7 @@ impl Operations {
                 now: unix_ms(),
                 of_server,
                 error_jumps,
-                gray_releases: open_gray_releases(state, &caller, namespace),
+                canary_releases: open_canary_releases(state, &caller, namespace),
                 services: &standings,
                 departures: departures.iter().map(events::describe).collect(),
                 rules: summarize_rules(&book, &services, &caller, namespace),

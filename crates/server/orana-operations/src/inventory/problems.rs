@@ -32,7 +32,7 @@ pub(super) struct ProblemSources<'a> {
     pub(super) departures: Vec<EventEntry>,
     pub(super) error_jumps: Vec<ErrorJump>,
     /// Each with its start.
-    pub(super) gray_releases: Vec<(ConfigName, i64)>,
+    pub(super) canary_releases: Vec<(ConfigName, i64)>,
     pub(super) rules: Vec<RuleSummary>,
     pub(super) drains: Vec<Drain>,
     pub(super) corrupt: Vec<CorruptRecord>,
@@ -62,7 +62,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         of_expiries(sources),
         sources.rules.iter().filter_map(of_rule).collect(),
         sources.drains.iter().map(of_drain).collect(),
-        sources.gray_releases.iter().map(of_gray_release).collect(),
+        sources.canary_releases.iter().map(of_canary_release).collect(),
         hint,
     ];
     kinds
@@ -222,12 +222,12 @@ fn of_error_jump(jump: &ErrorJump) -> OpenProblem {
     }
 }
 
-fn of_gray_release((config, since): &(ConfigName, i64)) -> OpenProblem {
+fn of_canary_release((config, since): &(ConfigName, i64)) -> OpenProblem {
     OpenProblem {
         namespaces: vec![config.namespace.clone()],
         at: Some(*since),
         config: Some(config.clone()),
-        ..OpenProblem::new(OpenProblemKind::GrayRelease, &config.key)
+        ..OpenProblem::new(OpenProblemKind::CanaryRelease, &config.data_id)
     }
 }
 
@@ -275,7 +275,7 @@ fn of_rule(rule: &RuleSummary) -> Option<OpenProblem> {
         at: rule.config.current.at,
         by: rule.config.current.user.clone(),
         config: Some(rule.config.name.clone()),
-        ..OpenProblem::new(kind, &rule.config.name.key)
+        ..OpenProblem::new(kind, &rule.config.name.data_id)
     })
 }
 

@@ -30,7 +30,7 @@ fn hit(kind: SearchHitKind, id: String) -> SearchHit {
         id,
         namespace: None,
         group: None,
-        key: None,
+        data_id: None,
         count: None,
         state: None,
         service: None,
@@ -137,8 +137,8 @@ fn rule_hit(id: &ConfigId) -> SearchHit {
     SearchHit {
         namespace: Some(id.namespace.to_string()),
         group: Some(id.group.to_string()),
-        key: Some(id.shown_key()),
-        ..hit(SearchHitKind::Rule, id.shown_key())
+        data_id: Some(id.display_data_id()),
+        ..hit(SearchHitKind::Rule, id.display_data_id())
     }
 }
 
@@ -172,7 +172,7 @@ impl Operations {
         }
 
         let mut rules = ConfigId::all(&snapshot.state, namespace);
-        rules.retain(|id| id.is_rule() && words.occur_in(&id.shown_key()) && id.is_visible(&services, caller));
+        rules.retain(|id| id.is_rule() && words.occur_in(&id.display_data_id()) && id.is_visible(&services, caller));
         hits.extend(rules.iter().take(MAX_HITS).map(rule_hit));
         hits.extend(self.config_hits(caller, &request).await?);
 
@@ -199,8 +199,8 @@ impl Operations {
         let hits = configs.into_iter().map(|config| SearchHit {
             namespace: Some(config.name.namespace),
             group: Some(config.name.group),
-            key: Some(config.name.key.clone()),
-            ..hit(SearchHitKind::Config, config.name.key)
+            data_id: Some(config.name.data_id.clone()),
+            ..hit(SearchHitKind::Config, config.name.data_id)
         });
         Ok(hits.collect())
     }

@@ -34,7 +34,7 @@ impl ChartScope {
     pub(super) fn includes(&self, entry: &AuditEntry) -> bool {
         let query = &self.query;
         let is_drain = is_drain(entry);
-        if entry.note.is_rejection || (!is_drain && entry.texts.is_empty()) {
+        if entry.note.is_rejection || (!is_drain && entry.configs.is_empty()) {
             return false;
         }
         if query.service.is_none() && query.application.is_none() && query.host.is_none() {
@@ -59,7 +59,7 @@ impl ChartScope {
         let is_named =
             |name: &str| [self.query.service.as_deref(), self.query.application.as_deref()].contains(&Some(name));
         let is_involved = |name: &str| is_named(name) || self.services.iter().any(|service| service.involves(name));
-        let key = config.shown_key();
+        let key = config.display_data_id();
         let (subject, _) = rule_subject_of(&key);
         if config.is_rule() {
             return is_named(subject) || self.services.iter().any(|service| governs(config, service));
@@ -91,7 +91,7 @@ mod tests {
                 reason: String::new(),
                 is_rejection,
             },
-            texts: Vec::from_iter((action == "write").then(|| format!("/dubbo/config/dubbo/{subject}").into())),
+            configs: Vec::from_iter((action == "write").then(|| format!("/dubbo/config/dubbo/{subject}").into())),
         }
     }
 

@@ -182,7 +182,7 @@ fn find_left_behind(state: &State) -> Vec<MigrationWarning> {
             configs.count(),
             "configurations that have no node in the tree, such as those of other namespaces",
         ),
-        (ConfigId::with_gray_release(state, None).len(), "canary releases"),
+        (ConfigId::with_canary_release(state, None).len(), "canary releases"),
         (
             state.records(&[drain::AREA]).count(),
             "drains, so these addresses get calls again",

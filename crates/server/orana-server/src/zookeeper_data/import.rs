@@ -121,7 +121,7 @@ fn find_differences(database: &Database) -> Vec<MigrationWarning> {
 
 /// Whether the node is a configuration that a server with logins hides from anonymous ZooKeeper clients.
 pub(super) fn needs_login(path: &str) -> bool {
-    resources::is_config_text(path) && !resources::is_open_to_guests(PUBLIC_NAMESPACE, path)
+    resources::is_config_node(path) && !resources::is_open_to_guests(PUBLIC_NAMESPACE, path)
 }
 
 fn entries_of(node: &StoredNode) -> &[Acl<'static>] {

@@ -107,7 +107,7 @@ impl State {
                 || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
         {
             if let Some(entry) = self.record_ref(oldest).and_then(decode) {
-                for path in &entry.texts {
+                for path in &entry.configs {
                     self.forget_versions(path, entry.zxid);
                 }
             }

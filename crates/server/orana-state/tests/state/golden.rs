@@ -306,7 +306,7 @@ fn is_covered(command: &Command) {
         | CommandAction::Preserve { .. }
         | CommandAction::ReportDisconnection
         | CommandAction::Hide { .. }
-        | CommandAction::ForgetDeletedText(_)
+        | CommandAction::ForgetDeletedConfig(_)
         | CommandAction::ImportStats(_)
         | CommandAction::WriteSiteCopies(_)
         | CommandAction::Audited(_)
@@ -423,7 +423,7 @@ fn the_encoding_of_commands_of_format_3_is_stable() {
         lease: LEASE,
         directories: vec![orana_state::ServiceDirectory::new("dev", "/services/shop")],
     };
-    let forget = CommandAction::ForgetDeletedText("/dubbo/config/dubbo/a".into());
+    let forget = CommandAction::ForgetDeletedConfig("/dubbo/config/dubbo/a".into());
     let commands = [CommandAction::ReportDisconnection, hide, forget].map(Command::of_server);
     let bytes = postcard::to_stdvec(&commands[..]).expect("commands can be written");
     assert!(bytes == golden("commands-3.bin", &bytes), "{COMMANDS_CHANGED}");

@@ -15,7 +15,7 @@ pub struct GetDraft {
     pub config: ConfigPath,
 }
 endpoint!(
-    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
+    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{data_id}/draft" | "/v1/rules/{data_id}/draft", Query,
     path(config)
 );
 
@@ -34,7 +34,7 @@ pub struct DraftStatus {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Draft {
     /// The content.
-    pub text: String,
+    pub content: String,
     /// The `etag` of the content that the author started from.
     pub based_on: Option<String>,
     /// When it was saved, in milliseconds since the Unix epoch.
@@ -51,13 +51,13 @@ pub struct PutDraft {
     pub config: ConfigPath,
     /// The content, of at most 128 KiB.
     #[serde(skip)]
-    pub text: String,
+    pub content: String,
     /// The `etag` of the content that the author started from.
     pub based_on: Option<String>,
 }
 endpoint!(
-    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Text,
-    path(config), text(text)
+    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{data_id}/draft" | "/v1/rules/{data_id}/draft", Text,
+    path(config), text(content)
 );
 
 /// Discards the client's draft.
@@ -70,6 +70,6 @@ pub struct DeleteDraft {
     pub config: ConfigPath,
 }
 endpoint!(
-    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{key}/draft" | "/v1/rules/{key}/draft", Query,
+    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{data_id}/draft" | "/v1/rules/{data_id}/draft", Query,
     path(config)
 );

@@ -22,11 +22,11 @@ async function write(operator, key, text) {
 }
 
 /** Waits until exactly these listeners of the payment service have read the gray text. */
-function haveGrayText(shop, tenant, addresses) {
+function haveCanaryContent(shop, tenant, addresses) {
   return shop.eventually(async () => {
     const { listeners } = await shop.api('GET', `${pathOf(tenant, PAYMENT)}/listeners`);
     assert.ok(listeners.every(listener => listener.current));
-    assert.deepEqual(listeners.filter(listener => listener.gray).map(listener => listener.reported_address), addresses);
+    assert.deepEqual(listeners.filter(listener => listener.canary).map(listener => listener.reported_address), addresses);
   });
 }
 
@@ -133,18 +133,18 @@ module.exports = {
     await operator.sees('1 client will receive this');
     await operator.confirm('Start canary release');
     await operator.sees('1 of 3 clients has the canary content');
-    await haveGrayText(shop, '', [other]);
+    await haveCanaryContent(shop, '', [other]);
     assert.equal(await served(shop, '', PAYMENT), before);
     await operator.open('Stop canary release');
     await operator.confirm('Stop canary release');
-    await haveGrayText(shop, '', []);
+    await haveCanaryContent(shop, '', []);
 
     await operator.open(/^\s*Canary release/);
     await operator.check('By label');
     await operator.type('Label', 'zone=canary');
     await operator.open('Start canary release');
     await operator.confirm('Start canary release');
-    await haveGrayText(shop, '', [canary]);
+    await haveCanaryContent(shop, '', [canary]);
     await operator.open('Review and publish to all');
     await operator.confirm('Publish to 2 clients');
     await operator.sees('3 of 3 clients have');

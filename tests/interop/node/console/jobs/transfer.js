@@ -13,7 +13,7 @@ async function withNamespace(shop, id, job) {
   try {
     await job();
   } finally {
-    for (const { group, key } of (await shop.api('GET', `/v1/configs?namespace=${id}`)).configs) {
+    for (const { group, data_id: key } of (await shop.api('GET', `/v1/configs?namespace=${id}`)).configs) {
       await shop.api('DELETE', `/v1/configs/${id}/${group}/${key}`);
     }
     await shop.api('DELETE', `/v1/namespaces/${id}`);

@@ -10,7 +10,7 @@ use orana_api::services::Namespace;
 
 use super::plan::Inventory;
 use crate::failure::CommandError;
-use crate::nacos_api::{ApiVersion, CONCURRENCY, ConfigurationPages, DocumentId, NacosApi, NacosDocument};
+use crate::nacos_api::{ApiVersion, CONCURRENCY, ConfigPages, DocumentId, NacosApi, NacosDocument};
 use crate::namespace_args::PUBLIC;
 use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 
@@ -22,7 +22,7 @@ pub(super) struct ExportSurvey {
     /// The configurations of this server that Nacos clients cannot read.
     pub(super) skipped: BTreeSet<DocumentId>,
     /// The configurations of this server that have a canary release.
-    pub(super) gray: BTreeSet<DocumentId>,
+    pub(super) canary: BTreeSet<DocumentId>,
     /// For each service of Nacos that does not list all its instances, its name.
     pub(super) incomplete_services: Vec<String>,
 }
@@ -42,7 +42,7 @@ async fn read_namespace(
     namespace: &str,
     inventory: &mut Inventory,
 ) -> Result<Vec<String>, CommandError> {
-    let mut pages = ConfigurationPages::new(server, namespace);
+    let mut pages = ConfigPages::new(server, namespace);
     while let Some(listed) = pages.next_page().await? {
         for batch in listed.chunks(CONCURRENCY) {
             let documents = try_join_all(batch.iter().map(|listed| server.configuration(listed))).await?;
@@ -62,7 +62,7 @@ async fn read_namespace(
 }
 
 /// The configurations that operators see in a namespace of this server.
-async fn list_configurations(server: &ServerArgs, namespace: &str) -> Result<Vec<ConfigSummary>, CommandError> {
+async fn list_configs(server: &ServerArgs, namespace: &str) -> Result<Vec<ConfigSummary>, CommandError> {
     let api = server.api(RESPONSE_TIMEOUT)?;
     let mut configs = Vec::new();
     for page in 1_u32.. {
@@ -102,7 +102,7 @@ impl ExportSurvey {
             read_namespace(&own, id, &mut survey.own).await?;
             let incomplete = read_namespace(nacos, id, &mut survey.nacos).await?;
             survey.incomplete_services.extend(incomplete);
-            for config in list_configurations(server, &namespace.id).await? {
+            for config in list_configs(server, &namespace.id).await? {
                 survey.check(&config);
             }
         }
@@ -115,12 +115,12 @@ impl ExportSurvey {
             namespace: document_namespace(&config.name.namespace).to_owned(),
             group: config.name.group.clone(),
             // Dubbo's spelling in Nacos.
-            key: config.name.key.replace('$', "___"),
+            key: config.name.data_id.replace('$', "___"),
         };
         if !self.own.contains_key(&id) {
             self.skipped.insert(id);
-        } else if config.gray_since.is_some() {
-            self.gray.insert(id);
+        } else if config.canary_since.is_some() {
+            self.canary.insert(id);
         }
     }
 }

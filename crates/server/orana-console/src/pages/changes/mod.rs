@@ -145,7 +145,7 @@ async fn review_undo(request: &PageRequest, id: &str) -> PageResult {
     };
     let mut preview = Preview::of(request, request.call_quietly(&undo(true)).await).await?;
     // An undo leaves a canary release open.
-    preview.receivers.retain(|listener| !listener.gray);
+    preview.receivers.retain(|listener| !listener.canary);
     let page = change_link(request, &change.entry);
     // The link may come from a page of another namespace.
     let badges = change.entry.namespaces.iter().map(|id| request.namespace_badge(id));

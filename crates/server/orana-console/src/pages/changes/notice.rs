@@ -39,7 +39,7 @@ struct Delivery {
 impl Delivery {
     async fn of(request: &PageRequest, change: &ChangeDetails) -> ApiResult<Delivery> {
         let mut delivery = Delivery::default();
-        let names = &change.entry.texts;
+        let names = &change.entry.configs;
         // A count of only some of them would prove nothing.
         if names.len() > MAX_SHOWN_WRITES {
             return Ok(delivery);

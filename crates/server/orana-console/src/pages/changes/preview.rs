@@ -59,7 +59,7 @@ struct PreviewTemplate<'a> {
 
 #[derive(Template)]
 #[template(
-    source = r#"<div class="card"><header><b>{{ name.key }}</b><small>{{ name.group }}</small></header>{{ table }}</div>"#,
+    source = r#"<div class="card"><header><b>{{ name.data_id }}</b><small>{{ name.group }}</small></header>{{ table }}</div>"#,
     ext = "html"
 )]
 struct NamedDifference<'a> {
@@ -159,7 +159,7 @@ impl Preview {
     /// A text with an error in its syntax needs a tick.
     pub(in crate::pages) fn add_warnings(&mut self, request: &PageRequest, validation_warnings: &[Message]) {
         for warning in validation_warnings {
-            let is_error = matches!(&*warning.code, "invalid-syntax" | "invalid-text");
+            let is_error = matches!(&*warning.code, "invalid-syntax" | "invalid-content");
             if is_error {
                 self.warning = Some(request.say("changes-accept-invalid"));
             } else if warning.code == "not-utf8" {

@@ -92,7 +92,7 @@ pub(in crate::pages) fn author(user: &Option<String>, client: &Option<String>) -
 }
 
 fn config_link(name: &ConfigName) -> Html {
-    ui::link(Link::config(name), &name.key)
+    ui::link(Link::config(name), &name.data_id)
 }
 
 /// The id of a service can end with its group and its namespace, and the row shows the latter anyway.
@@ -106,7 +106,7 @@ fn service_name(id: &str) -> &str {
 
 /// The configurations of a change, or its subject if it has written none.
 fn written_texts(request: &PageRequest, entry: &AuditEntry) -> Html {
-    match &entry.texts[..] {
+    match &entry.configs[..] {
         [] => Html::text(&entry.subject),
         [only] => config_link(only),
         several => {
@@ -121,11 +121,11 @@ fn with_subject(request: &PageRequest, entry: &AuditEntry, sentence: Sentence) -
     let subject = entry.subject.as_str();
     let plain = Html::text(subject);
     let shown = match entry.action.as_str() {
-        "gray release" | "end gray release" => match subject.splitn(3, '/').collect::<Vec<_>>()[..] {
+        "canary release" | "end canary release" => match subject.splitn(3, '/').collect::<Vec<_>>()[..] {
             [namespace, group, key] => config_link(&ConfigName {
                 namespace: namespace.to_owned(),
                 group: group.to_owned(),
-                key: key.to_owned(),
+                data_id: key.to_owned(),
             }),
             _ => plain,
         },
@@ -187,7 +187,7 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
         return both.markup("values", rules::change_sentence(request, clauses)).html();
     }
     match &entry.change {
-        Some(values) if entry.texts.len() == 1 && !entry.created && !matches!(action, "delete" | "restore") => {
+        Some(values) if entry.configs.len() == 1 && !entry.created && !matches!(action, "delete" | "restore") => {
             let both = request.say("changes-with-values").markup("sentence", sentence);
             both.markup("values", summary(request, values)).html()
         }
@@ -214,7 +214,7 @@ pub(super) fn undo_link(request: &PageRequest, entry: &AuditEntry) -> Option<Lin
         let namespace = entry.namespaces.first().unwrap_or(&request.namespace);
         let review = Link::new("/addresses/undrain").in_namespace(namespace);
         review.with("address", drained_address(entry))
-    } else if entry.texts.is_empty() {
+    } else if entry.configs.is_empty() {
         return None;
     } else {
         change_link(request, entry).segment("undo")

@@ -209,7 +209,7 @@ impl ClientTemplate<'_> {
             (UseKind::Listens, ..) => Link::config(&ConfigName {
                 namespace: row.namespace.clone(),
                 group: row.group.clone().unwrap_or_default(),
-                key: row.name.clone(),
+                data_id: row.name.clone(),
             }),
             _ => Link::new("/tree").with("path", &row.name),
         };

@@ -71,7 +71,7 @@ pub(super) fn syntax_status(request: &PageRequest, syntax: &str, validation_warn
     let error = validation_warnings
         .iter()
         .find_map(|warning| Some((warning, warning.arguments.get("line")?)));
-    let (level, line, text) = match (error, validation_warnings.first()) {
+    let (level, line, content) = match (error, validation_warnings.first()) {
         (Some((warning, line)), _) => (Level::Down, line.as_str(), request.message(warning)),
         (None, Some(warning)) => (Level::Warn, "", request.message(warning)),
         (None, None) if is_checked(syntax) => {
@@ -80,7 +80,11 @@ pub(super) fn syntax_status(request: &PageRequest, syntax: &str, validation_warn
         }
         (None, None) => (Level::Idle, "", Html::text(type_name(syntax))),
     };
-    Html::of(&StatusTemplate { level, line, text })
+    Html::of(&StatusTemplate {
+        level,
+        line,
+        text: content,
+    })
 }
 
 /// Listeners, canary release and the latest versions; empty for a configuration that does not exist.
@@ -112,11 +116,11 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let panel = panel(config).await?;
     // The mask follows the colon directly, and such a line of YAML would have no key to color.
     let masked = stored
-        .masked_text
+        .masked_content
         .as_ref()
         .map(|masked| masked.display().replace(":******", ": ******"));
-    let unmasked = stored.text.display();
-    let text: &str = match &masked {
+    let unmasked = stored.content.display();
+    let content: &str = match &masked {
         Some(masked) if !request.flag("secrets") => masked,
         _ => &unmasked,
     };
@@ -125,8 +129,8 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
         config,
         stored,
         header: config.header("", Html::default()),
-        text,
-        is_plain: text.len() > MAX_COLORED_BYTES,
+        text: content,
+        is_plain: content.len() > MAX_COLORED_BYTES,
         drafts,
         status: syntax_status(request, &stored.syntax, &stored.validation_warnings),
         panel,
@@ -151,8 +155,8 @@ async fn show_missing(config: &OpenConfig<'_>) -> PageResult {
     }
     let cause = message!(
         "unknown-config",
-        "there is no configuration `{key}` in the group `{group}`",
-        key = config.name.key,
+        "there is no configuration `{data_id}` in the group `{group}`",
+        data_id = config.name.data_id,
         group = config.name.group
     );
     Err(Problem::new(ProblemCode::NotFound, cause).into())

@@ -26,7 +26,7 @@ enum DeletionPart<'a> {
 /// A configuration with listeners is only deleted if the user types its name.
 pub(super) async fn review_one(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
-    let key = &config.name.key;
+    let data_id = &config.name.data_id;
     let deletion = |dry_run| DeleteConfig {
         config: config.path(),
         if_match: None,
@@ -36,19 +36,23 @@ pub(super) async fn review_one(config: &OpenConfig<'_>) -> PageResult {
     };
     let mut preview = Preview::of(request, request.call_quietly(&deletion(true)).await).await?;
     config.hold_back_if_changed(&mut preview);
-    if config.gray_text().is_some() {
+    if config.canary_content().is_some() {
         preview.is_empty = false;
     }
     let mut fields = vec![request.hidden_field("etag", config.etag())];
     let count = config.stored.as_ref().map_or(0, |stored| stored.listeners.len());
     if count > 0 {
-        let is_wrong = request.is_confirmed() && request.value("key").trim() != key;
+        let is_wrong = request.is_confirmed() && request.value("data_id").trim() != data_id;
         preview.is_preserved |= is_wrong;
         preview.preface = Html::of(&DeletionPart::Listeners { request, count });
-        fields.push(Html::of(&DeletionPart::Name { request, key, is_wrong }));
+        fields.push(Html::of(&DeletionPart::Name {
+            request,
+            key: data_id,
+            is_wrong,
+        }));
     }
     let review = Review {
-        title: request.say("configs-delete-title").with("key", key).html(),
+        title: request.say("configs-delete-title").with("key", data_id).html(),
         subtitle: request.say("configs-delete-hint").html(),
         body: Html::join(fields, ""),
         confirm: Some(request.say("delete").html()),

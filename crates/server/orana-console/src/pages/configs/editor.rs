@@ -20,7 +20,7 @@ const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 
 /// A text that is not published yet.
 pub(super) struct Edit {
-    pub(super) text: String,
+    pub(super) content: String,
     /// The entity tag of the version on which it is based; empty for a new configuration.
     pub(super) etag: String,
     /// Whether it began with the canary content or with an old version. It then must not replace the user's draft.
@@ -50,7 +50,7 @@ enum EditorPart<'a> {
     Actions {
         request: &'a PageRequest,
         config: &'a OpenConfig<'a>,
-        is_gray: bool,
+        is_canary: bool,
         is_beside_draft: bool,
     },
     #[template(block = "status")]
@@ -66,7 +66,7 @@ enum EditorPart<'a> {
 /// Checks that content survives a round trip through a form. `utf8` is `None` for content in another encoding.
 /// Browsers also replace NUL with U+FFFD when they parse a page.
 pub(super) fn editable_text(utf8: Option<&str>) -> ApiResult<&str> {
-    utf8.filter(|text| !text.contains('\0')).ok_or_else(|| {
+    utf8.filter(|content| !content.contains('\0')).ok_or_else(|| {
         let cause = message!(
             "content-read-only",
             "this content is not UTF-8 text, so a browser would corrupt it; use `orana config edit`"
@@ -80,16 +80,16 @@ impl Edit {
     pub(super) fn posted(config: &OpenConfig<'_>) -> Option<Edit> {
         let request = config.request;
         Some(Edit {
-            text: restore_line_endings(request.form.get("text")?, &config.text()),
+            content: restore_line_endings(request.form.get("content")?, &config.content()),
             etag: request.value("etag").to_owned(),
             is_beside_draft: request.flag("beside_draft"),
         })
     }
 
     /// The text of the open canary release. Its base is the version that was live when the release started.
-    pub(super) fn of_gray_release(config: &OpenConfig<'_>) -> Option<Edit> {
+    pub(super) fn of_canary_release(config: &OpenConfig<'_>) -> Option<Edit> {
         Some(Edit {
-            text: config.gray_text()?.to_owned(),
+            content: config.canary_content()?.to_owned(),
             etag: config.release()?.base_etag.clone(),
             is_beside_draft: true,
         })
@@ -98,7 +98,7 @@ impl Edit {
     /// Passes it on to the next step.
     pub(super) fn fields(&self, request: &PageRequest) -> Html {
         let fields = [
-            request.hidden_field("text", &self.text),
+            request.hidden_field("content", &self.content),
             request.hidden_field("etag", &self.etag),
             request.hidden_field("beside_draft", self.is_beside_draft),
         ];
@@ -112,7 +112,7 @@ impl Edit {
         let is_other_type = |format: &String| config.stored.is_none() || format != config.syntax();
         PutConfig {
             config: config.path(),
-            text: self.text.as_str().into(),
+            content: self.content.as_str().into(),
             format: posted("type").filter(is_other_type),
             description: posted("description"),
             tags: posted("tags"),
@@ -127,13 +127,13 @@ impl Edit {
         if self.is_beside_draft || !request.may_operate() {
             return Ok(false);
         }
-        if self.text.is_empty() || self.text == config.text() {
+        if self.content.is_empty() || self.content == config.content() {
             request.call_quietly(&DeleteDraft { config: config.path() }).await?;
             return Ok(false);
         }
         let draft = PutDraft {
             config: config.path(),
-            text: self.text.clone(),
+            content: self.content.clone(),
             based_on: Some(self.etag.clone()).filter(|etag| !etag.is_empty()),
         };
         request.call_quietly(&draft).await.map(|_| true)
@@ -155,9 +155,9 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
     };
     let syntax = write.format.as_deref().unwrap_or(config.syntax());
     let mut validation_warnings = match &config.stored {
-        _ if edit.text.is_empty() => return Html::default(),
+        _ if edit.content.is_empty() => return Html::default(),
         // A dry run does not look at a text that stays the same.
-        Some(stored) if stored.text == edit.text.as_str() && write.format.is_none() => {
+        Some(stored) if stored.content == edit.content.as_str() && write.format.is_none() => {
             stored.validation_warnings.clone()
         }
         _ => match request.call_quietly(&write).await {
@@ -166,7 +166,7 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
         },
     };
     // That is no fault of the text. The review says it.
-    validation_warnings.retain(|warning| warning.code != "ends-gray-release");
+    validation_warnings.retain(|warning| warning.code != "ends-canary-release");
     content::syntax_status(request, syntax, &validation_warnings)
 }
 
@@ -194,7 +194,7 @@ pub(super) async fn check(config: &OpenConfig<'_>) -> PageResult {
     let syntax = find_errors(config, &edit).await;
     let saved = edit.save(config).await;
     Ok(PageResponse::Fragment(Html::of(&EditorPart::Status {
-        is_saved: matches!(saved, Ok(true)) || edit.text == config.text(),
+        is_saved: matches!(saved, Ok(true)) || edit.content == config.content(),
         draft: draft_status(request, saved.map(|is_draft| is_draft.then_some(request.now))),
         syntax,
     })))
@@ -203,8 +203,8 @@ pub(super) async fn check(config: &OpenConfig<'_>) -> PageResult {
 /// The canary content or the old version that the URL names.
 async fn other_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
     let request = config.request;
-    if request.flag("gray") {
-        return Ok(Edit::of_gray_release(config));
+    if request.flag("canary") {
+        return Ok(Edit::of_canary_release(config));
     }
     let Some(number) = request.parsed("version")? else {
         return Ok(None);
@@ -214,7 +214,7 @@ async fn other_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
         number,
     };
     Ok(Some(Edit {
-        text: editable_text(request.call(&query).await?.text.as_utf8())?.to_owned(),
+        content: editable_text(request.call(&query).await?.content.as_utf8())?.to_owned(),
         etag: config.etag().to_owned(),
         is_beside_draft: true,
     }))
@@ -258,7 +258,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     }
     let drafts = request.call_quietly(&GetDraft { config: config.path() }).await?;
     let mut edit = Edit {
-        text: config.text().into_owned(),
+        content: config.content().into_owned(),
         etag: config.etag().to_owned(),
         is_beside_draft: false,
     };
@@ -269,7 +269,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     } else if let Some(other) = other_edit(config).await? {
         edit = other;
     } else if let Some(draft) = drafts.draft {
-        edit.text = draft.text;
+        edit.content = draft.content;
         edit.etag = draft.based_on.unwrap_or_default();
         saved = Ok(Some(draft.at));
     }
@@ -278,7 +278,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let actions = Html::of(&EditorPart::Actions {
         request,
         config,
-        is_gray: request.flag("gray"),
+        is_canary: request.flag("canary"),
         is_beside_draft: edit.is_beside_draft,
     });
     let attributes = shown_attributes(config);
@@ -286,7 +286,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
         request,
         config,
         header: config.header("", actions),
-        is_plain: edit.text.len() > MAX_COLORED_BYTES,
+        is_plain: edit.content.len() > MAX_COLORED_BYTES,
         edit,
         types: type_choices(&attributes.format),
         attributes,
@@ -303,9 +303,9 @@ async fn open_new(request: &PageRequest) -> PageResult {
     let name = ConfigName {
         namespace: request.namespace.clone(),
         group: request.value("group").trim().to_owned(),
-        key: request.value("key").trim().to_owned(),
+        data_id: request.value("data_id").trim().to_owned(),
     };
-    for (field, value) in [("key", &name.key), ("group", &name.group)] {
+    for (field, value) in [("data_id", &name.data_id), ("group", &name.group)] {
         if matches!(value.as_str(), "" | "." | "..") || value.contains('/') {
             let cause = message!("config-name-invalid", "a name must not be empty or contain a slash");
             return Err(Problem::invalid(field, cause).into());
@@ -315,8 +315,8 @@ async fn open_new(request: &PageRequest) -> PageResult {
     if config.stored.is_some() {
         let cause = message!(
             "config-exists",
-            "`{key}` already exists in this group",
-            key = config.name.key
+            "`{data_id}` already exists in this group",
+            data_id = config.name.data_id
         );
         return Err(Problem::new(ProblemCode::Conflict, cause).into());
     }

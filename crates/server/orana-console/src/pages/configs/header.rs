@@ -32,7 +32,7 @@ impl HeaderTemplate<'_> {
     fn transfer(&self, path: &str) -> Link {
         let name = &self.config.name;
         let link = self.request.link(path);
-        link.with("config", format!("{}/{}", name.group, name.key))
+        link.with("config", format!("{}/{}", name.group, name.data_id))
     }
 
     fn publication(&self) -> Sentence {
@@ -45,7 +45,7 @@ impl HeaderTemplate<'_> {
         };
         let current = &stored.summary.current;
         match (current.version, current.at) {
-            _ if stored.text.is_empty() => request.say("message-config-only-gray"),
+            _ if stored.content.is_empty() => request.say("message-config-only-canary"),
             (Some(version), Some(at)) => request
                 .say("configs-published")
                 .with("version", version)
@@ -63,9 +63,9 @@ impl HeaderTemplate<'_> {
         } else if counts.behind > 0 {
             let sentence = request.say("configs-some-behind").number("all", counts.total());
             sentence.count(counts.behind)
-        } else if counts.gray > 0 {
-            let sentence = request.say("configs-some-gray").number("all", counts.total());
-            sentence.count(counts.gray)
+        } else if counts.canary > 0 {
+            let sentence = request.say("configs-some-canary").number("all", counts.total());
+            sentence.count(counts.canary)
         } else {
             request.say("configs-all-have-it").count(counts.current)
         })
@@ -90,7 +90,7 @@ impl OpenConfig<'_> {
     }
 
     pub(super) fn page(&self, body: &impl Template) -> Page {
-        let page = Page::new(Html::text(&self.name.key), body);
+        let page = Page::new(Html::text(&self.name.data_id), body);
         if self.is_rule() {
             return page.below(self.request.link("/rules"), self.request.say("section-rules"));
         }
@@ -100,7 +100,7 @@ impl OpenConfig<'_> {
     /// The title of the present text in a difference.
     pub(super) fn live_title(&self) -> Sentence {
         match self.version {
-            _ if self.text().is_empty() => self.request.say("changes-side-missing"),
+            _ if self.content().is_empty() => self.request.say("changes-side-missing"),
             Some(version) => self.request.say("changes-side-live").with("version", version),
             None => self.request.say("changes-before"),
         }

@@ -133,7 +133,7 @@ pub(super) async fn review_restore(config: &OpenConfig<'_>) -> PageResult {
         None => (request.say("configs-restore-title"), request.say("configs-restore")),
     };
     let review = Review {
-        title: title.with("key", &config.name.key).with("version", number).html(),
+        title: title.with("key", &config.name.data_id).with("version", number).html(),
         subtitle: config.subtitle(),
         body: request.hidden_field("etag", config.etag()),
         confirm: Some(confirm.html()),

@@ -74,12 +74,12 @@ impl ListTemplate<'_> {
             (Level::Idle, request.say("configs-listeners-none"))
         } else if counts.behind > 0 {
             (Level::Warn, request.say("configs-listeners-behind"))
-        } else if counts.gray > 0 {
-            (Level::Info, request.say("configs-listeners-gray"))
+        } else if counts.canary > 0 {
+            (Level::Info, request.say("configs-listeners-canary"))
         } else {
             (Level::Ok, request.say("configs-listeners-current"))
         };
-        let sentence = sentence.number("behind", counts.behind).number("gray", counts.gray);
+        let sentence = sentence.number("behind", counts.behind).number("canary", counts.canary);
         ui::state(level, sentence.count(counts.current))
     }
 }

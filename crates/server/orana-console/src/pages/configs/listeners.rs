@@ -49,9 +49,9 @@ impl OpenConfig<'_> {
         let request = self.request;
         match (&listener.tag, self.version) {
             _ if !listener.current => ui::state(Level::Warn, request.say("configs-has-older")),
-            _ if listener.gray => ui::state(Level::Info, request.say("configs-gray-text")),
+            _ if listener.canary => ui::state(Level::Info, request.say("configs-canary-text")),
             (Some(tag), _) => ui::state(Level::Info, request.say("configs-has-tag").with("tag", tag)),
-            _ if self.text().is_empty() => ui::state(Level::Idle, request.say("configs-has-nothing")),
+            _ if self.content().is_empty() => ui::state(Level::Idle, request.say("configs-has-nothing")),
             (None, Some(version)) => ui::state(
                 Level::Ok,
                 request.say("configs-version-number").with("version", version),

@@ -41,8 +41,8 @@ impl ConflictsTemplate<'_> {
     fn difference(&self, conflict: &Conflict) -> Html {
         let request = self.request;
         let mut unified = format!("@@ -{line} +{line} @@\n", line = conflict.line);
-        for (sign, text) in [('-', &conflict.published), ('+', &conflict.edited)] {
-            unified.extend(text.lines().map(|line| format!("{sign}{line}\n")));
+        for (sign, content) in [('-', &conflict.published), ('+', &conflict.edited)] {
+            unified.extend(content.lines().map(|line| format!("{sign}{line}\n")));
         }
         request.diff(&unified, self.config.live_title(), request.say("configs-side-draft"))
     }
@@ -52,7 +52,7 @@ pub(super) fn merge(base: &str, edited: &str, published: &str) -> Vec<MergedPart
     // The merge has no time limit, so large texts are one conflict.
     if [base, edited, published]
         .iter()
-        .any(|text| text.len() > MAX_COLORED_BYTES)
+        .any(|content| content.len() > MAX_COLORED_BYTES)
     {
         return vec![MergedPart::Conflict(Conflict {
             line: 1,
@@ -65,18 +65,18 @@ pub(super) fn merge(base: &str, edited: &str, published: &str) -> Vec<MergedPart
 
 /// `choice` gives the answer to the conflict with a number, from 0. `None` if a conflict has no answer.
 pub(super) fn join<'a>(parts: &[MergedPart], choice: impl Fn(usize) -> &'a str) -> Option<String> {
-    let mut text = String::new();
+    let mut content = String::new();
     let mut conflicts = 0;
     for part in parts {
         match part {
-            MergedPart::Agreed(lines) => text.push_str(lines),
+            MergedPart::Agreed(lines) => content.push_str(lines),
             MergedPart::Conflict(conflict) => {
-                text.push_str(&resolve(conflict, choice(conflicts))?);
+                content.push_str(&resolve(conflict, choice(conflicts))?);
                 conflicts += 1;
             }
         }
     }
-    Some(text)
+    Some(content)
 }
 
 /// The text with this entity tag; empty if it is not kept. A tag is the id of the change that has written the text.
@@ -102,7 +102,13 @@ pub(super) async fn base_text(config: &OpenConfig<'_>, etag: &str) -> ApiResult<
         config: config.path(),
         number,
     };
-    Ok(config.request.call_quietly(&query).await?.text.display().into_owned())
+    Ok(config
+        .request
+        .call_quietly(&query)
+        .await?
+        .content
+        .display()
+        .into_owned())
 }
 
 /// Asks which side of each conflict stays. The answers hold for the present version only.
@@ -124,7 +130,10 @@ pub(super) fn ask(config: &OpenConfig<'_>, edit: &Edit, parts: &[MergedPart]) ->
         fields: Html::join(fields, ""),
     };
     let review = Review {
-        title: request.say("configs-merge-title").with("key", &config.name.key).html(),
+        title: request
+            .say("configs-merge-title")
+            .with("key", &config.name.data_id)
+            .html(),
         subtitle: config.subtitle(),
         body: Html::of(&template),
         confirm: Some(request.say("configs-merge").html()),

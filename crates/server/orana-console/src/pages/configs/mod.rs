@@ -2,13 +2,13 @@
 //!
 //! ```text
 //!  list.rs ─▶ content.rs ─▶ editor.rs ─▶ publish.rs: merge.rs, review ─▶ content.rs with the notice of the change
-//!             tabs: listeners.rs, gray.rs, history.rs            └─▶ gray.rs: the same text for some listeners
+//!             tabs: listeners.rs, canary.rs, history.rs            └─▶ canary.rs: the same text for some listeners
 //! ```
 
+mod canary;
 mod content;
 mod deletion;
 mod editor;
-mod gray;
 mod header;
 mod history;
 mod line_endings;
@@ -66,11 +66,11 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["deleted"] => return list::show_deleted(request).await,
         ["new"] => return editor::ask_for_name(request).await,
         ["delete"] => return deletion::review_several(request).await,
-        [namespace, group, key, rest @ ..] => {
+        [namespace, group, data_id, rest @ ..] => {
             let name = ConfigName {
                 namespace: (*namespace).to_owned(),
                 group: (*group).to_owned(),
-                key: (*key).to_owned(),
+                data_id: (*data_id).to_owned(),
             };
             (name, rest)
         }
@@ -79,7 +79,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     let config = OpenConfig::read(request, name).await?;
     let uses_editor = match rest {
         ["edit"] => request.action() != "discard",
-        ["check" | "publish"] | ["gray", "start" | "publish"] => true,
+        ["check" | "publish"] | ["canary", "start" | "publish"] => true,
         _ => false,
     };
     if uses_editor {
@@ -94,10 +94,10 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["history"] => history::show(&config).await,
         ["restore"] => history::review_restore(&config).await,
         ["delete"] => deletion::review_one(&config).await,
-        ["gray"] => gray::show(&config).await,
-        ["gray", "start"] => gray::review_start(&config).await,
-        ["gray", "stop"] => gray::review_stop(&config).await,
-        ["gray", "publish"] => Box::pin(publish::review_gray(&config)).await,
+        ["canary"] => canary::show(&config).await,
+        ["canary", "start"] => canary::review_start(&config).await,
+        ["canary", "stop"] => canary::review_stop(&config).await,
+        ["canary", "publish"] => Box::pin(publish::review_canary(&config)).await,
         _ => PageResponse::not_found(),
     }
 }
@@ -138,16 +138,16 @@ impl<'a> OpenConfig<'a> {
     /// Fails if the editor would corrupt the live content or that of the canary release.
     fn check_editable(&self) -> ApiResult<()> {
         if let Some(stored) = &self.stored {
-            editor::editable_text(stored.text.as_utf8())?;
+            editor::editable_text(stored.content.as_utf8())?;
         }
-        editor::editable_text(Some(self.gray_text().unwrap_or_default())).map(drop)
+        editor::editable_text(Some(self.canary_content().unwrap_or_default())).map(drop)
     }
 
     /// Empty if it does not exist. It is only exact if [`Self::check_editable`] succeeds.
-    fn text(&self) -> Cow<'_, str> {
+    fn content(&self) -> Cow<'_, str> {
         self.stored
             .as_ref()
-            .map(|stored| stored.text.display())
+            .map(|stored| stored.content.display())
             .unwrap_or_default()
     }
 
@@ -156,12 +156,12 @@ impl<'a> OpenConfig<'a> {
         self.stored.as_ref().map_or("", |stored| &stored.etag)
     }
 
-    fn gray_text(&self) -> Option<&str> {
-        self.stored.as_ref()?.gray_text.as_deref()
+    fn canary_content(&self) -> Option<&str> {
+        self.stored.as_ref()?.canary_content.as_deref()
     }
 
     fn is_rule(&self) -> bool {
-        orana_access::subject_of_key(&self.name.key) != self.name.key
+        orana_access::subject_of_key(&self.name.data_id) != self.name.data_id
     }
 
     /// The syntax of the present text, or the one that the key of a new configuration suggests.
@@ -169,7 +169,7 @@ impl<'a> OpenConfig<'a> {
         if let Some(stored) = &self.stored {
             return &stored.syntax;
         }
-        match self.name.key.rsplit('.').next().unwrap_or_default() {
+        match self.name.data_id.rsplit('.').next().unwrap_or_default() {
             ending if self.is_rule() || ending == "yml" => "yaml",
             ending if TYPES.iter().any(|(known, _)| *known == ending) => ending,
             _ => "text",

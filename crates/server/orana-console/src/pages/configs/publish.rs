@@ -34,7 +34,7 @@ enum PublishPart<'a> {
     Footer {
         request: &'a PageRequest,
         config: &'a OpenConfig<'a>,
-        offers_gray: bool,
+        offers_canary: bool,
         is_merged: bool,
     },
 }
@@ -102,11 +102,11 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
     {
         preview.add_check(Level::Ok, request.say("configs-check-newest").with("version", version));
     }
-    match config.gray_text() {
-        Some(gray) if write.text == gray => preview.add_check(Level::Ok, request.say("configs-check-is-gray")),
+    match config.canary_content() {
+        Some(canary) if write.content == canary => preview.add_check(Level::Ok, request.say("configs-check-is-canary")),
         // The dry run has a finding for this.
         Some(_) => {}
-        None => preview.add_check(Level::Ok, request.say("configs-check-no-gray")),
+        None => preview.add_check(Level::Ok, request.say("configs-check-no-canary")),
     }
     check_attributes(config, write, preview);
 }
@@ -128,16 +128,16 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         ..write.clone()
     };
     let mut tried = request.call_quietly(&dry_run).await.map(|written| written.change);
-    let is_gray_text = config.gray_text() == Some(edit.text.as_str());
-    if is_gray_text && let Ok(change) = &mut tried {
+    let is_canary_content = config.canary_content() == Some(edit.content.as_str());
+    if is_canary_content && let Ok(change) = &mut tried {
         // Nothing is lost, which a check of its own says.
         change
             .validation_warnings
-            .retain(|warning| warning.code != "ends-gray-release");
+            .retain(|warning| warning.code != "ends-canary-release");
     }
     let has_warnings = tried.as_ref().is_ok_and(|change| {
         let mut codes = change.validation_warnings.iter().map(|warning| &warning.code);
-        codes.any(|code| code.contains("syntax") || code == "invalid-text")
+        codes.any(|code| code.contains("syntax") || code == "invalid-content")
     });
     let mut preview = Preview::of(request, tried).await?;
     if is_merged {
@@ -145,8 +145,8 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         preview.preface = Html::of(&PublishPart::Merged { request, heading });
         preview.is_preserved = true;
     }
-    if is_gray_text {
-        preview.receivers.retain(|listener| !listener.gray);
+    if is_canary_content {
+        preview.receivers.retain(|listener| !listener.canary);
     }
     add_checks(config, &write, &mut preview, has_warnings);
 
@@ -167,14 +167,14 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     let review = Review {
         title: request
             .say("configs-publish-title")
-            .with("key", &config.name.key)
+            .with("key", &config.name.data_id)
             .html(),
         subtitle: config.subtitle(),
         body: Html::join(fields, ""),
         footer: Html::of(&PublishPart::Footer {
             request,
             config,
-            offers_gray: is_possible && has_nacos_clients && config.gray_text().is_none(),
+            offers_canary: is_possible && has_nacos_clients && config.canary_content().is_none(),
             is_merged,
         }),
         confirm: Some(confirm.html()),
@@ -207,7 +207,7 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
     let is_merged = edit.etag != config.etag();
     if is_merged && config.stored.is_some() {
         let base = merge::base_text(config, &edit.etag).await?;
-        let parts = merge::merge(&base, &edit.text, &config.text());
+        let parts = merge::merge(&base, &edit.content, &config.content());
         let has_choices = request.value("merged_with") == config.etag();
         let choice = |number: usize| {
             if has_choices {
@@ -217,7 +217,7 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
             }
         };
         match merge::join(&parts, choice) {
-            Some(text) => edit.text = text,
+            Some(content) => edit.content = content,
             None => return merge::ask(config, &edit, &parts),
         }
     }
@@ -226,13 +226,13 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
 }
 
 /// The text of the open canary release.
-pub(super) async fn review_gray(config: &OpenConfig<'_>) -> PageResult {
+pub(super) async fn review_canary(config: &OpenConfig<'_>) -> PageResult {
     if Edit::posted(config).is_some() {
         return review_edit(config).await;
     }
     // A confirmation comes with the text that the review has shown.
-    let Some(edit) = Edit::of_gray_release(config).filter(|_| !config.request.is_confirmed()) else {
-        return PageResponse::redirect(config.link_to("gray"));
+    let Some(edit) = Edit::of_canary_release(config).filter(|_| !config.request.is_confirmed()) else {
+        return PageResponse::redirect(config.link_to("canary"));
     };
     merge_and_review(config, edit).await
 }

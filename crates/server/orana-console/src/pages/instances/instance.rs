@@ -162,7 +162,7 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
     let log = request.call_quietly(&query).await;
     let mut entries = log.map(|log| log.entries).unwrap_or_default();
     // The search also finds a longer port.
-    entries.retain(|entry| !entry.texts.is_empty() || entry.subject.split([' ', '@']).any(|word| word == address));
+    entries.retain(|entry| !entry.configs.is_empty() || entry.subject.split([' ', '@']).any(|word| word == address));
     entries
 }
 

@@ -56,7 +56,7 @@ struct FirstRunTemplate<'a> {
 
 /// An account with grants cannot know whether the server is empty.
 pub(super) fn applies(request: &PageRequest, overview: &Overview) -> bool {
-    let has_content = overview.services > 0 || overview.changes.iter().any(|change| !change.texts.is_empty());
+    let has_content = overview.services > 0 || overview.changes.iter().any(|change| !change.configs.is_empty());
     !has_content && request.namespaces.len() == 1 && !request.context.is_limited
 }
 

@@ -36,7 +36,7 @@ pub(super) struct ProblemAction {
 pub(in crate::pages) fn level_of(kind: Kind) -> Level {
     match kind {
         Kind::NoQuorum | Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::ErrorJump => Level::Down,
-        Kind::Drained | Kind::GrayRelease => Level::Info,
+        Kind::Drained | Kind::CanaryRelease => Level::Info,
         _ => Level::Warn,
     }
 }
@@ -47,7 +47,7 @@ fn icon_of(kind: Kind) -> &'static str {
         Kind::ErrorJump => "rise",
         Kind::Unreachable | Kind::ReadOnly | Kind::NoQuorum | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
         Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "rules",
-        Kind::GrayRelease => "gray",
+        Kind::CanaryRelease => "canary",
         Kind::RemoteOnly => "site",
         Kind::NoAdministrator | Kind::CertificateExpiry => "key",
         _ => "alert",
@@ -142,7 +142,7 @@ fn callers_of(problem: &OpenProblem) -> Vec<&str> {
 fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {
     let subject = &problem.subject;
     match (problem.kind, &problem.config) {
-        (Kind::GrayRelease, Some(config)) => Link::config(config).segment("gray"),
+        (Kind::CanaryRelease, Some(config)) => Link::config(config).segment("canary"),
         (_, Some(config)) => Link::config(config),
         (Kind::ErrorJump, _) => request.link("/monitor").with("service", subject).with("by", "method"),
         (Kind::Expired | Kind::SelfPreservation | Kind::Drained, _) => request.link("/addresses").segment(subject),

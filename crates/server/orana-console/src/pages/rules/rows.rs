@@ -134,7 +134,7 @@ pub(in crate::pages) fn edit_link(request: &PageRequest, clause: &RuleClause) ->
     let name = ConfigName {
         namespace: request.namespace.clone(),
         group: RULE_GROUP.to_owned(),
-        key: clause.key.clone(),
+        data_id: clause.key.clone(),
     };
     form_link(request, clause, None).or_else(|| (!clause.key.is_empty()).then(|| Link::config(&name)))
 }
@@ -191,7 +191,7 @@ impl RuleContext<'_> {
         let mut row = DocumentRow {
             is_blocking: rule.clauses.iter().any(|one| self.blocked_consumers(one).is_some()),
             is_enabled: rule.state != RuleState::Disabled,
-            name: subject_name(request, &name.key),
+            name: subject_name(request, &name.data_id),
             lines: lines.collect(),
             ..DocumentRow::default()
         };
@@ -204,7 +204,7 @@ impl RuleContext<'_> {
         }
         let has_switch = !matches!(rule.state, RuleState::Invalid | RuleState::Misplaced);
         if has_switch && request.may_operate() && SWITCHABLE_KINDS.contains(&rule.kind.as_str()) {
-            let switch = request.link("/rules").segment(&name.key).segment("switch");
+            let switch = request.link("/rules").segment(&name.data_id).segment("switch");
             let switch = switch.with("service", own_service.map_or("", |service| service.id.as_str()));
             row.switch = Some(switch.with("enabled", !row.is_enabled));
         }

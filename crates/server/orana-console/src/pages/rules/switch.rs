@@ -10,7 +10,7 @@ use crate::request::PageRequest;
 
 pub(super) async fn review(request: &PageRequest, key: &str) -> PageResult {
     let mut switch = SwitchRule {
-        key: key.to_owned(),
+        data_id: key.to_owned(),
         namespace: Some(request.namespace.clone()),
         enabled: request.flag("enabled"),
         dry_run: true,

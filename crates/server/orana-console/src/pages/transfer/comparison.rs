@@ -29,7 +29,7 @@ fn others(request: &PageRequest) -> Vec<&Namespace> {
 }
 
 fn name_of(config: &ComparedConfig) -> String {
-    format!("{}/{}", config.group, config.key)
+    format!("{}/{}", config.group, config.data_id)
 }
 
 impl ComparisonTemplate<'_> {
@@ -102,7 +102,7 @@ impl ComparisonTemplate<'_> {
         Link::config(&ConfigName {
             namespace: self.owner(config).to_owned(),
             group: config.group.clone(),
-            key: config.key.clone(),
+            data_id: config.data_id.clone(),
         })
     }
 

@@ -37,39 +37,39 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
             .flat_map(|namespace| visible_ids(snapshot, caller, namespace, request.group.as_deref()))
             .collect(),
     };
-    let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.key)).collect();
+    let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.data_id)).collect();
     let is_readable = |id: &ConfigId| {
         id.is_visible(&snapshot.services, caller) && (caller.overrides_acls() || !id.is_protected(&snapshot.state))
     };
     let deadline = Instant::now() + DIFF_TIME;
     let mut diff_bytes = 0;
     let mut rows = Vec::new();
-    for (group, key) in names {
-        let first = ConfigId::new(&request.namespace, &group, &key)?;
-        let second = ConfigId::new(&request.with, &group, &key)?;
+    for (group, data_id) in names {
+        let first = ConfigId::new(&request.namespace, &group, &data_id)?;
+        let second = ConfigId::new(&request.with, &group, &data_id)?;
         if !is_readable(&first) || !is_readable(&second) {
             continue;
         }
         let first = Config::read(&snapshot.state, &first)?;
         let second = Config::read(&snapshot.state, &second)?;
-        let [one, other] = [&first, &second].map(|config| config.version().map(|version| &version.text));
+        let [one, other] = [&first, &second].map(|config| config.version().map(|version| &version.content));
         let Some(state) = state_of(one, other) else {
             continue;
         };
         let mut diff = None;
         let has_room = rows.is_empty() || (Instant::now() < deadline && diff_bytes < MAX_CONFIG_BYTES);
         if state == ComparisonState::Different && has_room {
-            let text = unified_diff(
+            let content = unified_diff(
                 &text_of(first.version()),
                 &text_of(second.version()),
                 sees_secrets(caller),
             );
-            diff_bytes += text.len();
-            diff = Some(text);
+            diff_bytes += content.len();
+            diff = Some(content);
         }
         rows.push(ComparedConfig {
             group: group.to_string(),
-            key: first.id.shown_key(),
+            data_id: first.id.display_data_id(),
             state,
             diff,
         });

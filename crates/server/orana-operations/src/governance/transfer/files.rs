@@ -57,7 +57,7 @@ pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<Transf
         None => {
             let files = files.into_iter().map(|file| ArchiveFile {
                 path: file.path,
-                data: file.text.into_bytes(),
+                data: file.content.into_bytes(),
             });
             to_input(&namespace, files.collect())
         }
@@ -95,7 +95,7 @@ fn without_wrapping(mut files: Vec<ArchiveFile>) -> Vec<ArchiveFile> {
 
 /// Such a file is the metadata of an export in the wrong place.
 fn is_named_like_metadata(config: &ArchivedConfig) -> bool {
-    METADATA_NAMES.contains(&config.key.as_str())
+    METADATA_NAMES.contains(&config.data_id.as_str())
 }
 
 /// The configurations that these files bring to a namespace.
@@ -104,7 +104,7 @@ pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
     let mut input = TransferInput::default();
     let mut defects = content.defects;
     for config in content.configs {
-        match ConfigId::new(namespace, &config.group, &config.key) {
+        match ConfigId::new(namespace, &config.group, &config.data_id) {
             Ok(id) if !is_named_like_metadata(&config) => input.configs.push(IncomingConfig {
                 id,
                 content: IncomingContent::File(config),
@@ -144,8 +144,8 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
         let attributes = selected.version.attributes;
         let config = ArchivedConfig {
             group: selected.id.group.to_string(),
-            key: selected.id.key.to_string(),
-            text: selected.version.text.into_bytes(),
+            data_id: selected.id.data_id.to_string(),
+            content: selected.version.content.into_bytes(),
             format: Some(attributes.format).filter(|format| !format.is_empty()),
             application: Some(attributes.application),
             description: Some(attributes.description),
@@ -170,7 +170,7 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
     for file in files {
         exported.files.push(TransferFile {
             path: file.path,
-            text: file.data.into(),
+            content: file.data.into(),
         });
     }
     Ok(exported)

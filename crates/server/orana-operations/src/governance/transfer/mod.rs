@@ -66,7 +66,7 @@ fn clone_target(
         Some(renamed) => renamed.clone(),
         None => {
             let group = request.to_group.as_deref().filter(|group| !group.is_empty());
-            ConfigId::new(&request.to, group.unwrap_or(&source.group), &source.key)?
+            ConfigId::new(&request.to, group.unwrap_or(&source.group), &source.data_id)?
         }
     };
     if target == *source {
@@ -208,7 +208,7 @@ impl Operations {
             let touched = plan.rows.iter().filter(|row| row.status != TransferStatus::Same);
             let ids = touched.take(MAX_COUNTED_CONFIGS).map(|row| {
                 let name = &row.name;
-                ConfigId::new(&name.namespace, &name.group, &name.key)
+                ConfigId::new(&name.namespace, &name.group, &name.data_id)
             });
             let ids = ids.collect::<Result<Vec<_>, _>>()?;
             for (row, count) in plan.rows.iter_mut().zip(self.count_listeners_of(ids).await) {

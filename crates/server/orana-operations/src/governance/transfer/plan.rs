@@ -71,7 +71,7 @@ pub(super) struct PlannedTransfer {
 impl IncomingContent {
     pub(super) fn into_version(self, present: Option<&Version>) -> Version {
         let mut version = match self {
-            IncomingContent::Copy { version, .. } => next_version(Some(&version), version.text.clone()),
+            IncomingContent::Copy { version, .. } => next_version(Some(&version), version.content.clone()),
             IncomingContent::File(file) => {
                 let guessed = file.format_of_key().map(str::to_owned);
                 let format = match present {
@@ -80,7 +80,7 @@ impl IncomingContent {
                     Some(present) if present.attributes.format.is_empty() && file.format == guessed => None,
                     Some(_) => file.format,
                 };
-                let mut version = next_version(present, file.text.into());
+                let mut version = next_version(present, file.content.into());
                 let attributes = &mut version.attributes;
                 for (attribute, wanted) in [
                     (&mut attributes.format, format),
@@ -91,7 +91,7 @@ impl IncomingContent {
                         *attribute = wanted;
                     }
                 }
-                if present.is_none_or(|present| present.text != version.text) {
+                if present.is_none_or(|present| present.content != version.content) {
                     version.attributes.encrypted_data_key.clear();
                 }
                 version
@@ -102,7 +102,7 @@ impl IncomingContent {
                 version
             }
         };
-        // No format means `text`, but a file must name one.
+        // No format means `content`, but a file must name one.
         let is_plain = |version: &Version| matches!(&*version.attributes.format, "" | "text");
         if let Some(present) = present
             && is_plain(present)
@@ -117,7 +117,7 @@ impl IncomingContent {
 /// A viewer compares masked texts. It could otherwise guess a secret, by trying texts until one is the same.
 fn status_of(present: Option<&Version>, arriving: &Version, may_write: bool) -> TransferStatus {
     let shown = |version: &Version| Version {
-        text: mask_content(&version.text, may_write),
+        content: mask_content(&version.content, may_write),
         attributes: version.attributes.clone(),
     };
     match present {
@@ -157,8 +157,8 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
     }
     let cause = message!(
         "transfer-outdated",
-        "`{key}` was changed after the plan was made; load the plan again",
-        key = incoming.id.shown_key()
+        "`{data_id}` was changed after the plan was made; load the plan again",
+        data_id = incoming.id.display_data_id()
     );
     Err(OperationError::new(ProblemCode::PreconditionFailed, cause))
 }
@@ -196,8 +196,8 @@ pub(super) fn plan_transfer(
         if !seen.insert(id.clone()) {
             return Err(OperationError::conflict(message!(
                 "transfer-duplicate",
-                "several configurations would get the name `{key}` in the group `{group}`",
-                key = id.shown_key(),
+                "several configurations would get the name `{data_id}` in the group `{group}`",
+                data_id = id.display_data_id(),
                 group = id.group
             )));
         }
@@ -210,7 +210,7 @@ pub(super) fn plan_transfer(
         let version = incoming.content.into_version(present.version());
         let before = text_of(present.version());
         replaced_bytes += content_size(present.version());
-        arriving_bytes += version.text.len();
+        arriving_bytes += version.content.len();
         if replaced_bytes.max(arriving_bytes) > MAX_CONFIG_BYTES {
             return Err(too_large());
         }
@@ -219,17 +219,17 @@ pub(super) fn plan_transfer(
             name: describe_config_id(&id),
             status,
             written: false,
-            lines: version.text.display().lines().count(),
+            lines: version.content.display().lines().count(),
             diff: String::new(),
             error_line: error_line(&id, &version),
-            has_gray_release: !present.gray.is_empty(),
+            has_canary_release: !present.canary.is_empty(),
             listeners: None,
         };
         if status == TransferStatus::Changed {
             if Instant::now() > deadline {
                 return Err(too_large());
             }
-            row.diff = unified_diff(&before, &version.text.display(), sees_secrets(caller));
+            row.diff = unified_diff(&before, &version.content.display(), sees_secrets(caller));
         }
         planned.push((row, PlannedWrite::new(&present, Some(version))));
     }
@@ -256,9 +256,9 @@ pub(super) fn plan_transfer(
 mod tests {
     use super::*;
 
-    fn version(text: &str, format: &str, tags: &str) -> Version {
+    fn version(content: &str, format: &str, tags: &str) -> Version {
         let mut version = Version {
-            text: text.into(),
+            content: content.into(),
             ..Version::default()
         };
         version.attributes.format = format.to_owned();
@@ -270,8 +270,8 @@ mod tests {
     fn a_file_changes_only_the_attributes_that_it_has() {
         let file = |format: Option<&str>| {
             IncomingContent::File(ArchivedConfig {
-                key: "a.yml".to_owned(),
-                text: "new".into(),
+                data_id: "a.yml".to_owned(),
+                content: "new".into(),
                 format: format.map(str::to_owned),
                 ..ArchivedConfig::default()
             })

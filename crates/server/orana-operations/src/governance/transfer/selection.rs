@@ -26,15 +26,15 @@ pub(super) struct SelectedConfig {
 
 /// The configuration `GROUP/KEY`.
 pub(super) fn parse_name(namespace: &str, name: &str) -> OperationResult<ConfigId> {
-    let (group, key) = name
+    let (group, data_id) = name
         .split_once('/')
         .ok_or_else(|| OperationError::field("configs", "expected `GROUP/KEY`"))?;
-    Ok(ConfigId::new(namespace, group, key)?)
+    Ok(ConfigId::new(namespace, group, data_id)?)
 }
 
 pub(super) fn skipped(id: &ConfigId, reason: SkipReason) -> SkippedFile {
     SkippedFile {
-        path: format!("{}/{}", id.group, id.key),
+        path: format!("{}/{}", id.group, id.data_id),
         reason,
     }
 }
@@ -80,12 +80,12 @@ impl Selection {
             let Some(stored) = config.current else {
                 return Err(OperationError::not_found(message!(
                     "transfer-missing",
-                    "there is no configuration `{key}` in the group `{group}`",
-                    key = id.shown_key(),
+                    "there is no configuration `{data_id}` in the group `{group}`",
+                    data_id = id.display_data_id(),
                     group = id.group
                 )));
             };
-            bytes += stored.version.text.len();
+            bytes += stored.version.content.len();
             if bytes > MAX_CONFIG_BYTES {
                 return Err(too_large());
             }

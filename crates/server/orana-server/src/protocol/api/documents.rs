@@ -145,7 +145,7 @@ async fn write_config(
     let author = Author::Client(&server.caller);
     let note = AuditNote {
         action: if text.is_some() { "write" } else { "delete" }.to_owned(),
-        subject: id.shown_key(),
+        subject: id.display_data_id(),
         ..AuditNote::default()
     };
     let mut plan = ConfigPlan::default();
@@ -159,7 +159,10 @@ async fn write_config(
         let write = ConfigWrite {
             id,
             audience: None,
-            version: text.map(|text| Version { text, attributes }),
+            version: text.map(|text| Version {
+                content: text,
+                attributes,
+            }),
             expected: expected.map(|_| config.changed),
         };
         plan.add(&state, &[], author, &write)?;

@@ -36,7 +36,7 @@ pub(super) async fn import_stats(
         member.catch_up().await?;
         let state = member.clone_state();
         for config in &request.configs {
-            let name = format!("/{}/{}/{}", config.namespace, config.group, config.key);
+            let name = format!("/{}/{}/{}", config.namespace, config.group, config.data_id);
             match of_config(&state, config) {
                 Ok(None) => {}
                 Ok(Some(stat)) => {
@@ -111,7 +111,7 @@ fn of_config(state: &State, config: &ConfigTimes) -> Result<Option<ImportedStat>
         created_at: config.created_at,
         modified_at: config.modified_at,
     };
-    ConfigId::new(&config.namespace, &config.group, &config.key)?.import_times(state, &config.md5, times)
+    ConfigId::new(&config.namespace, &config.group, &config.data_id)?.import_times(state, &config.md5, times)
 }
 
 fn describe(rejection: RejectionReason) -> String {

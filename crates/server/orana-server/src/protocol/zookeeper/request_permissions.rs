@@ -159,7 +159,7 @@ impl RequestPermissions<'_> {
         if caller.is_guest() {
             caller.check_path(PUBLIC_NAMESPACE, path)?;
             let locks_others_out =
-                resources::is_top_directory(path) || (resources::is_config_text(path) && !is_open(node));
+                resources::is_top_directory(path) || (resources::is_config_node(path) && !is_open(node));
             return if locks_others_out {
                 Err(self.reject_lock(path))
             } else {
@@ -205,7 +205,7 @@ impl RequestPermissions<'_> {
         self.write(path)?;
         match path {
             Some(path)
-                if self.caller.is_guest() && (resources::is_top_directory(path) || resources::is_config_text(path)) =>
+                if self.caller.is_guest() && (resources::is_top_directory(path) || resources::is_config_node(path)) =>
             {
                 Err(self.reject_lock(path))
             }

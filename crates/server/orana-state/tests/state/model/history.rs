@@ -122,7 +122,7 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::SetInstance(_), result) => count("SetInstance", result.map(drop)),
         (CommandAction::RemoveDirectory(_), result) => count("RemoveDirectory", result.map(drop)),
         (CommandAction::ReportDisconnection, result) => count("ReportDisconnection", result.map(drop)),
-        (CommandAction::ForgetDeletedText(_), result) => count("ForgetDeletedText", result.map(drop)),
+        (CommandAction::ForgetDeletedConfig(_), result) => count("ForgetDeletedConfig", result.map(drop)),
         (CommandAction::WriteSiteCopies(_), result) => count("WriteSiteCopies", result.map(drop)),
         (CommandAction::ImportStats(_), result) => count("ImportStats", result.map(drop)),
         (CommandAction::Hide { .. }, result) => count("Hide", result.map(drop)),

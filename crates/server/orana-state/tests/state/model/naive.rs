@@ -128,7 +128,7 @@ impl Model {
             | CommandAction::Preserve { .. }
             | CommandAction::ReportDisconnection
             | CommandAction::Hide { .. }
-            | CommandAction::ForgetDeletedText(_)
+            | CommandAction::ForgetDeletedConfig(_)
             | CommandAction::ImportStats(_)
             | CommandAction::WriteSiteCopies(_)
             | CommandAction::Audited(_)

@@ -17,9 +17,9 @@ pub struct ArchivedConfig {
     /// Its group.
     pub group: String,
     /// Its data id.
-    pub key: String,
+    pub data_id: String,
     /// Its content, in any encoding.
-    pub text: Vec<u8>,
+    pub content: Vec<u8>,
     /// Its type, such as `yaml`.
     pub format: Option<String>,
     /// The application that owns it.
@@ -62,12 +62,12 @@ pub struct ArchiveContent {
 impl ArchivedConfig {
     /// `GROUP/KEY`.
     pub fn path(&self) -> String {
-        format!("{}/{}", self.group, self.key)
+        format!("{}/{}", self.group, self.data_id)
     }
 
     /// The type that the end of the key suggests.
     pub fn format_of_key(&self) -> Option<&'static str> {
-        let (_, extension) = self.key.rsplit_once('.')?;
+        let (_, extension) = self.data_id.rsplit_once('.')?;
         match &*extension.to_ascii_lowercase() {
             "yaml" | "yml" => Some("yaml"),
             "html" | "htm" => Some("html"),
@@ -79,9 +79,9 @@ impl ArchivedConfig {
 
     /// The name of its line in the old form.
     fn old_name(&self) -> String {
-        match self.key.rsplit_once('.') {
+        match self.data_id.rsplit_once('.') {
             Some((stem, extension)) => format!("{}.{stem}~{extension}.app", self.group),
-            None => format!("{}.{}.app", self.group, self.key),
+            None => format!("{}.{}.app", self.group, self.data_id),
         }
     }
 }
@@ -94,7 +94,7 @@ pub fn is_portable_path(path: &str) -> bool {
         !has_separator && !matches!(name, "" | "." | "..")
     };
     match path.split_once('/') {
-        Some((group, key)) => is_name(group) && !group.starts_with('.') && is_name(key),
+        Some((group, data_id)) => is_name(group) && !group.starts_with('.') && is_name(data_id),
         None => path == METADATA,
     }
 }
@@ -142,26 +142,26 @@ pub fn to_configs(files: Vec<ArchiveFile>) -> Result<ArchiveContent, ArchiveErro
 }
 
 fn read_config(path: &str, data: Vec<u8>, attributes: ArchivedConfig) -> Result<ArchivedConfig, FileDefect> {
-    let (group, key) = match path.split_once('/') {
+    let (group, data_id) = match path.split_once('/') {
         Some(names) if is_portable_path(path) => names,
         _ => return Err(FileDefect::Name),
     };
     match str::from_utf8(&data) {
-        Ok(text) if text.trim().is_empty() => return Err(FileDefect::Empty),
-        Err(_) if key.starts_with('.') => return Err(FileDefect::Binary),
+        Ok(content) if content.trim().is_empty() => return Err(FileDefect::Empty),
+        Err(_) if data_id.starts_with('.') => return Err(FileDefect::Binary),
         _ => {}
     }
     Ok(ArchivedConfig {
         group: group.to_owned(),
-        key: key.to_owned(),
-        text: data,
+        data_id: data_id.to_owned(),
+        content: data,
         ..attributes
     })
 }
 
 /// The items of `.metadata.yml` by their paths, without texts.
-fn read_metadata(text: &str) -> Result<BTreeMap<String, ArchivedConfig>, ArchiveError> {
-    let document = yaml::parse(text).map_err(|error| ArchiveError::Metadata(error.to_string()))?;
+fn read_metadata(content: &str) -> Result<BTreeMap<String, ArchivedConfig>, ArchiveError> {
+    let document = yaml::parse(content).map_err(|error| ArchiveError::Metadata(error.to_string()))?;
     let Some(YamlValue::Sequence(items)) = document.root.get("metadata").map(|list| &list.value) else {
         return Err(ArchiveError::Metadata("expected a list `metadata`".to_owned()));
     };
@@ -173,8 +173,8 @@ fn read_metadata(text: &str) -> Result<BTreeMap<String, ArchivedConfig>, Archive
         };
         let config = ArchivedConfig {
             group: required("group")?,
-            key: required("dataId")?,
-            text: Vec::new(),
+            data_id: required("dataId")?,
+            content: Vec::new(),
             format: Some(required("type")?),
             application: Some(field(item, "appName").unwrap_or_default()),
             description: Some(field(item, "desc").unwrap_or_default()),
@@ -186,7 +186,7 @@ fn read_metadata(text: &str) -> Result<BTreeMap<String, ArchivedConfig>, Archive
 
 fn field(item: &YamlNode, name: &str) -> Option<String> {
     match &item.get(name).filter(|node| !node.is_null())?.value {
-        YamlValue::Scalar(scalar) => scalar.to_text().map(|text| text.to_string()),
+        YamlValue::Scalar(scalar) => scalar.to_text().map(|content| content.to_string()),
         YamlValue::Sequence(_) | YamlValue::Mapping(_) => None,
     }
 }
@@ -201,7 +201,7 @@ pub fn to_files(configs: Vec<ArchivedConfig>, form: ArchiveForm) -> Vec<ArchiveF
     for config in configs {
         files.push(ArchiveFile {
             path: config.path(),
-            data: config.text,
+            data: config.content,
         });
     }
     if !metadata.is_empty() {
@@ -214,7 +214,7 @@ pub fn to_files(configs: Vec<ArchivedConfig>, form: ArchiveForm) -> Vec<ArchiveF
 }
 
 fn write_metadata(configs: &[ArchivedConfig]) -> String {
-    let mut text = String::from(if configs.is_empty() {
+    let mut content = String::from(if configs.is_empty() {
         "metadata: []\n"
     } else {
         "metadata:\n"
@@ -223,15 +223,15 @@ fn write_metadata(configs: &[ArchivedConfig]) -> String {
         let format = config.format.as_deref().or(config.format_of_key());
         for (start, value) in [
             ("- group: ", &*config.group),
-            ("  dataId: ", &*config.key),
+            ("  dataId: ", &*config.data_id),
             ("  type: ", format.unwrap_or("text")),
             ("  appName: ", config.application.as_deref().unwrap_or_default()),
             ("  desc: ", config.description.as_deref().unwrap_or_default()),
         ] {
-            text.extend([start, &quote(value), "\n"]);
+            content.extend([start, &quote(value), "\n"]);
         }
     }
-    text
+    content
 }
 
 /// A scalar of YAML in double quotes, on one line.
@@ -250,12 +250,12 @@ fn quote(value: &str) -> String {
 }
 
 fn write_old_metadata(configs: &[ArchivedConfig]) -> String {
-    let mut text = String::new();
+    let mut content = String::new();
     for config in configs {
         let application = config.application.as_deref().unwrap_or_default();
         if !application.is_empty() && !application.contains(char::is_control) {
-            text.extend([&*config.old_name(), "=", application, "\r\n"]);
+            content.extend([&*config.old_name(), "=", application, "\r\n"]);
         }
     }
-    text
+    content
 }

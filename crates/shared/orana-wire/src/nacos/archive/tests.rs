@@ -12,8 +12,8 @@ fn file(path: &str, data: impl Into<Vec<u8>>) -> ArchiveFile {
 fn shop_config() -> ArchivedConfig {
     ArchivedConfig {
         group: "SHOP".to_owned(),
-        key: "order.v2.yml".to_owned(),
-        text: "名称: a\r\n".into(),
+        data_id: "order.v2.yml".to_owned(),
+        content: "名称: a\r\n".into(),
         format: Some("yaml".to_owned()),
         application: Some("order".to_owned()),
         description: Some("a \"b\" \\ 订单\n- c: \u{85}\u{7f}".to_owned()),
@@ -75,7 +75,7 @@ fn wrong_metadata_reject_the_whole_archive() {
 #[test]
 fn content_can_have_any_encoding_but_metadata_must_be_utf8() {
     let gbk = file("G/a", b"\xd6\xd0");
-    assert_eq!(to_configs(vec![gbk]).unwrap().configs[0].text, b"\xd6\xd0");
+    assert_eq!(to_configs(vec![gbk]).unwrap().configs[0].content, b"\xd6\xd0");
     let content = to_configs(vec![file(".meta.yml", b"G.a.app=\xd6\xd0"), file("G/a", "a")]);
     assert!(matches!(content, Err(ArchiveError::Metadata(_))));
 }

@@ -234,9 +234,9 @@ impl<'a> StatementParser<'a> {
     fn literal(&mut self) -> Result<String, DumpError> {
         if !self.parser.peek_keyword(Keyword::NULL)
             && let SqlValue::Text(bytes) = self.value()?
-            && let Ok(text) = String::from_utf8(bytes)
+            && let Ok(content) = String::from_utf8(bytes)
         {
-            return Ok(text);
+            return Ok(content);
         }
         Err(self.expected("a number or a UTF-8 string"))
     }

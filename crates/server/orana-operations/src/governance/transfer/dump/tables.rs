@@ -121,9 +121,9 @@ impl NacosTables {
     fn insert(&mut self, table: NacosTable, row: &NamedRow<'_>, on_duplicate: OnDuplicate) -> Result<(), DumpError> {
         match table {
             NacosTable::Configs => {
-                let key = row.key()?;
-                if row.is_kept(self.configs.get(&key).map(|earlier| earlier.line), on_duplicate)? {
-                    self.configs.insert(key, row.to_config()?);
+                let data_id = row.key()?;
+                if row.is_kept(self.configs.get(&data_id).map(|earlier| earlier.line), on_duplicate)? {
+                    self.configs.insert(data_id, row.to_config()?);
                 }
             }
             NacosTable::Tenants => {
@@ -267,7 +267,7 @@ impl NamedRow<'_> {
         let problem = match self.value(column) {
             None => return Ok(None),
             Some(SqlValue::Text(bytes) | SqlValue::Binary(bytes)) => match str::from_utf8(bytes) {
-                Ok(text) => return Ok(Some(text.to_owned())),
+                Ok(content) => return Ok(Some(content.to_owned())),
                 Err(_) => "is not UTF-8; convert the file, for example with `iconv -f GBK -t UTF-8`",
             },
             Some(SqlValue::Expression) => "is an expression; replace it with a quoted string",

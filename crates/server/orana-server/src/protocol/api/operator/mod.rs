@@ -122,8 +122,8 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Operator, Operations::delete_configs))
         .add(on, route(Operator, Operations::restore_version))
         .add(on, route(ViewerButNoGuest, Operations::list_listeners))
-        .add(on, route(Operator, Operations::start_gray_release))
-        .add(on, route(Operator, Operations::end_gray_release))
+        .add(on, route(Operator, Operations::start_canary_release))
+        .add(on, route(Operator, Operations::end_canary_release))
         .add(
             on,
             route(ViewerButNoGuest, Operations::list_versions).rows(|list| list.versions),

@@ -1,5 +1,5 @@
-//! The parameter `namespace` of the paths below `/v1/rules/{key}`. A request with it is read as one for
-//! `/v1/configs/{namespace}/{group}/{key}`, so no operation needs to know about it.
+//! The parameter `namespace` of the paths below `/v1/rules/{data_id}`. A request with it is read as one for
+//! `/v1/configs/{namespace}/{group}/{data_id}`, so no operation needs to know about it.
 
 use orana_api::PathValues;
 use orana_catalog::ConfigId;
@@ -17,7 +17,7 @@ pub(super) fn is_short_form(paths: &[&str], path: &str) -> bool {
 
 /// Adds namespace and group of the rule. The key of another configuration is left for the operation to refuse.
 pub(super) fn place_rule(values: &mut PathValues, namespace: Option<String>) -> Result<(), ApiError> {
-    let (Some(namespace), Some(key)) = (namespace, values.get("key")) else {
+    let (Some(namespace), Some(key)) = (namespace, values.get("data_id")) else {
         return Ok(());
     };
     let id = ConfigId::of_rule(&namespace, key).map_err(OperationError::from)?;

@@ -132,7 +132,7 @@ fn get_text(request: &ConfigRequest) -> Response {
         }
     };
     let version = &release.stored.version;
-    set("content-md5", &content_md5(&version.text));
+    set("content-md5", &content_md5(&version.content));
     set("config-type", format_of(version));
     set("last-modified", &http_date(release.stored.modified_at));
     if !version.attributes.encrypted_data_key.is_empty() {
@@ -148,7 +148,7 @@ fn get_text(request: &ConfigRequest) -> Response {
         header::CONTENT_TYPE,
         HeaderValue::from_static("text/plain;charset=UTF-8"),
     );
-    (headers, version.text.as_bytes().to_vec()).into_response()
+    (headers, version.content.as_bytes().to_vec()).into_response()
 }
 
 fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
@@ -172,7 +172,7 @@ async fn get_v2(request: ConfigRequest) -> Response {
     };
     let release = find_release(&config, &request.client(), request.text(&["tag"]));
     match release {
-        Some(release) => success(&release.stored.version.text),
+        Some(release) => success(&release.stored.version.content),
         None => not_found(),
     }
 }
@@ -192,9 +192,9 @@ async fn get_v3(request: ConfigRequest) -> Response {
     };
     let version = &release.stored.version;
     success(json!({
-        "content": version.text,
+        "content": version.content,
         "contentType": format_of(version),
-        "md5": content_md5(&version.text),
+        "md5": content_md5(&version.content),
         "lastModified": release.stored.modified_at,
         "encryptedDataKey": version.attributes.encrypted_data_key,
         "beta": matches!(release.audience, Some(Audience::Addresses(_))),
@@ -259,11 +259,11 @@ fn describe(id: &ConfigId, stored: &StoredVersion) -> Value {
     let version = &stored.version;
     json!({
         "id": numeric_id(id, stored).to_string(),
-        "dataId": id.key,
+        "dataId": id.data_id,
         "group": id.group,
         "tenant": tenant(id),
-        "content": version.text,
-        "md5": content_md5(&version.text),
+        "content": version.content,
+        "md5": content_md5(&version.content),
         "type": format_of(version),
         "appName": version.attributes.application,
         "encryptedDataKey": version.attributes.encrypted_data_key,

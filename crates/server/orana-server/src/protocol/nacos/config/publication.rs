@@ -81,7 +81,7 @@ pub(crate) async fn publish(
         audience: audience(&publication.attributes),
         replaced_md5: publication.replaced_md5,
         version: Some(Version {
-            text: publication.content.into(),
+            content: publication.content.into(),
             attributes: attributes(&publication.attributes),
         }),
     };

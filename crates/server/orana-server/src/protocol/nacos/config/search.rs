@@ -75,7 +75,7 @@ pub(crate) fn config_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
     if namespace.is_none_or(|namespace| namespace == PUBLIC_NAMESPACE) {
         ids.extend(ConfigId::generated(state));
     }
-    ids.retain(|id| config_id(&id.namespace, &id.group, &id.key).is_ok() && !id.is_protected(state));
+    ids.retain(|id| config_id(&id.namespace, &id.group, &id.data_id).is_ok() && !id.is_protected(state));
     ids.sort();
     ids.dedup();
     ids
@@ -86,7 +86,7 @@ fn searchable_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
     let mut ids = config_ids(state, tenant);
     if tenant.is_none_or(|tenant| namespace(tenant) == PUBLIC_NAMESPACE) {
         let definitions = ConfigId::definitions(state).into_iter();
-        ids.extend(definitions.filter(|id| config_id(&id.namespace, &id.group, &id.key).is_ok()));
+        ids.extend(definitions.filter(|id| config_id(&id.namespace, &id.group, &id.data_id).is_ok()));
     }
     ids
 }
@@ -121,7 +121,7 @@ pub(super) async fn list(
         let mut found = Vec::new();
         for id in searchable_ids(state, tenant.as_deref()) {
             if let Some(mut stored) = visible_version(state, &caller, &id)? {
-                stored.version.text = orana_api::ContentBytes::default();
+                stored.version.content = orana_api::ContentBytes::default();
                 found.push((id, stored));
             }
         }
@@ -156,7 +156,7 @@ impl ConfigSearch {
             if let Some(stored) =
                 stored.filter(|stored| self.matches_attributes(stored) && self.matches_version(&id, stored))
             {
-                found.push((stored.created, id, stored.version.text.len()));
+                found.push((stored.created, id, stored.version.content.len()));
             }
         }
         found.sort();
@@ -205,7 +205,7 @@ impl ConfigSearch {
         let matches = |wanted: &str, name: &str| {
             wanted.is_empty() || wanted == name || (self.has_wildcards && matches_pattern(wanted, name))
         };
-        matches(&self.group, &id.group) && matches(&self.data_id, &id.key)
+        matches(&self.group, &id.group) && matches(&self.data_id, &id.data_id)
     }
 
     fn matches_version(&self, id: &ConfigId, stored: &StoredVersion) -> bool {
@@ -216,7 +216,7 @@ impl ConfigSearch {
                 .any(|format| format.trim() == format_of(version))
         };
         (self.formats.is_empty() || has_format())
-            && (self.content.is_empty() || matches_pattern(&format!("*{}*", self.content), &version.text.display()))
+            && (self.content.is_empty() || matches_pattern(&format!("*{}*", self.content), &version.content.display()))
             && (self.numbers.is_empty() || self.numbers.contains(&numeric_id(id, stored)))
     }
 

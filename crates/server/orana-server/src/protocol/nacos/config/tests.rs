@@ -63,7 +63,7 @@ fn text(service: &TestService, id: &ConfigId) -> Option<String> {
         .catalog
         .read_config(&service.caller, id)
         .expect("a configuration");
-    config.version().map(|version| version.text.display().into_owned())
+    config.version().map(|version| version.content.display().into_owned())
 }
 
 /// Writes as a ZooKeeper client.
@@ -95,7 +95,7 @@ async fn write(member: &MemberHandle, path: &str, data: Option<&str>) {
 }
 
 #[tokio::test]
-async fn zookeeper_and_nacos_clients_share_configurations() {
+async fn zookeeper_and_nacos_clients_share_configs() {
     let dir = tempfile::tempdir().expect("a directory");
     let service = service(dir.path()).await;
     let rule = id("", "dubbo", "shop.condition-router");
@@ -208,7 +208,10 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
                 .read_config(&service.caller, &id)
                 .expect("a configuration");
             let version = &config.release_for(&client)?.stored.version;
-            Some((version.text.display().into_owned(), version.attributes.format.clone()))
+            Some((
+                version.content.display().into_owned(),
+                version.attributes.format.clone(),
+            ))
         };
         let text = |text: &str| Some((text.to_owned(), "yaml".to_owned()));
         assert_eq!(for_client("10.0.0.9", ""), text("beta"));
@@ -236,7 +239,7 @@ async fn attributes_releases_and_history_belong_to_a_configuration() {
         let entries = history::entries(&kept);
         let history: Vec<_> = entries
             .iter()
-            .map(|entry| (entry.operation, entry.version.text.as_utf8().expect("UTF-8")))
+            .map(|entry| (entry.operation, entry.version.content.as_utf8().expect("UTF-8")))
             .collect();
         assert_eq!(history, [("D", "2"), ("U", "1"), ("I", "1")]);
     }

@@ -35,7 +35,7 @@ pub(super) struct ClientConnection {
     pub(super) address: String,
     pub(super) setup: ConnectionSetup,
     /// The labels that a canary release can select, as `KEY=VALUE`.
-    gray_labels: Arc<[String]>,
+    canary_labels: Arc<[String]>,
     /// The tag of the latest request to listen to configurations.
     pub(super) config_tag: Mutex<String>,
     pub(super) pushes: Arc<PushQueue>,
@@ -95,7 +95,7 @@ impl ClientConnection {
                 "" => peer.ip().to_canonical().to_string(),
                 address => address.to_owned(),
             },
-            gray_labels: gray_labels(&setup),
+            canary_labels: canary_labels(&setup),
             config_tag: Mutex::default(),
             setup,
             pushes,
@@ -123,7 +123,7 @@ impl ClientConnection {
         ConfigClient {
             address: canonical(&self.address),
             tag,
-            labels: self.gray_labels.clone(),
+            labels: self.canary_labels.clone(),
         }
     }
 
@@ -200,7 +200,7 @@ fn canonical(address: &str) -> String {
     }
 }
 
-fn gray_labels(setup: &ConnectionSetup) -> Arc<[String]> {
+fn canary_labels(setup: &ConnectionSetup) -> Arc<[String]> {
     let own = setup.labels.iter().filter_map(|(key, value)| {
         let key = key.strip_prefix(LABEL_PREFIX)?;
         (key.len() + value.len() <= MAX_LABEL_BYTES).then(|| format!("{key}={value}"))

@@ -66,11 +66,11 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
         Err(error) => return failure(QUERIED, &error),
     };
     let release = find_release(&config, &context.client, tag.trim());
-    let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.text));
+    let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.content));
     if let Some(subscription) = context.connection.configs.lock().get_mut(&config.id) {
         subscription.note_md5(&md5);
     }
-    let content = release.and_then(|release| release.stored.version.text.as_utf8());
+    let content = release.and_then(|release| release.stored.version.content.as_utf8());
     let Some((release, content)) = release.zip(content) else {
         return encode_failure(QUERIED, FAILURE, NOT_FOUND, "config data not exist");
     };

@@ -316,7 +316,7 @@ async fn list_names(
             let listed = ids.await?.into_iter().map(|id| ListedName {
                 access_path: [id.namespace.clone(), id.path().into()],
                 group: id.group,
-                name: id.key,
+                name: id.data_id,
             });
             Ok(listed.collect())
         }

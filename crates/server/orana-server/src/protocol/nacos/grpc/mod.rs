@@ -153,7 +153,7 @@ impl SubscriberSource for NacosGrpcAdapter {
                 });
             }
             for id in connection.configs.lock().keys() {
-                let is_behind = || unacknowledged.config_keys.contains(&*id.key);
+                let is_behind = || unacknowledged.config_keys.contains(&*id.data_id);
                 client.add_subscription(|| (SubscriptionTarget::Config(id.clone()), is_behind().then_some(0)));
             }
         }

@@ -57,8 +57,8 @@ fn summarize(id: &ConfigId, stored: &StoredVersion) -> Value {
         "id": search::numeric_id(id, stored),
         "namespaceId": id.namespace,
         "groupName": id.group,
-        "dataId": id.key,
-        "md5": (!version.text.is_empty()).then(|| content_md5(&version.text)),
+        "dataId": id.data_id,
+        "md5": (!version.content.is_empty()).then(|| content_md5(&version.content)),
         "type": format_of(version),
         "appName": version.attributes.application,
         "desc": version.attributes.description,
@@ -85,8 +85,8 @@ async fn get_beta(request: ConfigRequest) -> Response {
             _ => None,
         })?;
         let rule = json!({"type": "beta", "version": "1.0.0", "expr": addresses.join(","), "priority": i32::MAX});
-        let gray = json!({"content": stored.version.text, "grayName": "beta", "grayRule": rule.to_string()});
-        Some(extended(summarize(&config.id, stored), gray))
+        let canary = json!({"content": stored.version.content, "grayName": "beta", "grayRule": rule.to_string()});
+        Some(extended(summarize(&config.id, stored), canary))
     }))
 }
 
@@ -134,7 +134,7 @@ async fn change_attributes(request: ConfigRequest) -> Response {
         request.text(&["configTags"]).clone_into(&mut version.attributes.tags);
         let publication = Publication {
             audience: None,
-            replaced_md5: Some(content_md5(&version.text)),
+            replaced_md5: Some(content_md5(&version.content)),
             version: Some(version),
         };
         let catalog = request.catalog();

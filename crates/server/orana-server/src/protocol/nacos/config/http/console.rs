@@ -44,7 +44,7 @@ pub(super) async fn listener_checksums(request: &ConfigRequest) -> Result<BTreeM
         let release = config.release_for(&client).filter(|_| listener.is_current);
         let known = checksums.entry(client.address.clone());
         match release {
-            Some(release) => _ = known.or_insert_with(|| content_md5(&release.stored.version.text)),
+            Some(release) => _ = known.or_insert_with(|| content_md5(&release.stored.version.content)),
             None => known.or_default().clear(),
         }
     }
@@ -67,7 +67,7 @@ pub(super) fn details(request: &ConfigRequest, config: &Config, stored: &StoredV
     let attributes = &stored.version.attributes;
     let user = audit.as_ref().map(|audit| &audit.user).filter(|user| !user.is_empty());
     json!({
-        "content": stored.version.text,
+        "content": stored.version.content,
         "encryptedDataKey": attributes.encrypted_data_key,
         "desc": attributes.description,
         "configTags": attributes.tags,
@@ -131,7 +131,7 @@ async fn list(request: &ConfigRequest) -> Result<Vec<Value>, ConfigError> {
     let rows = configs.iter().map(|(id, stored)| {
         json!({
             "id": search::numeric_id(id, stored).to_string(),
-            "dataId": id.key,
+            "dataId": id.data_id,
             "group": id.group,
             "tenant": tenant(id),
             "appName": stored.version.attributes.application,

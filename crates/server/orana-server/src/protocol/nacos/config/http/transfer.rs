@@ -95,8 +95,8 @@ fn to_archived(id: &ConfigId, stored: StoredVersion) -> Result<ArchivedConfig, C
     let attributes = stored.version.attributes;
     let config = ArchivedConfig {
         group: id.group.to_string(),
-        key: id.key.to_string(),
-        text: stored.version.text.into_bytes(),
+        data_id: id.data_id.to_string(),
+        content: stored.version.content.into_bytes(),
         format,
         application: Some(attributes.application),
         description: Some(attributes.description),
@@ -239,8 +239,8 @@ fn to_clone_request(
             return Err(TransferRejection::new(NOTHING_SELECTED, &reason));
         };
         let [group, key] = [&item.group, &item.key].map(|name| name.as_deref().filter(|name| !name.trim().is_empty()));
-        let copy = config_id(&to, group.unwrap_or(&original.group), key.unwrap_or(&original.key))?;
-        let [from_name, to_name] = [original, &copy].map(|id| format!("{}/{}", id.group, id.key));
+        let copy = config_id(&to, group.unwrap_or(&original.group), key.unwrap_or(&original.data_id))?;
+        let [from_name, to_name] = [original, &copy].map(|id| format!("{}/{}", id.group, id.data_id));
         let is_repeated = renames.insert(from_name, to_name).is_some();
         if is_repeated || *source.get_or_insert(&original.namespace) != &original.namespace {
             let reason = "one clone takes its configurations from one namespace, and each of them once";
@@ -263,7 +263,7 @@ fn describe_plan(plan: &TransferPlan, policy: ConflictPolicy) -> Value {
     let mut failed = Vec::new();
     let mut skipped = Vec::new();
     for config in &plan.configs {
-        let name = json!({"dataId": config.name.key, "group": config.name.group});
+        let name = json!({"dataId": config.name.data_id, "group": config.name.group});
         if policy == ConflictPolicy::Overwrite || (config.written && !plan.change.dry_run) {
             succeeded += 1;
         } else if policy == ConflictPolicy::Abort && config.status == TransferStatus::Changed {

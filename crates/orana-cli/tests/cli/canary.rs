@@ -27,7 +27,7 @@ fn assert_fails(demo: &Demo, line: &str, code: i32, reason: &str) {
 }
 
 #[test]
-fn a_gray_release_reaches_its_clients_and_then_all_or_none() {
+fn a_canary_release_reaches_its_clients_and_then_all_or_none() {
     let demo = Demo::start();
     let (new, other, broken) = (file_with("pool: 2\n"), file_with("pool: 3\n"), file_with("pool: [\n"));
     let start = |file: &NamedTempFile, options: &str| {

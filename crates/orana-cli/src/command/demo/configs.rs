@@ -12,42 +12,42 @@ pub(super) const PAYMENT: &str = "payment-service.yaml";
 
 /// A configuration that each namespace has.
 struct ShopConfig {
-    key: &'static str,
+    data_id: &'static str,
     format: &'static str,
     application: &'static str,
     description: &'static str,
     /// `@NAME@` stands for a value of the stage.
-    text: &'static str,
+    content: &'static str,
 }
 
 const CONFIGS: [ShopConfig; 4] = [
     ShopConfig {
-        key: "order-service.yaml",
+        data_id: "order-service.yaml",
         format: "yaml",
         application: "order-service",
         description: "Database and limits of orders",
-        text: include_str!("texts/order-service.yaml"),
+        content: include_str!("texts/order-service.yaml"),
     },
     ShopConfig {
-        key: PAYMENT,
+        data_id: PAYMENT,
         format: "yaml",
         application: "payment-service",
         description: "Channels, pool and risk limits",
-        text: include_str!("texts/payment-service.yaml"),
+        content: include_str!("texts/payment-service.yaml"),
     },
     ShopConfig {
-        key: "coupon-rules.json",
+        data_id: "coupon-rules.json",
         format: "json",
         application: "cart-service",
         description: "优惠券规则",
-        text: include_str!("texts/coupon-rules.json"),
+        content: include_str!("texts/coupon-rules.json"),
     },
     ShopConfig {
-        key: "mall-gateway.yaml",
+        data_id: "mall-gateway.yaml",
         format: "yaml",
         application: "mall-gateway",
         description: "Routes of the gateway",
-        text: include_str!("texts/mall-gateway.yaml"),
+        content: include_str!("texts/mall-gateway.yaml"),
     },
 ];
 
@@ -69,13 +69,13 @@ pub(super) async fn publish(api: &ApiClient, stage: &Stage) -> Result<(), Comman
         api.send(&request).await?;
     }
     for config in &CONFIGS {
-        let mut text = config.text.to_owned();
+        let mut content = config.content.to_owned();
         for (name, value) in stage.values {
-            text = text.replace(&format!("@{name}@"), value);
+            content = content.replace(&format!("@{name}@"), value);
         }
         let request = PutConfig {
-            config: ConfigPath::new(stage.id, GROUP, config.key),
-            text: text.into(),
+            config: ConfigPath::new(stage.id, GROUP, config.data_id),
+            content: content.into(),
             format: Some(config.format.to_owned()),
             application: Some(config.application.to_owned()),
             description: Some(config.description.to_owned()),

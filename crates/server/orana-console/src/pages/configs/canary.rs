@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 use orana_api::TextList;
 use orana_api::configs::{
-    ConfigListener, EndGrayRelease, GetDraft, GrayRelease, GrayResult, ListenerCounts, StartGrayRelease,
+    CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, GetDraft, ListenerCounts, StartCanaryRelease,
 };
 
 use super::editor::Edit;
@@ -22,12 +22,12 @@ use crate::words::Sentence;
 const AUDIENCE_FIELDS: [&str; 3] = ["by", "address", "label"];
 
 #[derive(Template)]
-#[template(path = "configs/gray.html")]
-struct GrayTemplate<'a> {
+#[template(path = "configs/canary.html")]
+struct CanaryTemplate<'a> {
     request: &'a PageRequest,
     config: &'a OpenConfig<'a>,
     header: Html,
-    release: Option<&'a GrayRelease>,
+    release: Option<&'a CanaryRelease>,
     /// The text for the chosen clients; `None` if the user has yet to write one.
     edit: Option<Edit>,
     /// Those that can get a canary release.
@@ -38,7 +38,7 @@ struct GrayTemplate<'a> {
 
 #[derive(Template)]
 #[template(
-    source = r#"<a class="button" href="{{ config.link_to("edit").with("gray", "true") }}">{{ ui::icon("edit") }}{{ config.request.say("configs-gray-edit") }}</a>"#,
+    source = r#"<a class="button" href="{{ config.link_to("edit").with("canary", "true") }}">{{ ui::icon("edit") }}{{ config.request.say("configs-canary-edit") }}</a>"#,
     ext = "html"
 )]
 struct EditButton<'a> {
@@ -46,8 +46,8 @@ struct EditButton<'a> {
 }
 
 impl OpenConfig<'_> {
-    pub(super) fn release(&self) -> Option<&GrayRelease> {
-        self.stored.as_ref()?.gray.as_ref()
+    pub(super) fn release(&self) -> Option<&CanaryRelease> {
+        self.stored.as_ref()?.canary.as_ref()
     }
 
     fn listeners(&self) -> &[ConfigListener] {
@@ -55,34 +55,34 @@ impl OpenConfig<'_> {
     }
 }
 
-impl GrayTemplate<'_> {
+impl CanaryTemplate<'_> {
     fn heading(&self) -> Sentence {
         let counts = ListenerCounts::of(self.config.listeners());
-        let sentence = self.request.say("configs-gray-state").count(counts.gray);
+        let sentence = self.request.say("configs-canary-state").count(counts.canary);
         sentence.number("all", counts.total())
     }
 
     /// A release that reaches nobody tries nothing.
     fn level(&self) -> Level {
-        if self.listeners.iter().any(|listener| listener.gray) {
+        if self.listeners.iter().any(|listener| listener.canary) {
             Level::Info
         } else {
             Level::Warn
         }
     }
 
-    fn origin(&self, release: &GrayRelease) -> Sentence {
+    fn origin(&self, release: &CanaryRelease) -> Sentence {
         let sentence = match &release.user {
-            Some(_) => self.request.say("configs-gray-started-by"),
-            None => self.request.say("configs-gray-started"),
+            Some(_) => self.request.say("configs-canary-started-by"),
+            None => self.request.say("configs-canary-started"),
         };
         let sentence = sentence.with("user", changes::author(&release.user, &None));
         sentence.markup("duration", self.request.age(release.since))
     }
 
     fn difference(&self, edit: &Edit) -> Html {
-        let unified = orana_diff::unified_diff(&self.config.text(), &edit.text);
-        let title = self.request.say("configs-side-gray");
+        let unified = orana_diff::unified_diff(&self.config.content(), &edit.content);
+        let title = self.request.say("configs-side-canary");
         self.request.diff_table(&unified, self.config.live_title(), title)
     }
 
@@ -106,13 +106,13 @@ impl GrayTemplate<'_> {
 }
 
 /// The text that a form has sent, or else that of the open release, or else the user's draft.
-async fn gray_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
-    if let Some(edit) = Edit::posted(config).or_else(|| Edit::of_gray_release(config)) {
+async fn canary_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
+    if let Some(edit) = Edit::posted(config).or_else(|| Edit::of_canary_release(config)) {
         return Ok(Some(edit));
     }
     let drafts = config.request.call_quietly(&GetDraft { config: config.path() }).await?;
     Ok(drafts.draft.map(|draft| Edit {
-        text: draft.text,
+        content: draft.content,
         etag: draft.based_on.unwrap_or_default(),
         is_beside_draft: false,
     }))
@@ -120,7 +120,7 @@ async fn gray_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
 
 pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
-    let edit = gray_edit(config).await?;
+    let edit = canary_edit(config).await?;
     let release = config.release();
     let selectable = || {
         config
@@ -136,10 +136,10 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     if release.is_some() && request.may_operate() {
         actions = Html::of(&EditButton { config });
     }
-    let template = GrayTemplate {
+    let template = CanaryTemplate {
         request,
         config,
-        header: config.header("gray", actions),
+        header: config.header("canary", actions),
         release,
         edit,
         listeners: selectable().take(MAX_ROWS).collect(),
@@ -149,15 +149,15 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
 }
 
 /// For the clients that the form selects, or else for those of the open release.
-fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartGrayRelease {
+fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartCanaryRelease {
     let request = config.request;
-    let mut start = StartGrayRelease {
+    let mut start = StartCanaryRelease {
         config: config.path(),
-        text: edit.text.clone(),
+        content: edit.content.clone(),
         reason: request.text("reason"),
         // The review asks for confirmation if a rule is invalid.
         force: true,
-        ..StartGrayRelease::default()
+        ..StartCanaryRelease::default()
     };
     match (request.value("by"), config.release()) {
         ("label", _) => start.label = Some(request.value("label").to_owned()),
@@ -175,17 +175,17 @@ fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartGrayRelease {
     start
 }
 
-fn change_id(result: GrayResult) -> Option<String> {
+fn change_id(result: CanaryResult) -> Option<String> {
     Some(result.revision.to_string())
 }
 
 pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(edit) = Edit::posted(config) else {
-        return PageResponse::redirect(config.link_to("gray"));
+        return PageResponse::redirect(config.link_to("canary"));
     };
     let start = requested_release(config, &edit);
-    let dry_run = StartGrayRelease {
+    let dry_run = StartCanaryRelease {
         dry_run: true,
         ..start.clone()
     };
@@ -197,60 +197,63 @@ pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
         }
         Err(problem) => preview = Preview::rejected(problem)?,
     }
-    let unified = orana_diff::unified_diff(&config.text(), &edit.text);
-    let difference = request.diff(&unified, config.live_title(), request.say("configs-side-gray"));
+    let unified = orana_diff::unified_diff(&config.content(), &edit.content);
+    let difference = request.diff(&unified, config.live_title(), request.say("configs-side-canary"));
     preview.differences.push(difference);
     if preview.receivers.is_empty() && preview.warning.is_none() {
-        preview.warning = Some(request.say("configs-gray-accept-nobody"));
+        preview.warning = Some(request.say("configs-canary-accept-nobody"));
     }
     if edit.etag != config.etag() {
         preview.add_check(Level::Warn, config.published_meanwhile());
     }
     let confirm = match config.release() {
-        Some(_) => request.say("configs-gray-change"),
-        None => request.say("configs-gray-start"),
+        Some(_) => request.say("configs-canary-change"),
+        None => request.say("configs-canary-start"),
     };
     let review = Review {
-        title: request.say("configs-gray-title").with("key", &config.name.key).html(),
-        subtitle: request.say("configs-gray-hint").html(),
+        title: request
+            .say("configs-canary-title")
+            .with("key", &config.name.data_id)
+            .html(),
+        subtitle: request.say("configs-canary-hint").html(),
         body: Html::join([edit.fields(request), request.posted_fields(&AUDIENCE_FIELDS)], ""),
         confirm: Some(confirm.html()),
-        back: config.link_to("gray"),
+        back: config.link_to("canary"),
         width: ReviewWidth::Wide,
         ..Review::default()
     };
     // The page of the release is its own confirmation.
-    let next = config.link_to("gray").to_string();
+    let next = config.link_to("canary").to_string();
     preview.conclude(request, review, &start, |_| None, &next).await
 }
 
 pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
-    let Some(text) = config.gray_text() else {
-        return PageResponse::redirect(config.link_to("gray"));
+    let Some(content) = config.canary_content() else {
+        return PageResponse::redirect(config.link_to("canary"));
     };
     let mut preview = Preview::default();
-    let unified = orana_diff::unified_diff(text, &config.text());
-    let difference = request.diff(&unified, request.say("configs-side-gray"), config.live_title());
+    let unified = orana_diff::unified_diff(content, &config.content());
+    let difference = request.diff(&unified, request.say("configs-side-canary"), config.live_title());
     preview.differences.push(difference);
     preview.receivers = config
         .listeners()
         .iter()
-        .filter(|listener| listener.gray)
+        .filter(|listener| listener.canary)
         .cloned()
         .collect();
     let review = Review {
         title: request
-            .say("configs-gray-stop-title")
-            .with("key", &config.name.key)
+            .say("configs-canary-stop-title")
+            .with("key", &config.name.data_id)
             .html(),
-        subtitle: request.say("configs-gray-stop-hint").html(),
-        confirm: request.may_operate().then(|| request.say("configs-gray-stop").html()),
-        back: config.link_to("gray"),
+        subtitle: request.say("configs-canary-stop-hint").html(),
+        confirm: request.may_operate().then(|| request.say("configs-canary-stop").html()),
+        back: config.link_to("canary"),
         width: ReviewWidth::Wide,
         ..Review::default()
     };
-    let end = EndGrayRelease {
+    let end = EndCanaryRelease {
         config: config.path(),
         reason: request.text("reason"),
     };

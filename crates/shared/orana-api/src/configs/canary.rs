@@ -26,7 +26,7 @@ pub struct ConfigListener {
     pub current: bool,
     /// Whether that is the content of the canary release.
     #[serde(default)]
-    pub gray: bool,
+    pub canary: bool,
     /// Its tag, if a Nacos client has published content for that tag. It gets this content.
     pub tag: Option<String>,
     /// Its application, if it has sent one.
@@ -45,7 +45,7 @@ pub struct ListListeners {
     pub config: ConfigPath,
 }
 endpoint!(
-    ListListeners => ListenerList, GET "/v1/configs/{namespace}/{group}/{key}/listeners" | "/v1/rules/{key}/listeners",
+    ListListeners => ListenerList, GET "/v1/configs/{namespace}/{group}/{data_id}/listeners" | "/v1/rules/{data_id}/listeners",
     Query, path(config)
 );
 
@@ -69,7 +69,7 @@ pub struct ListenerCounts {
     /// Those with the current version.
     pub current: usize,
     /// Those with the content of the canary release.
-    pub gray: usize,
+    pub canary: usize,
     /// Those that have not read their latest content yet.
     pub behind: usize,
 }
@@ -79,9 +79,9 @@ impl ListenerCounts {
     pub fn of(listeners: &[ConfigListener]) -> ListenerCounts {
         let mut counts = ListenerCounts::default();
         for listener in listeners {
-            match (listener.current, listener.gray) {
+            match (listener.current, listener.canary) {
                 (false, _) => counts.behind += 1,
-                (true, true) => counts.gray += 1,
+                (true, true) => counts.canary += 1,
                 (true, false) => counts.current += 1,
             }
         }
@@ -90,14 +90,14 @@ impl ListenerCounts {
 
     /// All listeners.
     pub fn total(&self) -> usize {
-        self.current + self.gray + self.behind
+        self.current + self.canary + self.behind
     }
 }
 
 /// An active canary release.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct GrayRelease {
+pub struct CanaryRelease {
     /// The addresses of its clients; empty if it selects them by label.
     pub addresses: Vec<String>,
     /// The label of its clients, as `KEY=VALUE`.
@@ -118,13 +118,13 @@ pub struct GrayRelease {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct StartGrayRelease {
+pub struct StartCanaryRelease {
     /// The configuration.
     #[serde(skip)]
     pub config: ConfigPath,
     /// The content for those clients. It must be UTF-8, because Nacos clients cannot receive anything else.
     #[serde(skip)]
-    pub text: String,
+    pub content: String,
     /// Their reported IP addresses, with commas between them. The address of a listener's connection, also with
     /// its port, stands for the address that this listener has reported.
     #[serde(default)]
@@ -141,15 +141,15 @@ pub struct StartGrayRelease {
     pub reason: Option<String>,
 }
 endpoint!(
-    StartGrayRelease => GrayResult, PUT "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Text,
-    path(config), text(text), dry_run(dry_run)
+    StartCanaryRelease => CanaryResult, PUT "/v1/configs/{namespace}/{group}/{data_id}/canary" | "/v1/rules/{data_id}/canary", Text,
+    path(config), text(content), dry_run(dry_run)
 );
 
 /// Stops a canary release.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct EndGrayRelease {
+pub struct EndCanaryRelease {
     /// The configuration.
     #[serde(skip)]
     pub config: ConfigPath,
@@ -157,14 +157,14 @@ pub struct EndGrayRelease {
     pub reason: Option<String>,
 }
 endpoint!(
-    EndGrayRelease => GrayResult, DELETE "/v1/configs/{namespace}/{group}/{key}/gray" | "/v1/rules/{key}/gray", Query,
+    EndCanaryRelease => CanaryResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}/canary" | "/v1/rules/{data_id}/canary", Query,
     path(config)
 );
 
 /// The start or the end of a canary release.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct GrayResult {
+pub struct CanaryResult {
     /// The number of the command, or of the latest one after a dry run.
     pub revision: i64,
     /// Warnings about the syntax of the content, and about addresses or a label that no listener has.

@@ -11,11 +11,12 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::{
-    self as api, ConfigListener, ConfigName, EndGrayRelease, GrayResult, ListListeners, ListenerList, StartGrayRelease,
+    self as api, CanaryResult, ConfigListener, ConfigName, EndCanaryRelease, ListListeners, ListenerList,
+    StartCanaryRelease,
 };
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
-    Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, GrayRelease, Snapshot, Version,
+    Access, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, Version,
 };
 use orana_state::State;
 
@@ -32,14 +33,14 @@ use crate::{OperationError, OperationResult, Operations};
 const MAX_ADDRESSES: usize = 1_000;
 const MAX_LABEL_BYTES: usize = 256;
 
-fn is_gray(audience: &Audience) -> bool {
+fn is_canary(audience: &Audience) -> bool {
     !matches!(audience, Audience::Tag(_))
 }
 
 /// Operators keep one. There are two if a Nacos client has added one by address, which wins.
-pub(super) fn open_release(config: &Config) -> Option<&GrayRelease> {
-    let by_address = config.gray_like(&Audience::Addresses(Vec::new()));
-    by_address.or_else(|| config.gray_like(&Audience::Label(String::new())))
+pub(super) fn open_release(config: &Config) -> Option<&CanaryRelease> {
+    let by_address = config.canary_like(&Audience::Addresses(Vec::new()));
+    by_address.or_else(|| config.canary_like(&Audience::Label(String::new())))
 }
 
 /// In milliseconds since 1970.
@@ -48,8 +49,8 @@ pub(super) fn open_since(config: &Config) -> Option<i64> {
 }
 
 /// The canary releases that the caller may see, each with its start in milliseconds since 1970.
-pub(crate) fn open_gray_releases(state: &State, caller: &Caller, namespace: Option<&str>) -> Vec<(ConfigName, i64)> {
-    let ids = ConfigId::with_gray_release(state, namespace);
+pub(crate) fn open_canary_releases(state: &State, caller: &Caller, namespace: Option<&str>) -> Vec<(ConfigName, i64)> {
+    let ids = ConfigId::with_canary_release(state, namespace);
     let visible = ids.iter().filter(|id| id.is_visible(&[], caller));
     // The list of configurations reports a record that cannot be read.
     let configs = visible.filter_map(|id| Config::read(state, id).ok());
@@ -58,14 +59,14 @@ pub(crate) fn open_gray_releases(state: &State, caller: &Caller, namespace: Opti
         .collect()
 }
 
-pub(super) fn describe_release(state: &State, config: &Config, release: &GrayRelease) -> api::GrayRelease {
+pub(super) fn describe_release(state: &State, config: &Config, release: &CanaryRelease) -> api::CanaryRelease {
     let entry = state.audit_entry(release.changed);
-    let mut described = api::GrayRelease {
+    let mut described = api::CanaryRelease {
         since: release.stored.modified_at,
         base_etag: etag(config.changed.min(release.stored.created)),
         user: entry.as_ref().and_then(|entry| unless_empty(&entry.user)),
         reason: entry.as_ref().and_then(|entry| unless_empty(&entry.note.reason)),
-        ..api::GrayRelease::default()
+        ..api::CanaryRelease::default()
     };
     match &release.audience {
         Audience::Addresses(addresses) => described.addresses.clone_from(addresses),
@@ -75,7 +76,7 @@ pub(super) fn describe_release(state: &State, config: &Config, release: &GrayRel
     described
 }
 
-fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
+fn canary_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
     ConfigWrite {
         id: id.clone(),
         audience: Some(audience),
@@ -86,43 +87,43 @@ fn gray_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> Co
 
 /// The writes that end the canary releases by address and by label.
 fn endings(config: &Config) -> Vec<ConfigWrite> {
-    let open = config.gray.iter().filter(|release| is_gray(&release.audience));
-    open.map(|release| gray_write(&config.id, release.audience.clone(), None))
+    let open = config.canary.iter().filter(|release| is_canary(&release.audience));
+    open.map(|release| canary_write(&config.id, release.audience.clone(), None))
         .collect()
 }
 
 impl PlannedChange {
     /// The clients of a canary release would otherwise keep its text.
-    pub(super) fn end_gray_release(&mut self, config: &Config) {
-        self.gray_writes.extend(endings(config));
+    pub(super) fn end_canary_release(&mut self, config: &Config) {
+        self.canary_writes.extend(endings(config));
     }
 
     /// For a deletion, which also ends the texts for tags.
     pub(super) fn end_all_releases(&mut self, config: &Config) {
-        for release in &config.gray {
-            self.gray_writes
-                .push(gray_write(&config.id, release.audience.clone(), None));
+        for release in &config.canary {
+            self.canary_writes
+                .push(canary_write(&config.id, release.audience.clone(), None));
         }
     }
 
     /// Warns of each canary release that the change ends, and of each whose clients it does not reach.
-    pub(super) fn report_gray_releases(&mut self, state: &State) -> OperationResult<()> {
+    pub(super) fn report_canary_releases(&mut self, state: &State) -> OperationResult<()> {
         let mut ended = BTreeSet::new();
-        for write in &self.gray_writes {
-            if write.audience.as_ref().is_some_and(is_gray) && ended.insert(&write.id) {
+        for write in &self.canary_writes {
+            if write.audience.as_ref().is_some_and(is_canary) && ended.insert(&write.id) {
                 self.warnings.push(message!(
-                    "ends-gray-release",
-                    "this ends the canary release of `{key}`, and an undo does not restore it",
-                    key = write.id.shown_key()
+                    "ends-canary-release",
+                    "this ends the canary release of `{data_id}`, and an undo does not restore it",
+                    data_id = write.id.display_data_id()
                 ));
             }
         }
         for write in &self.writes {
             if !ended.contains(&write.id) && open_release(&Config::read(state, &write.id)?).is_some() {
                 self.warnings.push(message!(
-                    "gray-release-stays",
-                    "the canary release of `{key}` continues, so its clients do not receive this change",
-                    key = write.id.shown_key()
+                    "canary-release-stays",
+                    "the canary release of `{data_id}` continues, so its clients do not receive this change",
+                    data_id = write.id.display_data_id()
                 ));
             }
         }
@@ -148,7 +149,7 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     let socket = named.parse::<SocketAddr>().ok();
     let Some(host) = socket.map(|socket| socket.ip()).or(named.parse::<IpAddr>().ok()) else {
         let cause = message!(
-            "gray-not-an-address",
+            "canary-not-an-address",
             "`{address}` is not an IP address",
             address = named
         );
@@ -168,7 +169,7 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     Ok(found)
 }
 
-fn requested_audience(request: &StartGrayRelease, listeners: &[ConfigListener]) -> OperationResult<Audience> {
+fn requested_audience(request: &StartCanaryRelease, listeners: &[ConfigListener]) -> OperationResult<Audience> {
     let TextList(named) = TextList::split(&request.addresses);
     match request.label.as_deref().map(str::trim) {
         None if (1..=MAX_ADDRESSES).contains(&named.len()) => {
@@ -181,18 +182,18 @@ fn requested_audience(request: &StartGrayRelease, listeners: &[ConfigListener]) 
             Ok(Audience::Addresses(addresses))
         }
         Some(label) if named.is_empty() => match label.split_once('=') {
-            Some((key, value)) if !key.is_empty() && label.len() <= MAX_LABEL_BYTES => {
-                Ok(Audience::Label(format!("{}={}", key.trim(), value.trim())))
+            Some((data_id, value)) if !data_id.is_empty() && label.len() <= MAX_LABEL_BYTES => {
+                Ok(Audience::Label(format!("{}={}", data_id.trim(), value.trim())))
             }
             _ => Err(OperationError::invalid(
                 "label",
-                message!("gray-not-a-label", "expected a label such as `zone=canary`"),
+                message!("canary-not-a-label", "expected a label such as `zone=canary`"),
             )),
         },
         _ => Err(OperationError::invalid(
             "addresses",
             message!(
-                "gray-no-audience",
+                "canary-no-audience",
                 "expected either 1 to {count} IP addresses or a label",
                 count = MAX_ADDRESSES
             ),
@@ -224,7 +225,7 @@ fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Opt
     };
     (!unmatched.is_empty()).then(|| {
         message!(
-            "gray-unmatched",
+            "canary-unmatched",
             "no listening Nacos client matches `{selector}`",
             selector = unmatched
         )
@@ -242,7 +243,7 @@ fn describe_each(config: &Config, listeners: Vec<orana_catalog::ConfigListener>)
             reported_address: client.map(|client| client.address.clone()),
             labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
             current: listener.is_current,
-            gray: audience.is_some_and(is_gray),
+            canary: audience.is_some_and(is_canary),
             tag: match audience {
                 Some(Audience::Tag(tag)) => Some(tag.clone()),
                 _ => None,
@@ -278,20 +279,20 @@ impl Operations {
     }
 
     /// Shows a text to some Nacos clients first.
-    pub async fn start_gray_release(
+    pub async fn start_canary_release(
         self: &Arc<Self>,
         caller: &Caller,
-        request: StartGrayRelease,
-    ) -> OperationResult<GrayResult> {
+        request: StartCanaryRelease,
+    ) -> OperationResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = Config::read(&snapshot.state, &id)?;
         let mut receivers = self.describe_listeners(&config).await;
         let audience = requested_audience(&request, &receivers)?;
         receivers.retain(|listener| is_selected(&audience, listener));
-        if request.text.is_empty() {
-            return Err(OperationError::missing("text"));
+        if request.content.is_empty() {
+            return Err(OperationError::missing("content"));
         }
-        let version = next_version(config.version(), request.text.into());
+        let version = next_version(config.version(), request.content.into());
         let mut validation_warnings = match validation::check_version(&id, &version) {
             Err(error) if request.force => vec![error.into_message()],
             checked => checked?,
@@ -299,23 +300,23 @@ impl Operations {
         validation_warnings.extend(unmatched_selectors(&audience, &receivers));
         if sees_secrets(caller) {
             validation_warnings.extend(find_added_mask(
-                &id.shown_key(),
+                &id.display_data_id(),
                 &text_of(config.version()),
-                &version.text.display(),
+                &version.content.display(),
             ));
         }
 
-        let replaced = config.gray_like(&audience).map(|release| &release.audience);
+        let replaced = config.canary_like(&audience).map(|release| &release.audience);
         let mut writes = endings(&config);
         writes.retain(|ending| ending.audience.as_ref() != replaced);
-        writes.push(gray_write(&id, audience, Some(version)));
+        writes.push(canary_write(&id, audience, Some(version)));
         let mut revision = snapshot.state.zxid().0;
         let plan = plan_writes(snapshot, caller, &writes)?;
         if !request.dry_run {
-            let note = audit_note("gray release", &id.to_string(), request.reason.as_deref());
+            let note = audit_note("canary release", &id.to_string(), request.reason.as_deref());
             revision = self.catalog.commit(Author::Client(caller), note, plan).await?.0;
         }
-        Ok(GrayResult {
+        Ok(CanaryResult {
             revision,
             warnings: validation_warnings.iter().map(Message::to_string).collect(),
             validation_warnings,
@@ -324,22 +325,26 @@ impl Operations {
     }
 
     /// Ends the canary release. Its clients get the present version again.
-    pub async fn end_gray_release(
+    pub async fn end_canary_release(
         self: &Arc<Self>,
         caller: &Caller,
-        request: EndGrayRelease,
-    ) -> OperationResult<GrayResult> {
+        request: EndCanaryRelease,
+    ) -> OperationResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = Config::read(&snapshot.state, &id)?;
         if open_release(&config).is_none() {
-            let cause = message!("gray-not-open", "`{key}` has no canary release", key = id.shown_key());
+            let cause = message!(
+                "canary-not-open",
+                "`{data_id}` has no canary release",
+                data_id = id.display_data_id()
+            );
             return Err(OperationError::not_found(cause));
         }
         let plan = plan_writes(snapshot, caller, &endings(&config))?;
         let mut receivers = self.describe_listeners(&config).await;
-        receivers.retain(|listener| listener.gray);
-        let note = audit_note("end gray release", &id.to_string(), request.reason.as_deref());
-        Ok(GrayResult {
+        receivers.retain(|listener| listener.canary);
+        let note = audit_note("end canary release", &id.to_string(), request.reason.as_deref());
+        Ok(CanaryResult {
             revision: self.catalog.commit(Author::Client(caller), note, plan).await?.0,
             warnings: Vec::new(),
             validation_warnings: Vec::new(),
@@ -367,7 +372,7 @@ mod tests {
             reported_address: Some(reported.to_owned()),
             labels: Vec::new(),
             current: true,
-            gray: false,
+            canary: false,
             tag: None,
             application: None,
             client_version: None,

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
 use orana_api::configs::{
-    Config, ConfigListener, ConfigPath, EndGrayRelease, GetConfig, GrayRelease, PutConfig, StartGrayRelease,
+    CanaryRelease, Config, ConfigListener, ConfigPath, EndCanaryRelease, GetConfig, PutConfig, StartCanaryRelease,
 };
 
-use super::name::{NameArgs, TextScope};
+use super::name::{ConfigScope, NameArgs};
 use super::read::listener_host;
-use super::write::{ChangeArgs, read_text, type_of_key};
+use super::write::{ChangeArgs, read_text, type_of_data_id};
 use crate::command::change::report;
 use crate::confirmation::warning_risks;
 use crate::failure::{CommandError, FailureKind};
@@ -17,10 +17,10 @@ use crate::print;
 use crate::table_cell::{TableCell, Time};
 
 /// The code of the finding that a write ends a canary release.
-const ENDS_RELEASE: &str = "ends-gray-release";
+const ENDS_RELEASE: &str = "ends-canary-release";
 
 #[derive(Subcommand)]
-pub(in crate::command) enum GrayAction {
+pub(in crate::command) enum CanaryAction {
     /// Release new content to Nacos clients selected by address or label, replacing any active canary
     Start(StartArgs),
     /// Show which clients receive the canary and how it differs from the stable content
@@ -70,26 +70,26 @@ pub(in crate::command) struct StopArgs {
 struct OpenRelease {
     path: ConfigPath,
     stored: Config,
-    release: GrayRelease,
-    text: String,
+    release: CanaryRelease,
+    content: String,
 }
 
-impl GrayAction {
-    pub(super) fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+impl CanaryAction {
+    pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         match self {
-            GrayAction::Start(arguments) => arguments.run(scope),
-            GrayAction::Get(name) => show(scope, &name),
-            GrayAction::Promote(arguments) => arguments.run(scope),
-            GrayAction::Stop(arguments) => arguments.run(scope),
+            CanaryAction::Start(arguments) => arguments.run(scope),
+            CanaryAction::Get(name) => show(scope, &name),
+            CanaryAction::Promote(arguments) => arguments.run(scope),
+            CanaryAction::Stop(arguments) => arguments.run(scope),
         }
     }
 }
 
 impl OpenRelease {
-    fn read(scope: &TextScope<'_>, name: &NameArgs) -> Result<OpenRelease, CommandError> {
+    fn read(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<OpenRelease, CommandError> {
         let path = scope.find(name)?;
         let stored = scope.client.send(&GetConfig { config: path.clone() })?;
-        let (Some(release), Some(text)) = (stored.gray.clone(), stored.gray_text.clone()) else {
+        let (Some(release), Some(content)) = (stored.canary.clone(), stored.canary_content.clone()) else {
             let message = format!("`{}` has no canary release", name.key());
             return Err(CommandError::new(FailureKind::NotFound, message));
         };
@@ -97,7 +97,7 @@ impl OpenRelease {
             path,
             stored,
             release,
-            text,
+            content,
         })
     }
 
@@ -118,21 +118,21 @@ fn describe_clients<'a>(listeners: impl IntoIterator<Item = &'a ConfigListener>)
     }
 }
 
-fn print_difference(live: &str, gray: &str) -> Result<(), CommandError> {
-    print::diff(&orana_diff::patch(live, gray, Some(["live", "gray"])))
+fn print_difference(live: &str, canary: &str) -> Result<(), CommandError> {
+    print::diff(&orana_diff::patch(live, canary, Some(["live", "gray"])))
 }
 
 impl StartArgs {
-    fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
         let name = scope.find_name(&self.name)?;
-        let text = String::from_utf8(read_text(&self.file)?.into_bytes()).map_err(|_| {
+        let content = String::from_utf8(read_text(&self.file)?.into_bytes()).map_err(|_| {
             let file = self.file.display();
             let message = format!("`{file}` is not valid UTF-8, so no Nacos client could receive it; convert it first");
             CommandError::new(FailureKind::Failed, message)
         })?;
-        let request = StartGrayRelease {
-            text,
+        let request = StartCanaryRelease {
+            content,
             config: name.clone().into(),
             addresses: self.address.join(","),
             label: self.label,
@@ -142,12 +142,12 @@ impl StartArgs {
         };
         let config = request.config.clone();
         let live = match client.send(&GetConfig { config }) {
-            Ok(stored) => stored.text.display().into_owned(),
+            Ok(stored) => stored.content.display().into_owned(),
             Err(CommandError::Message(FailureKind::NotFound, _)) => String::new(),
             Err(error) => return Err(error),
         };
         if !request.dry_run {
-            let plan = client.send(&StartGrayRelease {
+            let plan = client.send(&StartCanaryRelease {
                 dry_run: true,
                 ..request.clone()
             })?;
@@ -166,7 +166,7 @@ impl StartArgs {
         if client.is_structured() {
             return client.print(&result);
         }
-        print_difference(&live, &request.text)?;
+        print_difference(&live, &request.content)?;
         let receivers = describe_clients(&result.receivers);
         if request.dry_run {
             return print::text(&format!("this would reach {receivers}; nothing was written"));
@@ -175,7 +175,7 @@ impl StartArgs {
     }
 }
 
-fn show(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
+fn show(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     let open = OpenRelease::read(scope, name)?;
     if open.is_overtaken() {
         print::note("warning: the content for all clients was published again after the start of this release");
@@ -192,13 +192,13 @@ fn show(scope: &TextScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     if let Some(reason) = &release.reason {
         heading = format!("{heading}: {reason}");
     }
-    let receivers = open.stored.listeners.iter().filter(|listener| listener.gray);
+    let receivers = open.stored.listeners.iter().filter(|listener| listener.canary);
     print::text(&format!("{heading}\nreaches {}", describe_clients(receivers)))?;
-    print_difference(&open.stored.text.display(), &open.text)
+    print_difference(&open.stored.content.display(), &open.content)
 }
 
 impl PromoteArgs {
-    fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let open = OpenRelease::read(scope, &self.name)?;
         if open.is_overtaken() {
             let message = format!(
@@ -209,11 +209,11 @@ impl PromoteArgs {
             return Err(CommandError::new(FailureKind::Failed, message));
         }
         // The release may be the first text of its configuration.
-        let is_new = open.stored.text.is_empty();
+        let is_new = open.stored.content.is_empty();
         let write = PutConfig {
             config: open.path,
-            text: open.text.into(),
-            format: type_of_key(self.name.key()).filter(|_| is_new),
+            content: open.content.into(),
+            format: type_of_data_id(self.name.key()).filter(|_| is_new),
             if_match: Some(open.stored.etag),
             reason: self.change.reason.clone(),
             force: self.change.allows_invalid_rules(),
@@ -244,9 +244,9 @@ impl PromoteArgs {
 }
 
 impl StopArgs {
-    fn run(self, scope: &TextScope<'_>) -> Result<(), CommandError> {
+    fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let name = scope.find_name(&self.name)?;
-        let result = scope.client.send(&EndGrayRelease {
+        let result = scope.client.send(&EndCanaryRelease {
             config: name.clone().into(),
             reason: self.reason,
         })?;

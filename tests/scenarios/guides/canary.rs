@@ -1,4 +1,4 @@
-//! `docs/guides/gray-releases.md`.
+//! `docs/guides/canary-releases.md`.
 
 use anyhow::{Result, ensure};
 use orana_tests::manual_page::ManualPage;
@@ -9,7 +9,7 @@ use super::application::{ALIBABA, DUBBO, GuideApplication};
 use super::reader::{GuideReader, WAIT_TIMEOUT};
 use super::{alibaba, dubbo};
 
-const PAGE: &str = "docs/guides/gray-releases.md";
+const PAGE: &str = "docs/guides/canary-releases.md";
 
 /// How many of 100 calls of `url` have `response` in their answer. All must succeed.
 fn count_responses(reader: &mut GuideReader<'_>, url: &str, response: &str) -> Result<usize> {
@@ -28,7 +28,7 @@ fn wait_for_small_share(reader: &mut GuideReader<'_>, url: &str, response: &str)
 
 #[tier(interop)]
 fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
-    run_scenario("guide-gray-spring", 2, |scenario| {
+    run_scenario("guide-canary-spring", 2, |scenario| {
         let page = ManualPage::read(PAGE)?;
         let guide = ManualPage::read(alibaba::PAGE)?;
         let application = guide.section("Write the application")?;
@@ -59,7 +59,7 @@ fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
 
 #[tier(interop)]
 fn a_new_dubbo_provider_gets_calls_by_tag_by_caller_and_by_share() {
-    run_scenario("guide-gray-dubbo", 3, |scenario| {
+    run_scenario("guide-canary-dubbo", 3, |scenario| {
         let page = ManualPage::read(PAGE)?;
         let guide = ManualPage::read(dubbo::PAGE)?;
         let by_tag = page.section("Only calls with a tag")?;
