@@ -259,7 +259,7 @@ impl Catalog {
                 true
             }
             // An operator has just changed the setting.
-            Err(CatalogError::Refused(RejectionReason::BadVersion)) => false,
+            Err(CatalogError::Rejected(RejectionReason::BadVersion)) => false,
             Err(error) => {
                 tracing::warn!(%error, %address, "cannot write the result of a health check; trying again");
                 false
