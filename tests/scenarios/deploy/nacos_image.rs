@@ -122,8 +122,8 @@ fn the_image_replaces_nacos_with_and_without_authentication() -> Result<()> {
         HEALTH_CHECKS.iter().try_for_each(|check| secured.exec(check))?;
         let stranger = format!("-d 'do=set_up&secret=guess&name=eve&password={PASSWORD}'");
         secured.expect_response(&stranger, "setup", 403, "")?;
-        secured.expect_log("orana users setup admin")?;
-        secured.exec(&format!("echo {PASSWORD} | orana users setup admin"))?;
+        secured.expect_log("orana user setup admin")?;
+        secured.exec(&format!("echo {PASSWORD} | orana user setup admin"))?;
         check_login_is_required(&secured)?;
         secured.stop()?;
 
@@ -179,7 +179,7 @@ fn without_settings_the_image_is_closed_and_explains_how_to_start() -> Result<()
             host.expect_rejection(&format!("curl -fsS http://{address}:{target}"), "401")?;
         }
         host.expect_rejection(
-            &format!("orana services --registry zookeeper://{address}:2181"),
+            &format!("orana service list --registry zookeeper://{address}:2181"),
             "not authorized",
         )?;
         image.stop()

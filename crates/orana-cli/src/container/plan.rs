@@ -163,7 +163,7 @@ fn warnings(facts: &ContainerFacts, mode: StartMode) -> Vec<String> {
         }
         StartMode::Authenticated if config.first_administrator_password_file.is_none() => warnings.push(
             "authentication is enabled, and there is no default account. After the first start, create the \
-             administrator with `docker exec -it CONTAINER orana users setup admin`"
+             administrator with `docker exec -it CONTAINER orana user setup admin`"
                 .to_owned(),
         ),
         _ => {}

@@ -73,7 +73,7 @@ impl HttpPort {
     /// The URL that opens the console from the server's own host; `None` if this port does not serve it.
     pub(super) fn console_url(&self) -> Option<String> {
         let scheme = if self.requires_tls { "https" } else { "http" };
-        let ca = if self.address.ip().is_unspecified() {
+        let authority = if self.address.ip().is_unspecified() {
             format!("localhost:{}", self.address.port())
         } else {
             self.address.to_string()
@@ -83,7 +83,7 @@ impl HttpPort {
         } else {
             "/"
         };
-        self.has_console.then(|| format!("{scheme}://{ca}{path}"))
+        self.has_console.then(|| format!("{scheme}://{authority}{path}"))
     }
 
     pub(super) fn address_of(ports: &[HttpPort], protocol: ProtocolKind) -> Option<SocketAddr> {
