@@ -59,6 +59,23 @@ fn anyone_can_change_everything_but_accounts() {
 }
 
 #[tier(basic)]
+fn the_console_shares_the_root_context_path_with_the_nacos_api() {
+    run_scenario("development-root-context", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[("dev", "true"), ("nacos-context-path", "/")])?;
+        for (path, text) in [
+            ("/", "Development mode"),
+            ("/access", "Development mode"),
+            ("/v1/session", "development_mode"),
+            ("/v1/console/namespaces", "namespaceShowName"),
+        ] {
+            let (status, body) = http::request(cluster.ports[0].nacos, "GET", path, "", "")?;
+            ensure!(status == 200 && body.contains(text), "{path}: {body}");
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn data_survives_restarts_and_is_rejected_once_it_has_accounts() {
     run_scenario("development-data", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[("dev", "true")])?;

@@ -11,6 +11,8 @@ pub(super) const PROPERTIES_FILES: [&str; 2] = [
 pub(super) const APPLICATION_PORT: &str = "NACOS_APPLICATION_PORT";
 pub(super) const CONSOLE_PORT: &str = "NACOS_CONSOLE_PORT";
 
+/// The variable of the Nacos image, and the other spelling that Spring Boot accepts.
+const CONTEXT_PATH_VARIABLES: [&str; 2] = ["SERVER_SERVLET_CONTEXTPATH", "SERVER_SERVLET_CONTEXT_PATH"];
 const AUTH_PROPERTY: &str = "nacos.core.auth.enabled";
 /// The variable of the Nacos image, and the two spellings that Spring Boot binds to the property.
 const AUTH_VARIABLES: [&str; 3] = ["NACOS_AUTH_ENABLE", "NACOS_CORE_AUTH_ENABLED", AUTH_PROPERTY];
@@ -91,6 +93,10 @@ impl NacosEnvironment {
         self.get(name)?.parse().ok()
     }
 
+    pub(super) fn context_path(&self) -> Option<&str> {
+        CONTEXT_PATH_VARIABLES.into_iter().find_map(|name| self.get(name))
+    }
+
     /// Log lines about what has no effect. They contain no values, which may be passwords.
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
@@ -113,7 +119,7 @@ impl NacosEnvironment {
         let mut names = Vec::new();
         for name in self.variables.keys().map(String::as_str) {
             let is_port = [APPLICATION_PORT, CONSOLE_PORT].contains(&name) && self.port(name).is_some();
-            let is_used = is_port || AUTH_VARIABLES.contains(&name);
+            let is_used = is_port || AUTH_VARIABLES.contains(&name) || CONTEXT_PATH_VARIABLES.contains(&name);
             if !is_used && prefixes.iter().any(|prefix| name.starts_with(prefix)) {
                 names.push(name);
             }

@@ -119,6 +119,9 @@ fn defaults(facts: &ContainerFacts, mode: StartMode) -> Vec<(String, String)> {
     set("eureka", "0.0.0.0:8761");
     let nacos_port = facts.nacos.port(APPLICATION_PORT).unwrap_or(8848);
     set("nacos", &format!("0.0.0.0:{nacos_port}"));
+    if let Some(path) = facts.nacos.context_path() {
+        set("nacos-context-path", path);
+    }
 
     // On the host's network, port 8080 usually belongs to an application.
     let needs_console_port = mode != StartMode::Native && !facts.uses_host_network && nacos_port != 8080;

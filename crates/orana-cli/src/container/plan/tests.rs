@@ -160,6 +160,20 @@ fn the_ports_follow_the_nacos_variables() {
 }
 
 #[test]
+fn the_context_path_follows_the_nacos_variable() {
+    for (variables, expected) in [
+        ("SERVER_SERVLET_CONTEXTPATH=", "/nacos"),
+        ("SERVER_SERVLET_CONTEXTPATH=/", "/"),
+        ("SERVER_SERVLET_CONTEXT_PATH=/registry", "/registry"),
+        ("SERVER_SERVLET_CONTEXTPATH=/a ORANA_NACOS_CONTEXT_PATH=/b", "/b"),
+    ] {
+        let (config, warnings) = container(variables).start().unwrap();
+        assert_eq!(config.nacos_context_path, expected, "{variables}");
+        assert!(!warnings.concat().contains("SERVER_SERVLET"), "{warnings:?}");
+    }
+}
+
+#[test]
 fn ignored_variables_are_logged_once_and_without_their_values() {
     let case = TestContainer {
         volumes: &["/data"],

@@ -6,6 +6,21 @@ use axum::http::Uri;
 
 use crate::config::DEFAULT_NACOS_CONTEXT_PATH;
 
+/// The paths of the Nacos API below its context path. At the root, it shares the port with the console, Eureka and our
+/// own `/v1`, so only these are rewritten.
+const NACOS_API_PATHS: [&str; 10] = [
+    "v1/auth",
+    "v1/console",
+    "v1/core",
+    "v1/cs",
+    "v1/ns",
+    "v2",
+    "v3",
+    "actuator",
+    "prometheus",
+    "serverlist",
+];
+
 /// A context path other than the default, without slashes around it. Empty for the root.
 pub(crate) struct NacosContextPath(String);
 
@@ -27,14 +42,20 @@ impl NacosContextPath {
         // Some clients put their own slash before the configured path.
         let relative = target.trim_start_matches('/');
         let rest = match self.0.as_str() {
-            "" if strip_segments(target, DEFAULT_NACOS_CONTEXT_PATH).is_some() => return None,
-            "" => relative,
+            "" if is_nacos_api(relative) => relative,
+            "" => return None,
             context_path => strip_segments(relative, context_path)?,
         };
         let mut parts = uri.clone().into_parts();
         parts.path_and_query = Some(format!("{DEFAULT_NACOS_CONTEXT_PATH}/{rest}").parse().ok()?);
         Uri::from_parts(parts).ok()
     }
+}
+
+fn is_nacos_api(relative: &str) -> bool {
+    NACOS_API_PATHS
+        .into_iter()
+        .any(|path| strip_segments(relative, path).is_some())
 }
 
 /// What follows `prefix` and its slash, if `target` starts with these whole segments.
@@ -54,6 +75,12 @@ mod tests {
             ("/", "///v2/a", Some("/nacos/v2/a")),
             ("/", "/nacos/v2/a", None),
             ("/", "/nacos", None),
+            ("/", "/v1/cs/configs", Some("/nacos/v1/cs/configs")),
+            ("/", "/serverlist?a=b", Some("/nacos/serverlist?a=b")),
+            ("/", "/", None),
+            ("/", "/login", None),
+            ("/", "/v1/configs", None),
+            ("/", "/eureka/apps", None),
             ("/registry", "/registry", Some("/nacos/")),
             ("/registry", "//registry/v2/a", Some("/nacos/v2/a")),
             ("/registry", "http://h/registry/v2/a", Some("http://h/nacos/v2/a")),
