@@ -10,7 +10,7 @@ mod plan;
 use std::ffi::OsString;
 use std::os::unix::fs::lchown;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs, io};
 
@@ -74,6 +74,12 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<(), CommandError> {
 /// Docker creates a missing bind mount as root, which is the only reason why the image starts as root. A directory
 /// that already has files keeps its owner.
 fn prepare_data_directory(data: &Path) -> io::Result<()> {
+    // The unprivileged user can plant a link on the volume, so root must not follow one. The server still can. Collecting
+    // the components removes a trailing slash, which would hide a link.
+    let normalized: PathBuf = data.components().collect();
+    if normalized.ancestors().any(Path::is_symlink) {
+        return Ok(());
+    }
     fs::create_dir_all(data)?;
     if fs::read_dir(data)?.next().is_none() {
         lchown(data, Some(USER), Some(USER))?;
@@ -88,6 +94,7 @@ fn exec_unprivileged(arguments: &[OsString]) -> CommandError {
         Ok(binary) => {
             let mut command = Command::new(binary);
             if geteuid().is_root() {
+                // Setting the user also clears the supplementary groups.
                 command.uid(USER).gid(USER).env("HOME", HOME);
             }
             command.args(arguments).exec()
@@ -116,5 +123,28 @@ fn read_if_present(path: &str) -> Result<String, CommandError> {
             FailureKind::Failed,
             format_args!("cannot read `{path}`: {error}; make it readable for all users, or remove the mount"),
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{MetadataExt, symlink};
+
+    use super::*;
+
+    #[test]
+    fn preparing_the_data_directory_follows_no_link() {
+        let volume = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
+        symlink(outside.path(), volume.path().join("link")).unwrap();
+        for data in ["link", "link/", "link/orana"] {
+            prepare_data_directory(&volume.path().join(data)).unwrap();
+            assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 0, "{data}");
+            assert_eq!(
+                fs::metadata(outside.path()).unwrap().uid(),
+                geteuid().as_raw(),
+                "{data}"
+            );
+        }
     }
 }

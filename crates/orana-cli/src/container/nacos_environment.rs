@@ -14,8 +14,15 @@ pub(super) const CONSOLE_PORT: &str = "NACOS_CONSOLE_PORT";
 /// The variable of the Nacos image, and the other spelling that Spring Boot accepts.
 const CONTEXT_PATH_VARIABLES: [&str; 2] = ["SERVER_SERVLET_CONTEXTPATH", "SERVER_SERVLET_CONTEXT_PATH"];
 const AUTH_PROPERTY: &str = "nacos.core.auth.enabled";
-/// The variable of the Nacos image, and the two spellings that Spring Boot binds to the property.
-const AUTH_VARIABLES: [&str; 3] = ["NACOS_AUTH_ENABLE", "NACOS_CORE_AUTH_ENABLED", AUTH_PROPERTY];
+/// The variables of the Nacos image, and the two spellings that Spring Boot binds to the property. A login for only the
+/// console or the admin API counts too, because development mode would open both.
+const AUTH_VARIABLES: [&str; 5] = [
+    "NACOS_AUTH_ENABLE",
+    "NACOS_AUTH_ADMIN_ENABLE",
+    "NACOS_AUTH_CONSOLE_ENABLE",
+    "NACOS_CORE_AUTH_ENABLED",
+    AUTH_PROPERTY,
+];
 const DATABASE_PREFIXES: [&str; 4] = ["MYSQL_", "SPRING_DATASOURCE_", "SPRING_SQL_", "DB_"];
 const OTHER_PREFIXES: [&str; 10] = [
     "NACOS_",
@@ -65,8 +72,18 @@ impl NacosEnvironment {
     /// Whether any variable, JVM option or property enables authentication. A value that is not clearly false counts as
     /// true, so that a typo cannot open the server.
     pub(super) fn enables_auth(&self) -> bool {
-        let options = self.variables.iter().filter(|(name, _)| name.starts_with("JAVA_"));
-        let options = options.flat_map(|(_, options)| options.split([' ', '\n', '"', '\'']));
+        // JSON can nest the property in many ways, so any mention counts.
+        if self
+            .get("SPRING_APPLICATION_JSON")
+            .is_some_and(|json| json.contains("auth"))
+        {
+            return true;
+        }
+        // Many variables end up on the JVM's command line, such as JAVA_OPT_EXT and JDK_JAVA_OPTIONS.
+        let options = self
+            .variables
+            .values()
+            .flat_map(|options| options.split([' ', '\t', '\n', '"', '\'']));
         let assignments = options
             .map(|option| option.trim_start_matches(['-', 'D']))
             .chain(self.properties.lines());

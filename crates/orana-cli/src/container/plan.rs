@@ -66,6 +66,9 @@ impl ContainerFacts {
         self.nacos.is_standalone()
             && !self.nacos.enables_auth()
             && !self.is_given("dev")
+            // Someone who configures how clients log in does not expect an open server.
+            && !self.is_given("plain-logins")
+            && !self.is_given("certificates")
             && self.given.config.setting_that_excludes_dev().is_none()
     }
 
