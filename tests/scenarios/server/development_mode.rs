@@ -122,18 +122,30 @@ fn every_listener_rejects_foreign_pages_but_applications_may_use_any_host_name()
             (ports.http, "/v1/services"),
             (ports.nacos, "/v1/services"),
             (ports.nacos, "/nacos/v1/ns/instance/list?serviceName=pay"),
+            (
+                ports.nacos,
+                "/nacos/v1/console/namespaces?username=nacos&password=nacos",
+            ),
             (ports.eureka, "/eureka/apps"),
         ] {
             for (host, header, status) in [
                 ("nacos:8848", "User-Agent: Nacos-Java-Client:v2.5.1", "200"),
                 ("localhost:18848", "Origin: http://localhost:18848", "200"),
-                ("10.0.0.5:8848", "Referer: http://10.0.0.5:8848/search?q=`a`", "200"),
+                (
+                    "10.0.0.5:8848",
+                    "User-Agent: Mozilla/5.0\r\nReferer: http://10.0.0.5:8848/search?q=`a`",
+                    "200",
+                ),
                 ("evil.example.com:8848", "User-Agent: Mozilla/5.0", "421"),
                 ("evil.example.com:8848", "Accept-Language: en", "421"),
                 ("localhost:8848", "Origin: http://evil.example.com", "403"),
                 ("localhost:8848", "Sec-Fetch-Site: cross-site", "403"),
                 ("localhost:8848", "Sec-Fetch-Site: same-site", "403"),
-                ("10.0.0.5:8848", "Referer: http://evil.example.com/", "403"),
+                (
+                    "10.0.0.5:8848",
+                    "User-Agent: Mozilla/5.0\r\nReferer: http://evil.example.com/",
+                    "403",
+                ),
             ] {
                 let response = get(port, path, host, header)?;
                 ensure!(
@@ -146,11 +158,16 @@ fn every_listener_rejects_foreign_pages_but_applications_may_use_any_host_name()
         }
         for link in [
             "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document",
-            "Referer: http://wiki.example.com/\r\nAccept: text/html",
+            "User-Agent: Mozilla/5.0\r\nReferer: http://wiki.example.com/\r\nAccept: text/html",
         ] {
             ensure!(get(ports.nacos, "/nacos", "localhost", link)?.contains("Development mode"));
             ensure!(get(ports.nacos, CONFIG, "localhost", link)?.starts_with("HTTP/1.0 403"));
         }
+        // Any page can submit this form. The last request only succeeds if the first one created nothing.
+        let form = "customNamespaceId=dev&namespaceName=dev&username=nacos&password=nacos";
+        let create = |headers: &str| http::request(ports.nacos, "POST", "/nacos/v1/console/namespaces", headers, form);
+        ensure!(create(&format!("Origin: http://evil.example.com\r\n{}", http::FORM))?.0 == 403);
+        ensure!(create(http::FORM)?.1 == "true");
         // The other listeners close a connection that starts with HTTP/1.
         for port in [ports.zookeeper, ports.dubbo, ports.nacos + GRPC_PORT_OFFSET] {
             let response = get(port, CONFIG, "evil.example.com", "User-Agent: Mozilla/5.0").unwrap_or_default();

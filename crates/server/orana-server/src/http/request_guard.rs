@@ -110,6 +110,7 @@ impl RequestGuard {
             // `Uri` rejects.
             None => {
                 self.is_open
+                    && is_of_browser(headers)
                     && text(header::REFERER).is_some_and(|page| is_foreign(page.split('?').next().unwrap_or_default()))
             }
         };
@@ -172,13 +173,13 @@ pub(super) fn forbid_embedding(response: &mut HeaderMap) {
 
 /// Only a browser can be led to send the request of a stranger. Other clients may use any name of this host,
 /// such as an alias in the hosts file. A page can change `User-Agent` in some browsers, but it cannot remove
-/// `Accept-Language`, nor add a header that begins with `Sec-`.
+/// `Accept-Language`, nor add a header that begins with `Sec-`. `Referer` proves nothing: a page can suppress it, and
+/// Go clients such as the kubelet send it when they follow a redirect.
 pub(super) fn is_of_browser(headers: &HeaderMap) -> bool {
     let agent = headers.get(header::USER_AGENT);
     // The `fetch` of Node.js sends a language and this header. Browsers send it only with `Sec-Fetch-Site`.
     let is_of_node = headers.contains_key("sec-fetch-mode");
     headers.contains_key(SEC_FETCH_SITE)
-        || headers.contains_key(header::REFERER)
         || agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
         || (headers.contains_key(header::ACCEPT_LANGUAGE) && !is_of_node)
 }
@@ -232,8 +233,15 @@ mod tests {
 
     #[test]
     fn other_clients_may_use_an_alias_of_this_host() {
-        let cases: [(&[(&'static str, &str)], u16); 6] = [
+        let cases: [(&[(&'static str, &str)], u16); 7] = [
             (&[], 200),
+            (
+                &[
+                    ("user-agent", "kube-probe/1.31"),
+                    ("referer", "http://nacos-server:8761/"),
+                ],
+                200,
+            ),
             (&[("user-agent", "Nacos-Java-Client:v2.5.1")], 200),
             (&[("accept-language", "*"), ("sec-fetch-mode", "cors")], 200),
             (&[("user-agent", "curl/8"), ("accept-language", "")], 421),
