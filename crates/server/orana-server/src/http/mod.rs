@@ -77,7 +77,7 @@ pub(crate) struct HttpSite {
     pub(crate) prefix: PathPrefix,
     /// Serves the gRPC calls on the port for Nacos clients, once the data is loaded.
     pub(crate) grpc: OnceLock<ConnectionServer>,
-    /// Only on the Nacos port. On the HTTP port, the root context path would collide with the API.
+    /// Only on the Nacos port. The HTTP port has `prefix` instead.
     pub(crate) nacos_context_path: Option<NacosContextPath>,
     /// Empty until the data is loaded.
     pub(crate) routes: OnceLock<SiteRoutes>,
