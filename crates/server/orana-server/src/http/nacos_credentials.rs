@@ -14,6 +14,11 @@ use orana_core::percent;
 /// the whole form is buffered before its sender is known. This is Tomcat's default limit for forms.
 pub(crate) const MAX_FORM_WITH_CREDENTIALS_BYTES: usize = 2 << 20;
 
+/// No valid credential is this long, even percent-encoded. The copies of a value are outside the memory budgets.
+const MAX_VALUE_BYTES: usize = 16 << 10;
+/// The routes reject a form with more fields, so parsing the rest would only let strangers waste CPU time.
+const MAX_PARTS: usize = 200;
+
 /// The first non-empty value of each field. Seata's script sends empty values when it has no user.
 ///
 /// It does not implement `Debug`, so that it cannot end up in a log.
@@ -30,7 +35,7 @@ impl NacosCredentials {
         let mut found = NacosCredentials::default();
         for (name, value) in headers {
             if let Some(field) = found.missing_field(name.as_bytes()) {
-                *field = String::from_utf8_lossy(value).into_owned();
+                *field = bounded_text(value).into_owned();
             }
         }
         found
@@ -82,7 +87,7 @@ impl NacosCredentials {
         for pair in encoded.split(|byte| *byte == b'&') {
             let mut halves = pair.splitn(2, |byte| *byte == b'=');
             if let Some(field) = halves.next().and_then(|name| self.missing_field(name)) {
-                let value = String::from_utf8_lossy(halves.next().unwrap_or_default());
+                let value = bounded_text(halves.next().unwrap_or_default());
                 // Scripts forget to encode a `%`. The route explains that better than "wrong password" would.
                 *field = percent::decode(&value).map_or_else(|_| value.to_string(), Cow::into_owned);
             }
@@ -92,9 +97,12 @@ impl NacosCredentials {
     async fn add_multipart(&mut self, content_type: &str, body: Bytes) -> multer::Result<()> {
         let whole = futures_util::stream::iter([Ok::<_, Infallible>(body)]);
         let mut parts = multer::Multipart::new(whole, multer::parse_boundary(content_type)?);
-        while let Some(part) = parts.next_field().await? {
+        for _ in 0..MAX_PARTS {
+            let Some(part) = parts.next_field().await? else {
+                break;
+            };
             if let Some(field) = self.missing_field(part.name().unwrap_or_default().as_bytes()) {
-                *field = String::from_utf8_lossy(&part.bytes().await?).into_owned();
+                *field = bounded_text(&part.bytes().await?).into_owned();
             }
         }
         Ok(())
@@ -112,5 +120,43 @@ impl NacosCredentials {
             return None;
         };
         field.is_empty().then_some(field)
+    }
+}
+
+/// Truncates an oversized value instead of dropping it, so that it fails like any other wrong credential.
+fn bounded_text(value: &[u8]) -> Cow<'_, str> {
+    String::from_utf8_lossy(value.get(..MAX_VALUE_BYTES).unwrap_or(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MULTIPART: &str = "multipart/form-data; boundary=b";
+
+    fn part(name: &str, value: &str) -> String {
+        format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
+    }
+
+    #[tokio::test]
+    async fn oversized_values_are_not_copied_in_full() {
+        let huge = "a".repeat(1 << 20);
+        let mut found = NacosCredentials::from_headers([("accessToken", huge.as_bytes())].into_iter());
+        found.add_urlencoded(format!("username={huge}").as_bytes());
+        let form = part("password", &huge) + "--b--";
+        found.add_multipart(MULTIPART, form.into()).await.unwrap();
+        for value in [found.token, found.username, found.password] {
+            assert_eq!(value.len(), MAX_VALUE_BYTES);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_search_stops_at_the_limit_for_parts() {
+        for (others, is_found) in [(MAX_PARTS - 1, true), (MAX_PARTS, false)] {
+            let form = format!("{}{}--b--", part("other", "a").repeat(others), part("accessToken", "a"));
+            let mut found = NacosCredentials::default();
+            found.add_multipart(MULTIPART, form.into()).await.unwrap();
+            assert_eq!(found.has_token(), is_found);
+        }
     }
 }
