@@ -194,7 +194,9 @@ fn a_remote_password_needs_tls_or_plain_logins() {
     run_scenario("nacos-plain-passwords", 0, |scenario| {
         let out = scenario.dir().join("certificates");
         let mut command = Command::new(paths::orana_binary()?);
-        command.args(["certificates", "--for", "127.0.0.1", "--out"]).arg(&out);
+        command
+            .args(["certificate", "create", "--for", "127.0.0.1", "--out"])
+            .arg(&out);
         ensure!(command.output()?.status.success(), "cannot create certificates");
         let certificates = out.join("127.0.0.1").display().to_string();
         let settings = [
