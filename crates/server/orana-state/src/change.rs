@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::acl::SharedAcl;
 use crate::id::Zxid;
-use crate::node::ArcBytes;
+use crate::node::{ArcBytes, NodeOwner};
 
 /// One change made by a command.
 #[derive(Clone, Debug)]
@@ -22,6 +22,8 @@ pub struct TreeChange {
     pub parent_acl: Option<SharedAcl>,
     /// The data of a new node, otherwise the data before the change.
     pub data: NodeData,
+    /// Whether a lease owns the node.
+    pub is_ephemeral: bool,
 }
 
 /// The data of a node, which can outlive the node.
@@ -32,6 +34,13 @@ impl TreeChange {
     pub(crate) fn with_data(self, data: &Option<ArcBytes>) -> TreeChange {
         TreeChange {
             data: NodeData(data.clone()),
+            ..self
+        }
+    }
+
+    pub(crate) fn with_owner(self, owner: NodeOwner) -> TreeChange {
+        TreeChange {
+            is_ephemeral: matches!(owner, NodeOwner::Lease(_)),
             ..self
         }
     }

@@ -4,6 +4,8 @@
 //! them over, keeps them after their session expired, and serves their owner without quorum. Each of these would
 //! break a lock, and applications do keep locks next to their instances. So neither the location of a node nor an
 //! address in it is enough: the node must be in a registry's format and must describe the path where it is stored.
+//!
+//! None of this matters for a node without a session, so a static instance only needs an address and a port.
 
 use std::borrow::Cow;
 
@@ -12,7 +14,7 @@ use orana_core::registry::tree;
 use serde::Deserialize;
 
 use crate::instance::InstanceAddress;
-use crate::node::NodeSlot;
+use crate::node::{NodeOwner, NodeSlot};
 use crate::path;
 use crate::state::State;
 
@@ -50,16 +52,54 @@ pub fn is_registration_node(directory: &str, name: &str, data: &[u8]) -> bool {
     registered_address(directory, name, data).is_some()
 }
 
+/// Whether a znode is listed as an instance: a registration, or a static instance that an operator wrote by hand.
+pub fn is_instance_node(directory: &str, name: &str, data: &[u8], is_ephemeral: bool) -> bool {
+    instance_address(directory, name, data, is_ephemeral).is_some()
+}
+
 impl State {
-    /// [`is_registration_node`] for a stored child of `directory`.
-    pub(crate) fn is_registration_slot(&self, directory: &str, slot: NodeSlot) -> bool {
+    /// [`is_instance_node`] for a stored child of `directory`.
+    pub(crate) fn is_instance_slot(&self, directory: &str, slot: NodeSlot) -> bool {
         let data = self.tree.node(slot).data().unwrap_or_default();
-        is_registration_node(directory, &self.tree.name(slot), data)
+        let is_ephemeral = matches!(self.tree.node(slot).owner, NodeOwner::Lease(_));
+        is_instance_node(directory, &self.tree.name(slot), data, is_ephemeral)
     }
 }
 
+/// The address of a registration or a static instance, or `None` if the node is neither.
+pub(crate) fn instance_address<'a>(
+    directory: &str,
+    name: &'a str,
+    data: &'a [u8],
+    is_ephemeral: bool,
+) -> Option<InstanceAddress<'a>> {
+    match registered_address(directory, name, data) {
+        None if !is_ephemeral && tree::is_application_directory(directory) => static_address(data),
+        registered => registered,
+    }
+}
+
+/// Clients call such an instance whatever its name and ID are, so operators must be able to see and drain it.
+fn static_address(data: &[u8]) -> Option<InstanceAddress<'static>> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct StaticInstance {
+        address: String,
+        port: Option<u16>,
+        ssl_port: Option<u16>,
+    }
+    if !data.starts_with(b"{") {
+        return None;
+    }
+    let instance: StaticInstance = serde_json::from_slice(data).ok()?;
+    Some(InstanceAddress {
+        host: Cow::Owned(instance.address),
+        port: instance.port.or(instance.ssl_port)?,
+    })
+}
+
 /// The address that a znode registers, or `None` if the node is not a registration.
-pub(crate) fn registered_address<'a>(directory: &str, name: &'a str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
+fn registered_address<'a>(directory: &str, name: &'a str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
     if tree::category_of_directory(directory).is_none() {
         return curator_address(directory, name, data);
     }

@@ -127,7 +127,7 @@ impl State {
         let registration = node.registration();
         let address = match &registration {
             Some(registration) => InstanceAddress::of_record(registration.record),
-            None => InstanceAddress::of_node(directory, &name, node.data().unwrap_or_default()),
+            None => InstanceAddress::of_node(directory, &name, node.data().unwrap_or_default(), node.is_ephemeral()),
         };
         let Some(address) = address else {
             return false;

@@ -7,7 +7,7 @@ use orana_core::Category;
 use orana_core::registry::tree;
 
 use crate::acl::Permission;
-use crate::classify::registered_address;
+use crate::classify::instance_address;
 use crate::id::{LeaseId, Zxid};
 use crate::instance_record::InstanceRecord;
 use crate::node::{ArcBytes, NodeOwner, NodeSlot};
@@ -112,7 +112,12 @@ impl<'a> InstanceAddress<'a> {
     }
 
     /// The address in a node of the tree; `None` if the node is no instance.
-    pub(crate) fn of_node(directory: &str, name: &'a str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
+    pub(crate) fn of_node(
+        directory: &str,
+        name: &'a str,
+        data: &'a [u8],
+        is_ephemeral: bool,
+    ) -> Option<InstanceAddress<'a>> {
         let lists_instances = match tree::category_of_directory(directory) {
             Some(category) => matches!(category, Category::Providers | Category::Consumers),
             None => has_two_levels(directory),
@@ -120,7 +125,7 @@ impl<'a> InstanceAddress<'a> {
         if !lists_instances {
             return None;
         }
-        registered_address(directory, name, data)
+        instance_address(directory, name, data, is_ephemeral)
     }
 
     pub(crate) fn of_record(record: &'a [u8]) -> Option<InstanceAddress<'a>> {
@@ -151,7 +156,7 @@ impl InstanceRef<'_> {
     pub fn address(&self, directory: &str) -> Option<InstanceAddress<'_>> {
         match self.protocol {
             Some(_) => InstanceAddress::of_record(self.data),
-            None => InstanceAddress::of_node(directory, &self.name, self.data),
+            None => InstanceAddress::of_node(directory, &self.name, self.data, self.lease.is_some()),
         }
     }
 
@@ -225,7 +230,7 @@ impl State {
     pub fn service_directories(&self) -> Vec<ServiceDirectory> {
         let (mut found, mut unvisited) = (Vec::new(), vec![(NodeSlot::ROOT, String::new())]);
         while let Some((parent, path)) = unvisited.pop() {
-            let is_instance = |slot| self.is_registration_slot(&path, slot);
+            let is_instance = |slot| self.is_instance_slot(&path, slot);
             if is_service_directory(&path) || (has_two_levels(&path) && self.tree.children(parent).any(is_instance)) {
                 found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
                 continue;

@@ -174,7 +174,7 @@ pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress
         return Some((
             PUBLIC_NAMESPACE,
             parent,
-            InstanceAddress::of_node(parent, name, change.data())?,
+            InstanceAddress::of_node(parent, name, change.data(), change.is_ephemeral)?,
         ));
     }
     let (namespace, directory) = directory_of_change(parent)?;

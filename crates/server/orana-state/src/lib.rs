@@ -51,7 +51,7 @@ mod write;
 
 pub use acl::{AclEntry, ClientIdentities, ClientIdentity, Permission, SharedAcl};
 pub use change::{ChangeKind, NodeData, TreeChange};
-pub use classify::is_registration_node;
+pub use classify::{is_instance_node, is_registration_node};
 pub use command::{Command, CommandAction, LogEntry, NodeLifetime, WriteOp};
 pub use ensemble::EnsembleMember;
 pub use fork::is_provisional_revision;

@@ -99,6 +99,10 @@ impl<'s> NodeRef<'s> {
         stat
     }
 
+    pub(crate) fn is_ephemeral(&self) -> bool {
+        self.state.tree.node(self.slot).stat().ephemeral_owner != 0
+    }
+
     /// The current revision of the node.
     pub fn revision(&self) -> NodeRevision {
         let node = self.state.tree.node(self.slot);

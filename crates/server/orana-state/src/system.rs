@@ -232,6 +232,8 @@ impl State {
     pub(crate) fn change_of(&self, slot: NodeSlot, kind: ChangeKind) -> TreeChange {
         let path = PathBuilder::new().of(&self.tree, slot);
         let node = self.tree.node(slot);
-        self.change(kind, path, node.acl, node.parent).with_data(&node.data)
+        self.change(kind, path, node.acl, node.parent)
+            .with_owner(node.owner)
+            .with_data(&node.data)
     }
 }

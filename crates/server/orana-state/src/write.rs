@@ -290,6 +290,7 @@ impl State {
         self.bytes += (path.len() + data.map_or(0, <[u8]>::len)) as u64;
         changes.push(
             self.change(ChangeKind::Created, path.clone(), acl, parent)
+                .with_owner(owner)
                 .with_data(&self.tree.node(slot).data),
         );
         let stat = self.tree.node(slot).stat();
@@ -363,6 +364,7 @@ impl State {
         self.bytes -= (path.len() + node.data().map_or(0, <[u8]>::len)) as u64;
         changes.push(
             self.change(ChangeKind::Deleted, path, node.acl, parent)
+                .with_owner(node.owner)
                 .with_data(&node.data),
         );
         (node, before)
@@ -399,6 +401,7 @@ impl State {
         let parent = parent.some().unwrap_or(NodeSlot::ROOT);
         changes.push(
             self.change(ChangeKind::DataSet, path.clone(), acl, parent)
+                .with_owner(self.tree.node(slot).owner)
                 .with_data(&before.data),
         );
         Ok((
@@ -482,6 +485,7 @@ impl State {
             path,
             acl: self.acls.shared(acl),
             data: Default::default(),
+            is_ephemeral: false,
             parent_acl,
         }
     }

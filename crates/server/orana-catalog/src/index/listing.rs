@@ -276,12 +276,13 @@ mod tests {
         );
         fixture.register(ClientProtocol::Eureka, "e", 1, |_| {});
         fixture.register(ClientProtocol::Nacos, "h:2", 2, |_| {});
-        fixture.create("/services/shop/lock", r#"{"address":"h","port":3}"#);
+        fixture.create("/services/shop/static", r#"{"address":"h","port":3}"#);
+        fixture.create("/services/shop/lock", r#"{"address":"h"}"#);
         let listing = fixture.listing("/services/shop");
         let instances = listing
             .instances()
             .map(|instance| (instance.address.port, instance.registrations.len()));
-        assert_eq!(instances.collect::<Vec<_>>(), [(1, 2), (2, 1)]);
+        assert_eq!(instances.collect::<Vec<_>>(), [(1, 2), (2, 1), (3, 1)]);
         assert_eq!(listing.ignored[0].name, "lock");
     }
 

@@ -8,7 +8,7 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::{
     ClientProtocol, EntryVersion, InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
-    ServiceDirectory, State, StoredEntry, SuspicionCause, is_registration_node,
+    ServiceDirectory, State, StoredEntry, SuspicionCause, is_instance_node,
 };
 use orana_wire::discovery::ServiceInstance;
 use serde::Deserialize;
@@ -106,7 +106,8 @@ impl Registration {
             }
             None => None,
         };
-        let is_registration = entry.protocol.is_some() || is_registration_node(directory, &entry.name, entry.data);
+        let is_registration =
+            entry.protocol.is_some() || is_instance_node(directory, &entry.name, entry.data, entry.lease.is_some());
         let mut names = directory.rsplit('/');
         let Some(category) = tree::category_of_directory(directory) else {
             let (kind, record) = match entry.kind.zip(stored) {

@@ -9,7 +9,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::InstanceKey;
 use orana_state::{
     ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State,
-    is_registration_node, path,
+    is_instance_node, path,
 };
 use orana_wire::discovery::{CuratorInstance, CuratorNode, PayloadKind, ServiceInstance, tls_port_of_node};
 use serde::{Deserialize, Serialize};
@@ -123,7 +123,7 @@ fn expected_payload(state: &State, directory: &ServiceDirectory) -> Option<Paylo
     let entries = state.instances(directory).take(MAX_SAMPLED_NODES);
     let nodes = entries.take_while(|entry| entry.protocol.is_none());
     nodes
-        .filter(|node| is_registration_node(&directory.path, &node.name, node.data))
+        .filter(|node| is_instance_node(&directory.path, &node.name, node.data, node.lease.is_some()))
         .find_map(|node| PayloadKind::of_node(node.data))
 }
 
@@ -138,7 +138,7 @@ fn is_spring_session(state: &State, session: LeaseId) -> bool {
 
 /// Reads an instance that a ZooKeeper client has written. `None` if the node has no address.
 ///
-/// A lock can have an address too; [`is_registration_node`] tells them apart.
+/// A lock can have an address too; [`is_instance_node`] tells them apart.
 pub fn read_tree_node(directory: &str, name: &str, data: Option<&[u8]>) -> Option<(InstanceKind, InstanceRecord)> {
     if tree::category_of_directory(directory).is_some() {
         let url = ServiceUrl::from_node_name(name).ok()?;

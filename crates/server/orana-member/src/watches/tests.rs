@@ -48,6 +48,7 @@ impl Fixture {
 
     fn change(&self, kind: ChangeKind, path: &str) {
         let change = TreeChange {
+            is_ephemeral: false,
             data: Default::default(),
             zxid: Zxid(1),
             kind,

@@ -12,7 +12,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{ClientScope, Snapshot, read_tree_node, tree_data};
 use orana_core::percent;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_registration_node, path};
+use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
 
 use crate::clients::{ClientTable, KnownClient};
 use crate::governance::describe_config_id;
@@ -165,7 +165,8 @@ impl<'s> OpenNode<'s> {
         let mut in_tree = in_tree
             .filter(|service| *service.id.directory().namespace == *PUBLIC_NAMESPACE && service.is_visible(caller));
         let (directory, name) = path::split(&self.path)?;
-        let is_registration = self.node.registration().is_some() || is_registration_node(directory, name, data);
+        let is_registration = self.node.registration().is_some()
+            || is_instance_node(directory, name, data, lease_of(self.node).is_some());
         let address = read_tree_node(directory, name, Some(data))
             .filter(|_| is_registration)
             .map(|(_, record)| record.address());

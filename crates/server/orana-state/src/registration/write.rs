@@ -216,7 +216,7 @@ impl State {
         let mut kinds = KindSet::default();
         for slot in children {
             let kind = InstanceKind::of_curator_data(self.tree.node(slot).data());
-            if !kinds.contains(kind) && self.is_registration_slot(path, slot) {
+            if !kinds.contains(kind) && self.is_instance_slot(path, slot) {
                 kinds.insert(kind);
             }
         }

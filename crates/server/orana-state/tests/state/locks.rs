@@ -233,3 +233,29 @@ proptest! {
         prop_assert_eq!(treatment_of(&format!("{directory}/{name}"), &data), Ok(Treatment::default()));
     }
 }
+
+#[test]
+fn a_hand_written_node_is_an_instance_only_if_it_is_persistent() -> Result<(), RejectionReason> {
+    let (node, data) = ("/services/shop/static", r#"{"address":"h","port":1}"#);
+    assert_eq!(treatment_of(node, data)?, Treatment::default());
+
+    let mut state = State::new();
+    let write = WriteOp::CreateWithParents {
+        path: node.into(),
+        data: Some(data.into()),
+        acl: vec![AclEntry::open()],
+        lifetime: NodeLifetime::Persistent,
+        siblings: Vec::new(),
+    };
+    apply(&mut state, None, CommandAction::Write(write))?;
+    let listed = |state: &State| state.node("/services/shop").map(|parent| parent.children().count());
+    assert_eq!(listed(&state), Some(1));
+
+    let drain = AuditedChange {
+        records: vec![RecordWrite::new(&[drain::AREA, drain::WHOLE_SITE], Some(Vec::new()))],
+        ..AuditedChange::default()
+    };
+    apply(&mut state, None, CommandAction::Audited(Box::new(drain)))?;
+    assert_eq!(listed(&state), Some(0));
+    Ok(())
+}
