@@ -62,12 +62,16 @@ impl PermitIssuer {
         }
     }
 
+    pub(crate) fn has_issued(&self, permit: ForwardPermit) -> bool {
+        permit.incarnation == self.incarnation
+    }
+
     pub(crate) fn accepts(&self, permit: ForwardPermit, now: Instant) -> bool {
         #[cfg(test)]
         if crate::simulation::has_bug(crate::simulation::Bug::AcceptedDelayedWrite) {
             return true;
         }
-        permit.incarnation == self.incarnation && now - self.started < permit.expires_at
+        self.has_issued(permit) && now - self.started < permit.expires_at
     }
 }
 

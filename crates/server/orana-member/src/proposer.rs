@@ -28,13 +28,14 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 pub(crate) use self::forwarded::ForwardRequest;
-use self::forwarded::{ForwardedBatch, drain_forwarded};
+use self::forwarded::{ForwardRejection, ForwardedBatch, drain_forwarded};
 use self::timeouts::TimedOutCallers;
 use crate::clock::unix_ms;
 use crate::disk_reserve::DiskReserve;
 use crate::error::MemberError;
 use crate::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
 use crate::panic_policy::Mutex;
+use crate::peer::MemberId;
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
 
@@ -347,7 +348,16 @@ impl Proposer {
                     batches.push(request.batch);
                     replies.push(reply);
                 }
-                Err(reason) => _ = reply.send(Err(reason.to_owned())),
+                Err(rejection) => {
+                    if rejection == ForwardRejection::Expired {
+                        tracing::warn!(
+                            member = %MemberId(request.batch.origin.member_id),
+                            "rejected forwarded writes that were delayed for too long; if this repeats, check the \
+                             network to that member and the disk latency of the cluster"
+                        );
+                    }
+                    let _ = reply.send(Err(rejection.to_string()));
+                }
             }
         }
         let mut batches = own.into_iter().chain(batches);

@@ -28,18 +28,35 @@ pub(super) struct ForwardedBatch {
     bytes: usize,
 }
 
+/// Why the leader does not write a forwarded batch.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum ForwardRejection {
+    #[error("the batch was meant for another leader")]
+    OtherLeader,
+    #[error("the permit of the batch has expired")]
+    Expired,
+}
+
 impl ForwardRequest {
     /// Decides whether the batch may enter the log now. If not, its sender resends the commands that it still wants.
-    pub(super) fn check(&self, leader: Leadership, issuer: &PermitIssuer, now: Instant) -> Result<(), &'static str> {
+    pub(super) fn check(
+        &self,
+        leader: Leadership,
+        issuer: &PermitIssuer,
+        now: Instant,
+    ) -> Result<(), ForwardRejection> {
         // The sender may have restarted since, and another leader may have written its new batches. The state would
         // take the first batch of the previous process for a further restart, and skip all new ones.
         if leader != (Leadership::Own { term: self.term }) {
-            return Err("the batch was sent to the leader of another term");
+            return Err(ForwardRejection::OtherLeader);
         }
-        if !issuer.accepts(self.permit, now) {
-            return Err("the permit of the batch has expired");
+        if issuer.accepts(self.permit, now) {
+            Ok(())
+        } else if issuer.has_issued(self.permit) {
+            Err(ForwardRejection::Expired)
+        } else {
+            Err(ForwardRejection::OtherLeader)
         }
-        Ok(())
     }
 }
 
@@ -87,12 +104,18 @@ mod tests {
         let issuer = PermitIssuer::new(7, start);
         let own = issuer.issue(start);
         let foreign = PermitIssuer::new(8, start).issue(start);
-        for (case, term, permit, delay_seconds, is_accepted) in [
-            ("on time", 5, own, 2, true),
-            ("delayed", 5, own, 240, false),
-            ("permit of another process", 5, foreign, 0, false),
-            ("earlier term", 4, own, 0, false),
-            ("later term", 6, own, 0, false),
+        for (case, term, permit, delay_seconds, expected) in [
+            ("on time", 5, own, 2, Ok(())),
+            ("delayed", 5, own, 240, Err(ForwardRejection::Expired)),
+            (
+                "permit of another process",
+                5,
+                foreign,
+                0,
+                Err(ForwardRejection::OtherLeader),
+            ),
+            ("earlier term", 4, own, 0, Err(ForwardRejection::OtherLeader)),
+            ("later term", 6, own, 0, Err(ForwardRejection::OtherLeader)),
         ] {
             let batch = CommandBatch {
                 origin: BatchOrigin {
@@ -104,7 +127,7 @@ mod tests {
             };
             let now = start + Duration::from_secs(delay_seconds);
             let checked = ForwardRequest { batch, term, permit }.check(Leadership::Own { term: 5 }, &issuer, now);
-            assert_eq!(checked.is_ok(), is_accepted, "{case}");
+            assert_eq!(checked, expected, "{case}");
         }
     }
 }
