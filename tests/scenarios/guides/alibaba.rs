@@ -12,7 +12,7 @@ pub(super) const PAGE: &str = "docs/guides/spring-cloud-alibaba.md";
 fn the_application_registers_and_follows_its_configuration() {
     run_scenario("guide-alibaba", 1, |scenario| {
         let page = ManualPage::read(PAGE)?;
-        let mut reader = GuideReader::with_server(scenario)?;
+        let mut reader = GuideReader::with_settings(scenario, &[("dev", "true")])?;
         reader.shell.run_all(&page.section("Publish its configuration")?)?;
         let _shop = GuideApplication::shop(&mut reader, ALIBABA, "10.0.0.5")?
             .settings(page.section("Write the application")?.block("yaml")?)

@@ -18,7 +18,7 @@ use super::reader::{GuideReader, WAIT_TIMEOUT};
 fn a_gateway_and_two_services_start_from_a_dump_and_follow_the_console() {
     run_scenario("guide-alibaba-project", 3, |scenario| {
         let section = ManualPage::read(PAGE)?.section("Import an existing project")?;
-        let mut reader = GuideReader::with_settings(scenario, &[])?;
+        let mut reader = GuideReader::with_settings(scenario, &[("dev", "true")])?;
         fs::write(
             reader.shell.directory().join("nacos.sql"),
             include_str!("alibaba_project.sql"),

@@ -111,7 +111,7 @@ fn put_clone_export_and_import_keep_every_byte() {
         fs::write(operator.directory.join("file"), LATIN_1)?;
         operator.ensure_rejected("config put G/a --file file")?;
         operator.run("config put G/a --file file --yes")?;
-        operator.ensure_rejected("config gray start G/a --file file --address 10.0.0.1 --yes")?;
+        operator.ensure_rejected("config canary start G/a --file file --address 10.0.0.1 --yes")?;
 
         // Other namespaces store their configs in JSON records.
         operator
@@ -173,12 +173,12 @@ fn no_protocol_hands_out_a_lossy_copy() {
         let ports = operator.cluster.ports[0];
         let content = b"\xd6\xd0";
         write_bytes(ports, "G/a", content)?;
-        for path in [
-            "configs/public/G/a",
-            "configs/public/G/a/versions/2",
-            "documents/dubbo/config/G/a",
+        for (path, field) in [
+            ("configs/public/G/a", "content"),
+            ("configs/public/G/a/versions/2", "content"),
+            ("documents/dubbo/config/G/a", "text"),
         ] {
-            ensure_fields(&operator.api.get(path)?, json!({"content": {"base64": "1tA="}}))?;
+            ensure_fields(&operator.api.get(path)?[field], json!({"base64": "1tA="}))?;
         }
 
         let path = "/nacos/v1/cs/configs?group=G&dataId=a";

@@ -124,7 +124,10 @@ fn an_operator_can_publish_despite_any_syntax_error() {
             let put = format!("config put {name} --file {}", file.display());
             let import = format!("config import {} --policy overwrite", directory.display());
             let rollback = format!("config rollback {name} 2");
-            let canary = format!("config gray start {name} --address 10.1.0.1 --file {}", file.display());
+            let canary = format!(
+                "config canary start {name} --address 10.1.0.1 --file {}",
+                file.display()
+            );
             let path = format!("configs/public/{name}");
             for (command, field) in [
                 (&put, "content"),
@@ -140,7 +143,7 @@ fn an_operator_can_publish_despite_any_syntax_error() {
                 ensure_outcome(&api, &format!("{command} --yes"), 0, "line 1")?;
                 ensure!(api.get(&path)?[field] == invalid, "{command}");
             }
-            api.command(&format!("config gray promote {name} --yes"))?;
+            api.command(&format!("config canary promote {name} --yes"))?;
             ensure_fields(&api.get(&path)?, json!({"content": invalid}))?;
         }
 

@@ -102,7 +102,7 @@ impl IncomingContent {
                 version
             }
         };
-        // No format means `content`, but a file must name one.
+        // No format means `text`, but a file must name one.
         let is_plain = |version: &Version| matches!(&*version.attributes.format, "" | "text");
         if let Some(present) = present
             && is_plain(present)

@@ -119,17 +119,13 @@ pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<Tra
     {
         return Err(too_large());
     }
-    for (data_id, row) in tables.configs {
-        let id = ConfigId::new(
-            target.unwrap_or(namespace_of(&data_id)),
-            &data_id.group,
-            &data_id.data_id,
-        );
+    for (key, row) in tables.configs {
+        let id = ConfigId::new(target.unwrap_or(namespace_of(&key)), &key.group, &key.data_id);
         let id = id.map_err(|error| DumpError::new(row.line, error))?;
-        let tags = tables.tags.get(&data_id).map(|tags| tags.join(","));
-        match to_content(&data_id, row, tags) {
+        let tags = tables.tags.get(&key).map(|tags| tags.join(","));
+        match to_content(&key, row, tags) {
             Ok(content) => input.configs.push(IncomingConfig { id, content }),
-            Err(reason) => input.skipped.push(skipped(&data_id, reason)),
+            Err(reason) => input.skipped.push(skipped(&key, reason)),
         }
     }
     if input.configs.is_empty() {
@@ -151,21 +147,16 @@ fn too_large() -> OperationError {
     OperationError::new(ProblemCode::PayloadTooLarge, cause)
 }
 
-fn namespace_of(data_id: &RowKey) -> &str {
-    if data_id.tenant.is_empty() {
+fn namespace_of(key: &RowKey) -> &str {
+    if key.tenant.is_empty() {
         DEFAULT_NAMESPACE
     } else {
-        &data_id.tenant
+        &key.tenant
     }
 }
 
-fn skipped(data_id: &RowKey, reason: SkipReason) -> SkippedFile {
-    let path = shorten(&format!(
-        "{}/{}/{}",
-        namespace_of(data_id),
-        data_id.group,
-        data_id.data_id
-    ));
+fn skipped(key: &RowKey, reason: SkipReason) -> SkippedFile {
+    let path = shorten(&format!("{}/{}/{}", namespace_of(key), key.group, key.data_id));
     SkippedFile { path, reason }
 }
 
@@ -173,7 +164,7 @@ fn skipped(data_id: &RowKey, reason: SkipReason) -> SkippedFile {
 fn select_namespace(tables: &mut NacosTables, target: &str) -> OperationResult<()> {
     let namespaces: BTreeSet<&str> = tables.configs.keys().map(namespace_of).collect();
     if namespaces.contains(target) {
-        tables.configs.retain(|data_id, _| namespace_of(data_id) == target);
+        tables.configs.retain(|key, _| namespace_of(key) == target);
     } else if namespaces.len() > 1 {
         let reason = message!(
             "dump-other-namespaces",
@@ -194,8 +185,8 @@ fn add_namespaces(tables: &NacosTables, input: &mut TransferInput) -> Result<(),
         checked.map_err(|error| DumpError::new(row.line, error))?;
         input.namespaces.insert(id.clone(), row.label.clone());
     }
-    for (data_id, row) in &tables.configs {
-        let id = namespace_of(data_id);
+    for (key, row) in &tables.configs {
+        let id = namespace_of(key);
         check_namespace_id(id).map_err(|error| DumpError::new(row.line, error))?;
         input.namespaces.entry(id.to_owned()).or_default();
     }
@@ -208,7 +199,7 @@ fn remove_superseded(tables: &mut NacosTables) -> Vec<SkippedFile> {
     let old_keys: Vec<RowKey> = tables
         .configs
         .keys()
-        .filter(|data_id| data_id.tenant.is_empty())
+        .filter(|key| key.tenant.is_empty())
         .cloned()
         .collect();
     let mut differing = Vec::new();
@@ -227,13 +218,13 @@ fn remove_superseded(tables: &mut NacosTables) -> Vec<SkippedFile> {
     differing
 }
 
-fn to_content(data_id: &RowKey, row: ConfigRow, tags: Option<String>) -> Result<IncomingContent, SkipReason> {
+fn to_content(key: &RowKey, row: ConfigRow, tags: Option<String>) -> Result<IncomingContent, SkipReason> {
     if row.content.trim_ascii().is_empty() {
         return Err(SkipReason::Empty);
     }
     let file = ArchivedConfig {
-        group: data_id.group.clone(),
-        data_id: data_id.data_id.clone(),
+        group: key.group.clone(),
+        data_id: key.data_id.clone(),
         content: row.content,
         format: row.format,
         application: row.application,

@@ -121,9 +121,9 @@ impl NacosTables {
     fn insert(&mut self, table: NacosTable, row: &NamedRow<'_>, on_duplicate: OnDuplicate) -> Result<(), DumpError> {
         match table {
             NacosTable::Configs => {
-                let data_id = row.key()?;
-                if row.is_kept(self.configs.get(&data_id).map(|earlier| earlier.line), on_duplicate)? {
-                    self.configs.insert(data_id, row.to_config()?);
+                let key = row.key()?;
+                if row.is_kept(self.configs.get(&key).map(|earlier| earlier.line), on_duplicate)? {
+                    self.configs.insert(key, row.to_config()?);
                 }
             }
             NacosTable::Tenants => {

@@ -32,9 +32,9 @@ impl ConfigUpdater {
         if self.clauses > MAX_CLAUSES {
             return Err(unsupported(TOO_MUCH_WORK));
         }
-        let mut matching = configs.iter_mut().filter(|(data_id, row)| {
+        let mut matching = configs.iter_mut().filter(|(key, row)| {
             let mut conditions = update.conditions.iter();
-            conditions.all(|(column, value)| key_column(data_id, row, column) == Some(value.as_str()))
+            conditions.all(|(column, value)| key_column(key, row, column) == Some(value.as_str()))
         });
         let (Some((_, row)), None) = (matching.next(), matching.next()) else {
             return Err(unsupported(
@@ -74,12 +74,12 @@ impl ConfigUpdater {
     }
 }
 
-fn key_column<'a>(data_id: &'a RowKey, row: &'a ConfigRow, column: &str) -> Option<&'a str> {
+fn key_column<'a>(key: &'a RowKey, row: &'a ConfigRow, column: &str) -> Option<&'a str> {
     match column {
         "id" => row.id.as_deref(),
-        "data_id" => Some(&data_id.data_id),
-        "group_id" => Some(&data_id.group),
-        "tenant_id" => Some(&data_id.tenant),
+        "data_id" => Some(&key.data_id),
+        "group_id" => Some(&key.group),
+        "tenant_id" => Some(&key.tenant),
         _ => None,
     }
 }
