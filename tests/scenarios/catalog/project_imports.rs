@@ -94,7 +94,9 @@ fn a_dump_is_imported_as_one_change_or_not_at_all() {
         api.command(undo.trim_end_matches(['`', '\n']))?;
         ensure_fields(&api.get("configs")?, json!({"total": 0}))?;
         api.command(&format!("{import} -n dev"))?;
-        ensure_fields(&api.get("configs")?, json!({"total": 1}))
+        ensure_fields(&api.get("configs")?, json!({"total": 1}))?;
+        api.command(&format!("{import} -n dev -A"))?;
+        ensure_imported(&api)
     });
 }
 
@@ -152,6 +154,7 @@ fn a_flat_directory_is_imported_into_a_group() {
         ensure_fails(&api, &import, "--group DEFAULT_GROUP")?;
         write(scenario, "flat/pay/pay.yml", "b: 1")?;
         let import = format!("{import} --group G");
+        ensure_fails(&api, &format!("{import} -A"), "is for a SQL dump")?;
         api.command(&import)?;
         ensure_fields(&api.get("configs")?, json!({"total": 2}))?;
         ensure_fields(

@@ -92,7 +92,7 @@ impl ImportCommand {
                 let scheme = other.unwrap_or_default();
                 let message = format!(
                     "cannot import from `{scheme}://`; expected `zookeeper://`, `nacos://`, `eureka://`, \
-                     `zookeeper-data:DIR` or `FILE.zip`"
+                     `zookeeper-data:DIR` or `FILE.zip`; for a SQL dump, use `orana config import`"
                 );
                 Err(CommandError::new(FailureKind::Usage, message))
             }

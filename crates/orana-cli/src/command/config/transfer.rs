@@ -25,13 +25,16 @@ use crate::{print, progress};
 
 #[derive(Args)]
 pub(crate) struct ImportArgs {
-    /// A MySQL dump of Nacos (all its namespaces, unless -n selects one), a ZIP file of Nacos or Orana, or a directory
-    /// with files GROUP/KEY
+    /// A MySQL dump of Nacos (all its namespaces, unless -n or the context selects one), a ZIP file of Nacos or Orana,
+    /// or a directory with files GROUP/DATA_ID
     #[arg(value_name = "FILE.sql|FILE.zip|DIR")]
     source: PathBuf,
     /// Import a flat directory into this group. Each file name becomes a data ID
     #[arg(long, short = 'g')]
     group: Option<String>,
+    /// Import all namespaces of a SQL dump; overrides -n and the context's namespace
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
     #[command(flatten)]
     plan: PlanArgs,
 }
@@ -143,6 +146,7 @@ impl ImportArgs {
         ImportArgs {
             source,
             group: None,
+            all_namespaces: false,
             plan,
         }
     }
@@ -178,6 +182,17 @@ impl ImportArgs {
         namespace: Option<String>,
     ) -> Result<Vec<SkippedFile>, CommandError> {
         let bytes = self.read_source()?;
+        let is_zip = bytes.starts_with(b"PK");
+        if is_zip && self.all_namespaces {
+            let message = "`-A` is for a SQL dump; a ZIP file or directory goes to one namespace, which `-n` selects";
+            return Err(CommandError::new(FailureKind::Usage, message));
+        }
+        let namespace = namespace.filter(|_| !self.all_namespaces);
+        if !is_zip && let Some(namespace) = &namespace {
+            print::note(format_args!(
+                "importing only into namespace `{namespace}`; use -A to import all namespaces of a SQL dump"
+            ));
+        }
         let import = ImportConfigs {
             all_namespaces: namespace.is_none(),
             namespace: namespace.unwrap_or_else(|| PUBLIC.to_owned()),
