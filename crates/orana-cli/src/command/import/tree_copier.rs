@@ -89,7 +89,7 @@ enum NodePlan<'r> {
     Skip,
     Unchanged(CopiedContent),
     /// A copy of a registration with this data.
-    Register(&'r [u8]),
+    Register(&'r str),
     Create(MultiOp<'r>),
     Update(Vec<ClientRequest<'r>>),
 }
@@ -351,7 +351,7 @@ impl TreeCopier<'_> {
                     if !self.destination.is_dry_run {
                         let copy = RegistrationCopy::ZooKeeper {
                             path: path.to_owned(),
-                            data: String::from_utf8_lossy(data).into_owned(),
+                            data: data.to_owned(),
                         };
                         self.live.insert(self.server, copy, &mut self.report).await?;
                     }
@@ -430,6 +430,11 @@ impl TreeCopier<'_> {
             let data = data.unwrap_or_default();
             self.clients.insert(path, data, node.stat.ephemeral_owner);
             if is_registration(path, data) {
+                let Ok(data) = str::from_utf8(data) else {
+                    self.report
+                        .fail(path, "the data of this registration is not valid UTF-8");
+                    return NodePlan::Skip;
+                };
                 return NodePlan::Register(data);
             }
             self.report.other_ephemerals += 1;

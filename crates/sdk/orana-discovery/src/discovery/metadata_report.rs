@@ -90,7 +90,7 @@ pub(super) fn parse_document(text: &str, address: &Arc<str>, path: String) -> Re
 /// kept.
 ///
 /// # Errors
-/// Those of the report, and [`RegistryErrorKind::Failed`] if the mapping changes during every attempt.
+/// Those of the report, and [`RegistryErrorKind::Failed`] if the mapping is corrupt or changes during every attempt.
 pub(super) async fn add_to_mapping(
     report: &dyn MetadataReport,
     address: &Arc<str>,
@@ -102,6 +102,13 @@ pub(super) async fn add_to_mapping(
         let text = match before.text.as_deref().map(str::trim) {
             None | Some("") => application.to_owned(),
             Some(names) if names.split(',').any(|name| name.trim() == application) => return Ok(()),
+            // The backends decode invalid bytes as this character, which must not be written in their place.
+            Some(names) if names.contains(char::REPLACEMENT_CHARACTER) => {
+                let message = format!("cannot add `{application}` to a mapping with invalid characters; correct it");
+                return Err(
+                    RegistryError::new(RegistryErrorKind::Failed, Arc::clone(address), message).with_path(interface),
+                );
+            }
             Some(names) => format!("{names},{application}"),
         };
         if report.replace_mapping(interface, &before, &text).await? {

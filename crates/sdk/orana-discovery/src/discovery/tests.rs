@@ -338,6 +338,18 @@ impl MetadataReport for SlowReport {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lossy_view_of_a_mapping_is_not_written_back() {
+    let server = MemoryDiscovery::named("discovery lossy mapping");
+    let report = server.connect();
+    add_to_mapping(&report, &"m".into(), "a.Greeter", "caf\u{fffd}")
+        .await
+        .unwrap();
+    assert!(add_to_mapping(&report, &"m".into(), "a.Greeter", "b").await.is_err());
+    let mapping = report.mapping("a.Greeter").await.unwrap();
+    assert_eq!(mapping.text.as_deref(), Some("caf\u{fffd}"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn applications_that_map_an_interface_at_the_same_time_are_all_listed() {
     let server = MemoryDiscovery::named("discovery mapping");
     let applications = ["a", "b", "c", "d", "e"];
