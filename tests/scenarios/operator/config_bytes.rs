@@ -9,6 +9,7 @@ use orana_tests::admin_client::{AdminClient, ensure_fields, register_all, regist
 use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::raw_client::RawClient;
 use orana_tests::{TestScenario, http, paths, requests, run_scenario, tier};
+use orana_wire::nacos::archive::{self, ArchiveFile};
 use orana_wire::nacos::content_md5;
 use orana_wire::zookeeper::{OpCode, ServerReply};
 use serde_json::json;
@@ -191,6 +192,18 @@ fn no_protocol_hands_out_a_lossy_copy() {
             http::request(ports.nacos, "POST", &format!("{path}&content=ok"), &condition, "")?;
             ensure_bytes(ports, "G/a", expected)?;
         }
+
+        // A Nacos import cannot ask for confirmation, so it must not hide a working config.
+        let file = ArchiveFile {
+            path: "G/a".to_owned(),
+            data: content.to_vec(),
+        };
+        let zipped = archive::zip(&[file])?;
+        let form = http::multipart(&[("file", zipped.as_slice())]);
+        let import = "/nacos/v1/cs/configs?import=true&policy=OVERWRITE";
+        let (_, response) = http::binary_request(ports.nacos, "POST", import, http::MULTIPART, &form)?;
+        ensure!(String::from_utf8(response)?.contains("not valid UTF-8"));
+        ensure_bytes(ports, "G/a", b"ok")?;
 
         // Nacos tools roll back by publishing the content of a history entry.
         let change = &operator.api.get("configs/public/G/a")?["revision"];

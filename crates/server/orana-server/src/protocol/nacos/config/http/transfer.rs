@@ -182,8 +182,16 @@ async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> R
         namespace: target_namespace(operations, request).await?,
         archive: Some(BASE64_STANDARD.encode(&request.parameters.upload)),
         policy: policy(request)?,
+        dry_run: true,
         ..ImportConfigs::default()
     };
+    // A Nacos response has no place for a warning, and such content would hide a working config from its clients.
+    let plan = operations.import_configs(&request.caller, import.clone()).await?;
+    let warnings = plan.change.validation_warnings;
+    if let Some(warning) = warnings.iter().find(|warning| warning.code == "not-utf8") {
+        return Err(ConfigError::Invalid(format!("nothing was imported: {warning}")).into());
+    }
+    import.dry_run = false;
     let outcome = operations.import_configs(&request.caller, import.clone()).await;
     if import.policy != ConflictPolicy::Abort || !is_aborted(&outcome) {
         return Ok(outcome?);
