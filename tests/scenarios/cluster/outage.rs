@@ -68,7 +68,7 @@ fn new_clients_read_without_quorum_and_keep_their_session_after_it() {
             ensure!(waited < WRITE_TIMEOUT, "a new client could read after {waited:.1?}");
             let text = cluster.server(survivor).four_letter_word("srvr")?;
             ensure!(text.contains("Mode: read-only"), "{text}");
-            ensure!(cluster.server(survivor).status()?["cluster"]["majority"] == false);
+            ensure!(cluster.server(survivor).status()?["cluster"]["quorum"] == false);
 
             // A write whose outcome is unknown ends the connection. Later ones are rejected.
             let session = client.session();
@@ -171,7 +171,7 @@ fn clients_are_not_sent_to_members_that_are_just_returning() {
         let started = Instant::now();
         cluster.members.restart(&[1, 2])?;
         eventually(REACTION_TIMEOUT, || {
-            ensure!(cluster.members.server(0).status()?["cluster"]["majority"] == true);
+            ensure!(cluster.members.server(0).status()?["cluster"]["quorum"] == true);
             Ok(())
         })?;
         let is_served = connection.call(&HealthCheckRequest {}).is_ok();

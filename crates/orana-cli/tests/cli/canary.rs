@@ -50,12 +50,12 @@ fn a_canary_release_reaches_its_clients_and_then_all_or_none() {
     }
 
     demo.text(&start(&new, "--address 127.0.0.31,127.0.0.32"));
-    wait_for_states(&demo, ["gray", "gray", "current"]);
+    wait_for_states(&demo, ["canary", "canary", "current"]);
     assert!(demo.text(&stop).contains("2 clients (127.0.0.31, 127.0.0.32)"));
     wait_for_states(&demo, ["current"; 3]);
 
     demo.text(&start(&new, "--label zone=canary"));
-    wait_for_states(&demo, ["current", "current", "gray"]);
+    wait_for_states(&demo, ["current", "current", "canary"]);
     let shown = demo.text(&show);
     assert!(
         shown.contains("1 client (127.0.0.33)") && shown.contains("+pool: 2"),

@@ -263,7 +263,7 @@ fn members_report_their_roles_and_the_loss_of_the_quorum() {
                     && row(member, "zk_leader_uptime").is_some() == is_leader
                     && metric(member, "orana_leader") == u8::from(is_leader).to_string()
                     && status(member)["role"] == role
-                    && status(member)["cluster"]["majority"] == true
+                    && status(member)["cluster"]["quorum"] == true
                     && get(member, "/health/writable").0 == "200"
             })
     });

@@ -91,7 +91,7 @@ fn wait_for_merge(cluster: &mut ProtocolCluster, service: &str, expected: &BTree
     eventually(MAX_WAIT, || {
         for member in cluster.members.running() {
             let status = cluster.members.server(member).status()?;
-            ensure!(status["cluster"]["majority"] == true, "member {member} has no quorum");
+            ensure!(status["cluster"]["quorum"] == true, "member {member} has no quorum");
             ensure!(status["provisional"].is_null(), "member {member} is still merging");
         }
         Ok(())

@@ -119,7 +119,7 @@ fn describe_clients<'a>(listeners: impl IntoIterator<Item = &'a ConfigListener>)
 }
 
 fn print_difference(live: &str, canary: &str) -> Result<(), CommandError> {
-    print::diff(&orana_diff::patch(live, canary, Some(["live", "gray"])))
+    print::diff(&orana_diff::patch(live, canary, Some(["live", "canary"])))
 }
 
 impl StartArgs {

@@ -180,7 +180,7 @@ pub(super) fn listeners(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), 
     let rows = list.listeners.iter().map(|listener| {
         let state = match (listener.current, listener.canary) {
             (false, _) => "behind",
-            (true, true) => "gray",
+            (true, true) => "canary",
             (true, false) => "current",
         };
         row([
