@@ -81,11 +81,16 @@ pub(crate) fn mask_url(url: &ServiceUrl, sees_secrets: bool) -> String {
     if sees_secrets {
         return url.full_text();
     }
+    // The log format hides the password, but clients do not recognize its shorter mask in parameters.
+    let Ok(logged) = ServiceUrl::parse(&url.to_string()) else {
+        return MASK.to_owned();
+    };
     let secrets = url.parameters().filter(|(name, value)| is_secret_entry(name, value));
-    url.edit()
+    logged
+        .edit()
         .extend(secrets.map(|(name, _)| (name, MASK)))
         .build()
-        .to_string()
+        .full_text()
 }
 
 /// The start of a line up to its value. Properties can have a space for a separator.
@@ -186,6 +191,7 @@ mod tests {
         let url = "dubbo://ada:s3@h:1/a.B?token=s3&weight=5&db=a:s3@h".parse().unwrap();
         let masked = super::mask_url(&url, false);
         assert!(!masked.contains("s3") && masked.contains("weight=5"), "{masked}");
+        assert!(masked.contains(&format!("token={}", super::MASK)), "{masked}");
         assert_eq!(super::mask_url(&url, true).matches("s3").count(), 3);
     }
 
