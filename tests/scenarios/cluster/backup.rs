@@ -124,6 +124,15 @@ fn one_member_continues_after_the_others_are_lost_for_good() {
             report.contains("this member") && report.contains("Last log entry: term "),
             "{report}"
         );
+        let structured = run_orana(&["cluster", "recover", "-o", "json", "--data"], &data)?;
+        let summary: serde_json::Value = serde_json::from_slice(&structured.stdout)?;
+        ensure!(
+            summary["last_index"].is_u64() && summary["new_cluster"].is_null(),
+            "{summary}"
+        );
+        let examined = run_orana(&["cluster", "skip", "-o", "json", "--data"], &data)?;
+        let outcome: serde_json::Value = serde_json::from_slice(&examined.stdout)?;
+        ensure!(outcome["result"] == "healthy", "{outcome}");
         orana(&["cluster", "recover", "--yes", "--data"], &data)?;
         let again = run_orana(&["cluster", "recover", "--yes", "--data"], &data)?;
         ensure!(

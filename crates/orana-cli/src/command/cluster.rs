@@ -75,8 +75,8 @@ impl ClusterCommand {
         match &self.action {
             ClusterAction::List => self.print_members(&read_cluster()?),
             ClusterAction::Check => self_check(&self.client),
-            ClusterAction::Recover(command) => command.run(),
-            ClusterAction::Skip(command) => command.run(),
+            ClusterAction::Recover(command) => command.run(self.client.output()),
+            ClusterAction::Skip(command) => command.run(self.client.output()),
             ClusterAction::AddMember { address } => self.add(address),
             ClusterAction::RemoveMember { member } => {
                 let cluster = read_cluster()?;

@@ -6,9 +6,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use orana_server::{RecoveryError, SurvivingMember, SurvivorReport};
+use serde::Serialize;
 
 use super::super::restore::format_time;
 use crate::failure::{CommandError, FailureKind};
+use crate::output_args::OutputArgs;
 use crate::print;
 
 /// The arguments of `orana cluster recover`.
@@ -22,18 +24,62 @@ pub(super) struct RecoverCommand {
     yes: bool,
 }
 
+/// The result for `-o json|yaml`.
+#[derive(Serialize)]
+struct RecoverySummary {
+    member: String,
+    /// The peer addresses of all other members.
+    lost_members: Vec<String>,
+    last_term: u64,
+    last_index: u64,
+    /// In milliseconds since 1970.
+    last_change: i64,
+    nodes: usize,
+    sessions: usize,
+    /// `None` if nothing was changed.
+    new_cluster: Option<String>,
+}
+
+impl RecoverySummary {
+    fn new(report: &SurvivorReport, new_cluster: Option<String>) -> RecoverySummary {
+        let lost = report.members.iter().filter(|other| other.member != report.member);
+        RecoverySummary {
+            member: report.member.to_string(),
+            lost_members: lost.map(|other| other.addresses.peer.clone()).collect(),
+            last_term: report.last_term,
+            last_index: report.last_index,
+            last_change: report.last_change,
+            nodes: report.state.nodes,
+            sessions: report.state.leases,
+            new_cluster,
+        }
+    }
+}
+
 impl RecoverCommand {
-    pub(super) fn run(&self) -> Result<(), CommandError> {
+    pub(super) fn run(&self, output: OutputArgs) -> Result<(), CommandError> {
         let failure = |error: RecoveryError| CommandError::new(FailureKind::Failed, error);
         super::super::keep_new_files_private();
         let member = SurvivingMember::open(&self.data).map_err(failure)?;
         let report = member.report();
-        self.print_report(&report)?;
-        if !self.yes && !confirm()? {
+        // A prompt would corrupt the document, so structured output requires `--yes`.
+        let is_confirmed = if output.is_structured() {
+            self.yes
+        } else {
+            self.print_report(&report)?;
+            self.yes || confirm()?
+        };
+        if !is_confirmed {
+            if output.is_structured() {
+                output.print(&RecoverySummary::new(&report, None))?;
+            }
             let message = "nothing was changed; add `--yes` to start the new cluster without confirmation";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
         let cluster = member.start_new_cluster().map_err(failure)?;
+        if output.is_structured() {
+            return output.print(&RecoverySummary::new(&report, Some(cluster.to_string())));
+        }
         print::text(&format!(
             "Member {} is the only one of the new cluster {cluster}\n\n\
              1. Start it with the same settings as before. Clients continue their sessions.\n\

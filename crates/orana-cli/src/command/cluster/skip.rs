@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use clap::Args;
 use orana_server::{CommandPosition, SkipError, StoppedMember};
+use serde::Serialize;
 
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::output_args::OutputArgs;
 
 /// The arguments of `orana cluster skip`.
 #[derive(Args)]
@@ -26,33 +27,60 @@ pub(super) struct SkipCommand {
     force: bool,
 }
 
+/// The result for `-o json|yaml`.
+#[derive(Serialize)]
+#[serde(tag = "result", rename_all = "snake_case")]
+enum SkipOutcome {
+    Healthy,
+    Faulty {
+        position: String,
+        panicked: bool,
+        description: String,
+    },
+    Skipped {
+        position: String,
+        file: String,
+    },
+}
+
 impl SkipCommand {
-    pub(super) fn run(&self) -> Result<(), CommandError> {
+    pub(super) fn run(&self, output: OutputArgs) -> Result<(), CommandError> {
         let failure = |error: SkipError| CommandError::new(FailureKind::Failed, error);
         super::super::keep_new_files_private();
         let member = StoppedMember::open(&self.data).map_err(failure)?;
         let examination = member.examine(self.timeout).map_err(failure)?;
         if let Some(position) = self.position {
             let file = member.skip(position, &examination, self.force).map_err(failure)?;
-            return print::text(&format!(
+            let outcome = SkipOutcome::Skipped {
+                position: position.to_string(),
+                file: file.display().to_string(),
+            };
+            let message = format!(
                 "This member skips the command {position}; `{}` says so.\n\
                  Run the same command on every other member before you start any of them.",
                 file.display()
-            ));
+            );
+            return output.report(&outcome, &message);
         }
         let Some(faulty) = examination.faulty else {
-            return print::text("No command in the log stops this member.");
+            return output.report(&SkipOutcome::Healthy, "No command in the log stops this member.");
         };
         let fault = if faulty.has_panicked {
             "causes a panic"
         } else {
             "does not finish in time"
         };
-        print::text(&format!(
+        let message = format!(
             "The command {position} {fault}. It is {description}.\n\
              Stop all members, and run on each: orana cluster skip {position} --data DIR",
             position = faulty.position,
             description = faulty.description,
-        ))
+        );
+        let outcome = SkipOutcome::Faulty {
+            position: faulty.position.to_string(),
+            panicked: faulty.has_panicked,
+            description: faulty.description,
+        };
+        output.report(&outcome, &message)
     }
 }
