@@ -322,7 +322,7 @@ pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, CommandError>>)
     start_runtime()?.block_on(future)
 }
 
-fn start_runtime() -> Result<tokio::runtime::Runtime, CommandError> {
+pub(crate) fn start_runtime() -> Result<tokio::runtime::Runtime, CommandError> {
     // One thread decodes responses, the other one evaluates them.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)

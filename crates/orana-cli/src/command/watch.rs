@@ -2,6 +2,7 @@
 //! interrupted.
 
 mod polling;
+mod revisions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

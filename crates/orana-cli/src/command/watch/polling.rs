@@ -1,18 +1,15 @@
-//! Watches a service on the server by polling the list that `orana instance list` shows.
-
-use std::time::Duration;
+//! Watches a service on the server by rereading the list of `orana instance list` whenever it may have changed.
 
 use orana_api::services::Service;
 use orana_core::{Category, ServiceUrl};
 
+use super::revisions::RevisionStream;
 use super::{KnownInstances, ListingEvent, WatchCommand};
 use crate::failure::{CommandError, FailureKind};
 use crate::instance::ServiceInstance;
 use crate::namespace_args::describe_namespaces;
 use crate::print;
 use crate::server_service::ServerServices;
-
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl WatchCommand {
     pub(super) fn poll(&self, namespace: Option<&str>) -> Result<(), CommandError> {
@@ -28,8 +25,9 @@ impl WatchCommand {
         }
         self.print_events(&None, known.replace(&categories, first))?;
         let mut is_lost = false;
+        let mut revisions = RevisionStream::new(&self.about.listing.source.server)?;
         loop {
-            std::thread::sleep(POLL_INTERVAL);
+            revisions.wait();
             match self.read(namespace) {
                 Ok(entries) => {
                     if std::mem::take(&mut is_lost) {
@@ -38,6 +36,7 @@ impl WatchCommand {
                     self.print_events(&None, known.replace(&categories, entries))?;
                 }
                 Err(CommandError::Message(FailureKind::Unreachable, reason)) => {
+                    revisions.back_off();
                     if !std::mem::replace(&mut is_lost, true) {
                         self.print_events(&None, vec![ListingEvent::Lost { reason }])?;
                     }
