@@ -77,20 +77,6 @@ impl ApiClient {
         self.get(&service_path(service)).await
     }
 
-    /// Waits until the list has another revision. Returns `None` if it has not changed within `wait`.
-    pub async fn changed_instances(
-        &self,
-        service: &str,
-        revision: i64,
-        wait: Duration,
-    ) -> Result<Option<InstanceList>, ClientError> {
-        let target = format!("{}?wait={}s&revision={revision}", service_path(service), wait.as_secs());
-        match self.get(&target).await {
-            Err(error) if error.status() == Some(StatusCode::NOT_MODIFIED) => Ok(None),
-            list => list.map(Some),
-        }
-    }
-
     /// Reads the interfaces of the Dubbo registry in the directory `root`.
     pub async fn interfaces(&self, root: &str) -> Result<InterfaceList, ClientError> {
         self.get(&format!("/v1/interfaces?root={}", encode_segment(root))).await
