@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use orana::explain::Explanation;
-use orana_access::Caller;
+use orana_access::{AccessDenied, Caller};
 use orana_api::explain::{
     CallCandidate, CallExplanation, ExplainCall, GetServiceUrls, NumberSetting, RoutingStage, ServiceUrls,
     SettingSource, TextSetting,
@@ -111,6 +111,11 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         let book = self.rule_index(&snapshot).await?;
+        if !caller.overrides_acls() && book.has_protected_rule_urls(&service) {
+            let id = &service.id;
+            let reason = format!("a ZooKeeper ACL protects the rules of `{id}`; only administrators see them");
+            return Err(AccessDenied::Forbidden(reason).into());
+        }
         let sees_secrets = sees_secrets(caller);
         self.blocking(move |_| {
             let routed = book.routed(&service, unix_ms()).ok_or_else(not_a_dubbo_interface)?;

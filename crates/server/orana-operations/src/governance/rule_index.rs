@@ -132,6 +132,11 @@ impl RuleIndex {
         (!revisions.is_empty()).then_some(RuleRevisions(revisions))
     }
 
+    /// Whether a ZooKeeper ACL hides some of the service's `override://` or `route://` entries.
+    pub(super) fn has_protected_rule_urls(&self, service: &Service) -> bool {
+        self.rule_listings(service).any(|listing| listing.is_protected)
+    }
+
     fn rule_listings(&self, service: &Service) -> impl Iterator<Item = Listing> {
         let providers = service.id.directory();
         let interface = path::parent(&providers.path);
