@@ -22,7 +22,7 @@ jobs:
           - { name: format, command: cargo fmt --all --check }
           - { name: clippy, command: cargo clippy --locked --workspace --all-targets -- -D warnings }
           - { name: docs, command: RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps }
-          - { name: arrows, command: cargo xtask layers }
+          - { name: layers, command: cargo xtask layers }
           - { name: test, command: cargo test --locked }
           - { name: features, command: cargo xtask features }
           - { name: macos, command: cargo xtask macos }

@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.job }} has lost quorum. Writes have stopped, except for provisional registrations.'
-          runbook: docs/operate/monitoring.md#oranamajoritylost
+          runbook: docs/operate/monitoring.md#oranaquorumlost
 
       - alert: OranaMemberIsolated
         expr: |
@@ -38,7 +38,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Member {{ $labels.instance }} has lost quorum.'
-          runbook: docs/operate/monitoring.md#oranamembercutoff
+          runbook: docs/operate/monitoring.md#oranamemberisolated
 
       - alert: OranaMemberRestarts
         expr: resets(orana_uptime_seconds[30m]) > 2
@@ -156,7 +156,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} clients of {{ $labels.job }} may have exited, and their instances stay listed.'
-          runbook: docs/operate/monitoring.md#oranaexpiryheldback
+          runbook: docs/operate/monitoring.md#oranaselfpreservationactive
 
       - alert: OranaConnectionsNearLimit
         expr: |
@@ -174,7 +174,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Member {{ $labels.instance }} rejects clients at a limit.'
-          runbook: docs/operate/monitoring.md#oranaclientsrefused
+          runbook: docs/operate/monitoring.md#oranaclientsrejected
 
       - alert: OranaRequestsFail
         expr: |

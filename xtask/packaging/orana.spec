@@ -13,7 +13,7 @@
 Name: orana
 Version: %{orana_version}
 Release: 1
-Summary: Service registry and configuration centre
+Summary: Service registry and config center
 License: Apache-2.0
 Requires(pre): /usr/sbin/groupadd, /usr/sbin/useradd
 Provides: group(orana), user(orana)

@@ -66,7 +66,7 @@ impl CreateArgs {
             print::table(&[heading, "DIRECTORY"], &rows.collect::<Vec<_>>())
         };
         if !request.members.is_empty() {
-            print_directories("MACHINE", &request.members, &created.members)?;
+            print_directories("HOST", &request.members, &created.members)?;
             print::text(
                 "\nCopy each directory to its host, and start the server there with `--certificates DIRECTORY`.",
             )?;

@@ -67,7 +67,7 @@ impl InitCommand {
             [name.clone(), out.join(name).display().to_string(), state.to_owned()]
         };
         let rows: Vec<_> = plan.members.iter().map(row).collect();
-        print::table(&["MACHINE", "DIRECTORY", "FILES"], &rows)?;
+        print::table(&["HOST", "DIRECTORY", "FILES"], &rows)?;
         print::text(&next_steps(out, &plan, &new, earlier.as_ref()))?;
         if plan.members.len() == 2 {
             print::note("warning: two members need each other, so they stop more often than one; use three");

@@ -128,7 +128,7 @@ fn list(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError>
             &one.description,
         ])
     });
-    let headings = ["ID", "NAME", "SERVICES", "INSTANCES", "CONFIGURATIONS", "DESCRIPTION"];
+    let headings = ["ID", "NAME", "SERVICES", "INSTANCES", "CONFIGS", "DESCRIPTION"];
     client.print_rows(&list, headings, rows, None)
 }
 

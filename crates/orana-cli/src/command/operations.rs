@@ -401,7 +401,7 @@ pub(super) fn self_check(client: &OperatorArgs) -> Result<(), CommandError> {
         .diagnostics
         .iter()
         .map(|one| row([&one.level.to_string(), &one.subject, &one.summary, &one.hint]));
-    client.print_rows(&report, ["LEVEL", "SUBJECT", "MESSAGE", "ADVICE"], rows, None)?;
+    client.print_rows(&report, ["LEVEL", "SUBJECT", "MESSAGE", "HINT"], rows, None)?;
     if report
         .diagnostics
         .iter()

@@ -17,7 +17,8 @@ pub(super) fn current_location(request: &PageRequest, segments: &[&str]) -> Opti
         (["centre"], "self_check") => Link::new("/access/self-check"),
         (["centre"], _) => Link::new("/cluster"),
         (["addresses"], _) => request.link("/addresses").segment(request.text("host")?),
-        (["services", id], "consumers" | "calls" | "events") => Link::service(id).segment(tab),
+        (["services", id], "consumers" | "calls") => Link::service(id).segment(tab),
+        (["services", id], "journal") => Link::service(id).segment("events"),
         (["services", id], "explain" | "rules") => Link::service(id).segment("routing"),
         (["services", id], "test") => Link::new("/instances").segment(id).segment("test"),
         (["rules", key], _) => Link::config(&ConfigName {

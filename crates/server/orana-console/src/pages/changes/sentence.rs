@@ -150,7 +150,7 @@ fn with_subject(request: &PageRequest, entry: &AuditEntry, sentence: Sentence) -
             let sentence = sentence.with("address", words.next_back().unwrap_or_default());
             return sentence.markup("subject", service);
         }
-        action if action.ends_with("instance") || action.starts_with("switch") => match subject.split_once(" of ") {
+        action if action.ends_with("instance") => match subject.split_once(" of ") {
             Some((address, service)) => {
                 let instance = ui::link(Link::new("/instances").segment(service).segment(address), address);
                 let named = request.say("changes-instance").markup("address", instance);
