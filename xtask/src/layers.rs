@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_layers_in_any_layout_do_not_differ() {
+    fn the_same_dependencies_in_any_layout_do_not_differ() {
         assert!(differences(&layers("a   ->\nb -> a"), &layers("b->a\n\na ->")).is_empty());
     }
 

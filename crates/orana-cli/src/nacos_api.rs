@@ -100,7 +100,7 @@ fn is_denial(error: &ClientError) -> bool {
 }
 
 /// Of the rejections of one question in both versions, the one of the version that the server has.
-fn telling_rejection(v1: ClientError, v3: ClientError) -> ClientError {
+fn relevant_rejection(v1: ClientError, v3: ClientError) -> ClientError {
     let is_gone = matches!(v1.status(), Some(StatusCode::NOT_FOUND | StatusCode::GONE));
     if is_gone || is_denial(&v3) { v3 } else { v1 }
 }
@@ -166,7 +166,7 @@ impl NacosApi {
         };
         match self.exchange(method, v3, fields).await {
             Ok(response) => Ok((ApiVersion::V3, response)),
-            Err(error) => Err(telling_rejection(rejection, error)),
+            Err(error) => Err(relevant_rejection(rejection, error)),
         }
     }
 

@@ -175,7 +175,7 @@ fn kazoo_is_suspended_before_another_client_gets_its_lock() {
 }
 
 #[tier(quick)]
-fn a_member_does_not_respond_the_holder_after_a_pause() {
+fn a_member_does_not_respond_to_the_holder_after_a_pause() {
     run_cluster("lock-pause", ServerProduct::Orana, |_, cluster| {
         let (followers, leader) = cluster.roles()?;
         let port = cluster.server(followers[0]).port();

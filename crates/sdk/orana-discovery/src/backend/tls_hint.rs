@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_cause_that_points_to_tls_gets_hint() {
+    fn only_a_cause_that_points_to_tls_gets_a_hint() {
         let files = TlsClientFiles::default();
         for (cause, tls, expected) in [
             ("Connection refused (os error 111)", None, None),

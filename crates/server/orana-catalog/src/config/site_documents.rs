@@ -66,9 +66,9 @@ fn local_services(state: &State, namespace: &str) -> Vec<ServiceId> {
         if ServiceId::namespace_of(&directory) != namespace {
             continue;
         }
-        for (data_id, policy) in state.site_policies(&directory) {
+        for (key, policy) in state.site_policies(&directory) {
             if policy == SitePolicy::Local {
-                services.push(ServiceId::of_directory(&directory, data_id.as_ref()));
+                services.push(ServiceId::of_directory(&directory, key.as_ref()));
             }
         }
     }

@@ -36,7 +36,7 @@ pub enum PeerError {
         /// The error of the system.
         reason: String,
         /// Whether the host answered that nothing listens at the address.
-        is_rejected: bool,
+        is_refused: bool,
     },
     /// One of the members rejects the other.
     #[error("rejected: {0}")]
@@ -55,7 +55,7 @@ pub enum PeerError {
 impl PeerError {
     /// Whether the host has answered that nothing listens at the address.
     pub fn is_refused_by_system(&self) -> bool {
-        matches!(self, PeerError::Unreachable { is_rejected: true, .. })
+        matches!(self, PeerError::Unreachable { is_refused: true, .. })
     }
 }
 
@@ -119,7 +119,7 @@ impl PeerConnection {
             let unreachable = |error: Error| PeerError::Unreachable {
                 address: address.to_owned(),
                 reason: error.to_string(),
-                is_rejected: error.kind() == ErrorKind::ConnectionRefused,
+                is_refused: error.kind() == ErrorKind::ConnectionRefused,
             };
             let mut stream = transport.dial(address).await.map_err(unreachable)?;
             let peer = exchange_hello(&mut stream, hello).await.map_err(unreachable)??;

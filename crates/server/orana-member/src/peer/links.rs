@@ -176,11 +176,11 @@ impl PeerLinks {
         let Some(MemberLinks { links, .. }) = members.get(&member) else {
             return false;
         };
-        let is_rejected =
+        let is_refused =
             |link: &Link| matches!(&*link.state.borrow(), LinkState::Connecting(error) if error.is_refused_by_system());
         // A process that is killed resets each connection with unread data.
         let is_interrupted = |link: &Link| link.was_interrupted.load(Ordering::Relaxed);
-        links.iter().all(is_rejected) && !links.iter().all(is_interrupted)
+        links.iter().all(is_refused) && !links.iter().all(is_interrupted)
     }
 
     /// Calls a method over a permanent connection. Fails at once if the member is not connected.
@@ -216,7 +216,7 @@ fn not_connected(member: MemberId, reason: &str) -> PeerError {
     PeerError::Unreachable {
         address: format!("member {member}"),
         reason: reason.to_owned(),
-        is_rejected: false,
+        is_refused: false,
     }
 }
 
@@ -371,7 +371,7 @@ impl SharedLinks {
         Err(PeerError::Unreachable {
             address: address.to_owned(),
             reason: format!("member {found} is at that address, not {member}"),
-            is_rejected: false,
+            is_refused: false,
         })
     }
 

@@ -23,8 +23,8 @@ pub(super) const MAX_PERIOD: Duration = Duration::from_secs(7);
 const MIN_PERIOD_MS: u64 = 3_000;
 const RETRY_DELAY: Duration = Duration::from_millis(150);
 /// A write waits until its member has noticed an outage, or has given up.
-const LONG_MAX_WAIT: Duration = Duration::from_secs(6);
-const SHORT_MAX_WAIT: Duration = Duration::from_secs(1);
+const LONG_TIMEOUT: Duration = Duration::from_secs(6);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LeaseKind {
@@ -269,9 +269,9 @@ impl InstanceClient {
             return InstanceResponse::Unknown;
         }
         let max_wait = if is_bound || random(0..2) == 0 {
-            LONG_MAX_WAIT
+            LONG_TIMEOUT
         } else {
-            SHORT_MAX_WAIT
+            SHORT_TIMEOUT
         };
         let response = if access.is_serving(member) {
             let response = access.call(member, max_wait, |response| ClientRequest::Instance(request, response));
@@ -321,7 +321,7 @@ impl InstanceClient {
 /// Keeps one ZooKeeper session after the other at a member. Its connection renews it also without quorum.
 async fn hold_sessions(access: Arc<ClientAccess>, member: usize) {
     let call = |request| {
-        access.call(member, LONG_MAX_WAIT, |response| {
+        access.call(member, LONG_TIMEOUT, |response| {
             ClientRequest::Instance(request, response)
         })
     };

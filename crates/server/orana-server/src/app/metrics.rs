@@ -30,7 +30,7 @@ pub(super) fn render(
 ) -> String {
     let member = &server.member;
     let status = member.status();
-    let instance_counter = member.state_stats();
+    let state_stats = member.state_stats();
     let watches = member.watch_stats();
     let counts = &server.zookeeper.stats;
     let admitted = server.admission.counters(PortKind::ZooKeeper);
@@ -61,11 +61,11 @@ pub(super) fn render(
     page.about("Index of the last entry in the newest snapshot")
         .gauge("raft_snapshot_index", status.last_snapshot);
     page.about("Nodes in the tree")
-        .gauge("tree_nodes", instance_counter.nodes as u64);
+        .gauge("tree_nodes", state_stats.nodes as u64);
     page.about("Ephemeral nodes in the tree")
-        .gauge("tree_ephemerals", instance_counter.ephemerals as u64);
+        .gauge("tree_ephemerals", state_stats.ephemerals as u64);
     page.about("Bytes of paths and data in the tree")
-        .gauge("tree_bytes", instance_counter.bytes);
+        .gauge("tree_bytes", state_stats.bytes);
     let usage = member.state_usage();
     page.about("Estimated memory of all nodes, instances, configurations and sessions")
         .gauge("state_bytes", usage.bytes);
@@ -74,7 +74,7 @@ pub(super) fn render(
     page.about("Estimated memory of the watches and subscriptions of all clients")
         .gauge("subscription_bytes", member.subscription_budget().used_bytes() as u64);
     page.about("Leases. Each ZooKeeper session is one")
-        .gauge("leases", instance_counter.leases as u64);
+        .gauge("leases", state_stats.leases as u64);
     page.about(
         "Leases kept by self-preservation, because many clients missed heartbeats at the same time or this member has \
          lost quorum",

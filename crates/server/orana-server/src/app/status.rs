@@ -10,7 +10,7 @@ use super::adapters::ConnectedAdapters;
 pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
     let member = &adapters.member;
     let status = member.status();
-    let instance_counter = member.state_stats();
+    let state_stats = member.state_stats();
     let watches = member.watch_stats();
     let dubbo = &adapters.dubbo;
     ServerStatus {
@@ -25,16 +25,16 @@ pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
         },
         provisional: describe_provisional(member),
         uptime_ms: status.uptime.as_millis() as u64,
-        zxid: instance_counter.zxid.to_string(),
+        zxid: state_stats.zxid.to_string(),
         index: LogStatus {
             log: status.last_log,
             applied: status.last_applied,
             snapshot: status.last_snapshot,
         },
-        leases: instance_counter.leases,
+        leases: state_stats.leases,
         suspects: member.read_instances(|state| state.suspects().count()),
-        nodes: instance_counter.nodes,
-        ephemerals: instance_counter.ephemerals,
+        nodes: state_stats.nodes,
+        ephemerals: state_stats.ephemerals,
         watches: WatchStatus {
             observers: watches.observers,
             paths: watches.paths,
@@ -48,7 +48,7 @@ pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
             subscriptions: dubbo.stats.subscriptions.load(Relaxed),
         },
         bytes: MemoryStatus {
-            tree: instance_counter.bytes,
+            tree: state_stats.bytes,
             outstanding: member.outstanding_bytes(),
         },
         disk: DiskStatus {

@@ -131,7 +131,7 @@ impl FourLetterReport<'_> {
 
     fn server(&self, clients: &str) -> String {
         let (min, average, max) = self.adapter.stats.latency.millis();
-        let instance_counter = self.adapter.member.state_stats();
+        let state_stats = self.adapter.member.state_stats();
         let (connections, outstanding) = (self.open_connections().len(), self.outstanding());
         let mode = self
             .ensemble()
@@ -145,8 +145,8 @@ impl FourLetterReport<'_> {
             self.adapter.stats.sent.load(Relaxed),
             connections,
             outstanding,
-            instance_counter.zxid.0,
-            node_count(&instance_counter),
+            state_stats.zxid.0,
+            node_count(&state_stats),
         );
         text
     }
@@ -192,7 +192,7 @@ impl FourLetterReport<'_> {
     fn monitor(&self) -> String {
         let (min, average, max) = self.adapter.stats.latency.millis();
         let stats = &self.adapter.stats;
-        let (instance_counter, status) = (self.adapter.member.state_stats(), self.adapter.member.status());
+        let (state_stats, status) = (self.adapter.member.state_stats(), self.adapter.member.status());
         let sizes = *stats.response_sizes.lock();
         let (open, limit) = descriptors();
         let (connections, outstanding) = (self.open_connections().len(), self.outstanding());
@@ -216,11 +216,11 @@ impl FourLetterReport<'_> {
         row("packets_sent", &stats.sent.load(Relaxed));
         row("num_alive_connections", &connections);
         row("outstanding_requests", &outstanding);
-        row("znode_count", &node_count(&instance_counter));
+        row("znode_count", &node_count(&state_stats));
         row("watch_count", &self.watch_count());
-        row("ephemerals_count", &instance_counter.ephemerals);
-        row("approximate_data_size", &instance_counter.bytes);
-        row("global_sessions", &instance_counter.leases);
+        row("ephemerals_count", &state_stats.ephemerals);
+        row("approximate_data_size", &state_stats.bytes);
+        row("global_sessions", &state_stats.leases);
         row("local_sessions", &0);
         row("open_file_descriptor_count", &open);
         row("max_file_descriptor_count", &limit);
@@ -231,7 +231,7 @@ impl FourLetterReport<'_> {
         row("max_client_response_size", &sizes.max);
         row("auth_failed_count", &stats.auth_failed.load(Relaxed));
         row("outstanding_tls_handshake", &0);
-        row("last_zxid", &format_args!("0x{:x}", instance_counter.zxid.0));
+        row("last_zxid", &format_args!("0x{:x}", state_stats.zxid.0));
         row("snap_index", &status.last_snapshot);
         row("commit_index", &status.last_applied);
         row("log_bytes", &status.disk.log_bytes);
@@ -327,8 +327,8 @@ impl FourLetterReport<'_> {
 }
 
 /// ZooKeeper counts the root twice, under its two names.
-fn node_count(instance_counter: &StateStats) -> usize {
-    instance_counter.nodes + 1
+fn node_count(state_stats: &StateStats) -> usize {
+    state_stats.nodes + 1
 }
 
 fn short_name(op: i32) -> &'static str {

@@ -129,7 +129,7 @@ proptest! {
     #![proptest_config(super::cases(64))]
 
     #[test]
-    fn a_corrupt_snapshot_is_rejected_or_was_not_really_corrupt(
+    fn a_corrupt_snapshot_is_rejected_unless_the_change_is_harmless(
         corruptions in proptest::collection::vec(corrupt(), 1..3),
     ) {
         let (written, digest) = &*WRITTEN;
