@@ -27,7 +27,9 @@ pub const LOG_IN: &str = "log in";
 /// The action of a user who changes its own password.
 pub const CHANGE_PASSWORD: &str = "change password";
 /// The action of a ZooKeeper client that changes the ACL of a node.
-pub const SET_ACL: &str = "set acl";
+///
+/// The value is stored, and decides where an entry is kept and who may see it, so it must not change.
+pub const SET_ACL: &str = "set access list";
 /// The action of a backup.
 pub const BACK_UP: &str = "back up";
 /// The end of the reason of a login whose secret has crossed a network as plain text.
