@@ -181,7 +181,9 @@ fn copy_configs(
         let stored = server.send(&GetConfig {
             config: name.clone().into(),
         })?;
-        center.put(&name.group, &name.data_id, &stored.content)?;
+        // Dubbo decodes rules the same way, and the snapshot is never written back.
+        let content = String::from_utf8_lossy(stored.content.as_bytes());
+        center.put(&name.group, &name.data_id, &content)?;
     }
     Ok(center)
 }

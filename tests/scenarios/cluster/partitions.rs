@@ -125,7 +125,7 @@ fn for_each_partition(name: &str, jvms: usize, test: PartitionTest) {
 
 #[tier(quick)]
 fn every_subscriber_and_every_renewal_is_shed_once() {
-    for_each_partition("partition", 0, |_, cluster, member, isolated| {
+    for_each_partition("partition", 0, |_, cluster, member, isolate| {
         let ports = cluster.ports[member];
         let clients = ProtocolClients::new(ports)?;
         let nacos_instance = [("serviceName", "shop"), ("ip", HOST), ("port", "1")];
@@ -197,7 +197,7 @@ fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
 
 #[tier(interop)]
 fn a_drain_names_the_member_that_it_cannot_ask() {
-    for_each_partition("partition-drain", 0, |_, cluster, member, isolated| {
+    for_each_partition("partition-drain", 0, |_, cluster, member, isolate| {
         let api = AdminClient::new(cluster.ports[cluster.members.roles()?.1].http);
         let instance = json!({"service": "shop", "address": "127.0.0.1:1", "ttl": "1h"});
         api.expect(201, "POST /v1/instances", instance)?;
@@ -215,7 +215,7 @@ fn a_drain_names_the_member_that_it_cannot_ask() {
 
 #[tier(releases)]
 fn real_clients_follow_the_quorum() {
-    for_each_partition("partition-clients", 3, |scenario, cluster, member, isolated| {
+    for_each_partition("partition-clients", 3, |scenario, cluster, member, isolate| {
         let nacos = cluster.addresses(|ports| ports.nacos);
         let quorum = ProtocolClients::new(cluster.ports[cluster.members.roles()?.1])?;
         let publish = |text| {

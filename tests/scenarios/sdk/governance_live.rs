@@ -195,7 +195,7 @@ impl LiveCheck {
         }
         let only = |port: u16| AllowedProviders {
             plain: [port].into(),
-            gray: [port].into(),
+            canary: [port].into(),
         };
         some = only(last);
         let effect_times = self.wait_until_stable(&some).await?;
@@ -315,6 +315,6 @@ fn provider_urls(greeter: &GreeterClient) -> Vec<String> {
 fn all_providers(ports: [u16; 4]) -> AllowedProviders {
     AllowedProviders {
         plain: ports.into(),
-        gray: ports.into(),
+        canary: ports.into(),
     }
 }

@@ -1,6 +1,6 @@
 //! `orana server --dev`. Clients count as remote here, as they do when they reach a container.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, ensure};
 use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
 use orana_tests::nacos_server::GRPC_PORT_OFFSET;
 use orana_tests::protocol_cluster::ProtocolCluster;

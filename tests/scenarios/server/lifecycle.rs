@@ -277,7 +277,7 @@ fn a_corrupt_data_directory_is_rejected_with_the_file_and_the_next_step() {
             let copy = scenario.dir().join(format!("copy-{nth}"));
             let copied = Command::new("cp").arg("-a").arg(&data).arg(&copy).status()?;
             ensure!(copied.success(), "no copy");
-            let file = corrupt(&copy).with_context(|| what.to_owned())?;
+            let file = corruption(&copy).with_context(|| what.to_owned())?;
             for attempt in ["first", "second"] {
                 let rejected = rejection(scenario, &copy).with_context(|| format!("{what}, at the {attempt} start"))?;
                 ensure!(

@@ -132,7 +132,7 @@ impl NacosExportArgs {
 
     /// Says if the server may show this command less than the cluster has.
     fn check_source(&self, server: &ServerArgs) -> Result<(), CommandError> {
-        if !server.send(&GetSession { session_token: None })?.patterns.is_empty() {
+        if !server.send(&GetSession { session_token: None })?.scopes.is_empty() {
             if self.prune {
                 let message =
                     "`--prune` needs an account without scopes; it would delete everything outside those scopes";
