@@ -23,7 +23,7 @@ struct Operator {
     directory: PathBuf,
 }
 
-/// Writes `GROUP/KEY` as a ZooKeeper client does.
+/// Writes `GROUP/DATA_ID` as a ZooKeeper client does.
 pub(super) fn write_bytes(ports: ProtocolPorts, name: &str, content: &[u8]) -> Result<()> {
     AdminClient::new(ports.http).expect(204, &format!("PUT /v1/documents/dubbo/config/{name}"), "new")?;
     let path = format!("/dubbo/config/{name}");
@@ -32,7 +32,7 @@ pub(super) fn write_bytes(ports: ProtocolPorts, name: &str, content: &[u8]) -> R
     Ok(())
 }
 
-/// Checks what a ZooKeeper client reads at `GROUP/KEY`.
+/// Checks what a ZooKeeper client reads at `GROUP/DATA_ID`.
 pub(super) fn ensure_bytes(ports: ProtocolPorts, name: &str, expected: &[u8]) -> Result<()> {
     let mut session = RawClient::connect(ports.zookeeper, 20_000)?;
     let reply = session.call(&requests::get_data(&format!("/dubbo/config/{name}")))?;

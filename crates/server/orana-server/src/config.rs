@@ -79,7 +79,7 @@ pub struct ServerConfig {
     pub test_upgrade_format: usize,
     /// Directory with the certificates of this member.
     pub certificates: Option<PathBuf>,
-    /// The configs of a new server: a SQL dump, a ZIP file, a flat directory, or one with `NAMESPACE/GROUP/KEY`.
+    /// The configs of a new server: a SQL dump, a ZIP file, a flat directory, or one with `NAMESPACE/GROUP/DATA_ID`.
     pub load_configs: Option<PathBuf>,
     /// Whether ZooKeeper clients use TLS.
     pub zookeeper_tls: TlsMode,

@@ -61,7 +61,7 @@ pub(crate) fn list_entries(directory: &Path, root: &Path) -> io::Result<Vec<Name
     Ok(entries)
 }
 
-/// The files `GROUP/KEY` and the metadata of one namespace. What else the directory has is listed without content, so
+/// The files `GROUP/DATA_ID` and the metadata of one namespace. What else the directory has is listed without content, so
 /// that an import can report it.
 ///
 /// # Errors

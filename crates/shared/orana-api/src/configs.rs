@@ -397,7 +397,7 @@ endpoint!(
 pub struct DeleteConfigs {
     /// Their namespace.
     pub namespace: String,
-    /// From 1 to 1,000 names, as `GROUP/KEY`.
+    /// From 1 to 1,000 names, as `GROUP/DATA_ID`.
     pub configs: Vec<String>,
     /// Only shows the effect.
     #[serde(default)]

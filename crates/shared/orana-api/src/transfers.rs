@@ -1,6 +1,6 @@
 //! Moves many configurations at once: import, export, clone, and the comparison of two namespaces.
 //!
-//! Files have the layout of Nacos' ZIP file: `GROUP/KEY` for each text, and `.metadata.yml` for types, applications
+//! Files have the layout of Nacos' ZIP file: `GROUP/DATA_ID` for each text, and `.metadata.yml` for types, applications
 //! and descriptions. One transfer has at most 5,000 configurations and 10 MiB of text. Rules are among them.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub const MAX_IMPORT_FILE_BYTES: usize = 16 << 20;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TransferFile {
-    /// `GROUP/KEY`, or `.metadata.yml`.
+    /// `GROUP/DATA_ID`, or `.metadata.yml`.
     pub path: String,
     /// Its content.
     pub content: crate::ContentBytes,
@@ -79,14 +79,14 @@ pub struct CloneConfigs {
     pub namespace: String,
     /// Only this group.
     pub group: Option<String>,
-    /// Only these, each as `GROUP/KEY`.
+    /// Only these, each as `GROUP/DATA_ID`.
     #[serde(default)]
     pub configs: Vec<String>,
     /// The namespace that gets the copies.
     pub to: String,
     /// The group of all copies. Each keeps its group if absent.
     pub to_group: Option<String>,
-    /// Other names for single copies, from `GROUP/KEY` to `GROUP/KEY`.
+    /// Other names for single copies, from `GROUP/DATA_ID` to `GROUP/DATA_ID`.
     #[serde(default)]
     pub renames: BTreeMap<String, String>,
     /// `abort` if absent.
@@ -166,7 +166,7 @@ pub struct PlannedConfig {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SkipReason {
-    /// Its name is not `GROUP/KEY`, or cannot be the name of a file.
+    /// Its name is not `GROUP/DATA_ID`, or cannot be the name of a file.
     Name,
     /// It is a hidden binary file, such as `.DS_Store`.
     Binary,
@@ -189,7 +189,7 @@ display_as_name!(SkipReason);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SkippedFile {
-    /// Usually `GROUP/KEY`.
+    /// Usually `GROUP/DATA_ID`.
     pub path: String,
     /// Why.
     pub reason: SkipReason,
@@ -205,7 +205,7 @@ pub struct ExportConfigs {
     pub namespace: String,
     /// Only this group.
     pub group: Option<String>,
-    /// Only these, each as `GROUP/KEY`.
+    /// Only these, each as `GROUP/DATA_ID`.
     #[serde(default)]
     pub configs: Vec<String>,
     /// Responds with `archive` instead of `files`.
@@ -223,7 +223,7 @@ endpoint!(ExportConfigs => ExportedConfigs, POST "/v1/transfers/export", Json, d
 pub struct ExportedConfigs {
     /// The number of the latest command that the member has applied.
     pub revision: i64,
-    /// The configurations that it has, each as `GROUP/KEY`.
+    /// The configurations that it has, each as `GROUP/DATA_ID`.
     pub configs: Vec<String>,
     /// The files of a directory.
     pub files: Vec<TransferFile>,
@@ -244,7 +244,7 @@ pub struct CompareNamespaces {
     pub with: String,
     /// Only this group.
     pub group: Option<String>,
-    /// Only this configuration, as `GROUP/KEY`.
+    /// Only this configuration, as `GROUP/DATA_ID`.
     pub config: Option<String>,
 }
 endpoint!(CompareNamespaces => NamespaceComparison, GET "/v1/transfers/compare", Query);

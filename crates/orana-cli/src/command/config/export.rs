@@ -164,7 +164,7 @@ impl ExportArgs {
         zipped: &[u8],
     ) -> Result<usize, CommandError> {
         let directory = &self.target;
-        // This leaves out each path that is not GROUP/KEY, whatever the server has sent.
+        // This leaves out each path that is not GROUP/DATA_ID, whatever the server has sent.
         let exported = archive::unzip(zipped).and_then(archive::to_configs).map_err(failure)?;
         let mut present = Vec::new();
         if directory.exists() {

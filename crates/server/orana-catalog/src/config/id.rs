@@ -5,9 +5,9 @@
 //! |---|---|
 //! | group `mapping` | `/dubbo/mapping/KEY` |
 //! | group `dubbo`, key `INTERFACE:VERSION:GROUP:SIDE:APP` | the service definition in `/dubbo/metadata` |
-//! | any that has a text in this node | `/dubbo/config/GROUP/KEY` |
+//! | any that has a text in this node | `/dubbo/config/GROUP/DATA_ID` |
 //! | Dubbo's metadata document: its `app` is the key, its `revision` the group | `/dubbo/metadata/KEY/GROUP` |
-//! | any other | `/dubbo/config/GROUP/KEY` |
+//! | any other | `/dubbo/config/GROUP/DATA_ID` |
 //!
 //! Dubbo writes `$` as `___` in Nacos, so both spellings name one configuration. What cannot be a node, and all
 //! other namespaces, are records of the system part.
@@ -39,7 +39,7 @@ const MIGRATION_GROUP: &str = "DUBBO_SERVICEDISCOVERY_MIGRATION";
 
 const MAX_NAME_BYTES: usize = 512;
 
-/// Identifies a configuration. It displays as `NAMESPACE/GROUP/KEY`.
+/// Identifies a configuration. It displays as `NAMESPACE/GROUP/DATA_ID`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ConfigId {
     /// `public` by default.

@@ -20,7 +20,7 @@ message-dump-empty = The SQL dump has no configs to import. It needs INSERT INTO
 message-dump-too-large = A SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content. Split it with mysqldump --where.
 message-dump-other-namespaces = The SQL dump has no configs in { $namespace }. Switch to public to import the whole dump, or to one of { $namespaces }.
 message-archive-metadata = The file .metadata.yml is invalid ({ $reason }).
-message-archive-empty = No configuration was found. Each must be a text file GROUP/KEY, with no parent folder above the groups.
+message-archive-empty = No configuration was found. Each must be a text file GROUP/DATA_ID, with no parent folder above the groups.
 
 ## Namespaces
 
@@ -54,7 +54,7 @@ transfer-skipped = { $count ->
     [one] 1 file is skipped
    *[other] { $count } files are skipped
   }
-transfer-skipped-name = { $path } is not named GROUP/KEY.
+transfer-skipped-name = { $path } is not named GROUP/DATA_ID.
 transfer-skipped-binary = { $path } is a hidden binary file.
 transfer-skipped-empty = { $path } is empty.
 transfer-skipped-missing = { $path } is named in the metadata, but there is no such file.

@@ -20,7 +20,7 @@ message-dump-empty = SQL 文件中没有可导入的配置。文件须包含 MyS
 message-dump-too-large = SQL 文件不能超过 16 MiB，最多包含 1,000 个命名空间、5,000 个配置和 10 MiB 配置内容。请用 mysqldump --where 分批导出。
 message-dump-other-namespaces = SQL 文件中没有 { $namespace } 的配置。请切换到 public 以导入整个文件，或切换到以下命名空间之一：{ $namespaces }。
 message-archive-metadata = 文件 .metadata.yml 有误（{ $reason }）。
-message-archive-empty = 未找到配置。每个配置须为文本文件 GROUP/KEY，分组之外不能再套文件夹。
+message-archive-empty = 未找到配置。每个配置须为文本文件 GROUP/DATA_ID，分组之外不能再套文件夹。
 
 ## Namespaces
 
@@ -48,7 +48,7 @@ transfer-data-id = Data ID
 transfer-group = 分组
 transfer-preview = 预览
 transfer-skipped = { $count } 个文件不会被处理
-transfer-skipped-name = { $path } 的名称不符合 GROUP/KEY 格式。
+transfer-skipped-name = { $path } 的名称不符合 GROUP/DATA_ID 格式。
 transfer-skipped-binary = { $path } 是隐藏的二进制文件。
 transfer-skipped-empty = { $path } 为空。
 transfer-skipped-missing = 元数据中列出了 { $path }，但没有该文件。

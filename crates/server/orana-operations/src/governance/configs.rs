@@ -245,7 +245,7 @@ impl Operations {
         let mut ids = BTreeSet::new();
         for name in &request.configs {
             let Some((group, data_id)) = name.split_once('/') else {
-                return Err(OperationError::field("configs", "expected `GROUP/KEY`"));
+                return Err(OperationError::field("configs", "expected `GROUP/DATA_ID`"));
             };
             ids.insert(ConfigId::new(&request.namespace, group, data_id)?);
         }

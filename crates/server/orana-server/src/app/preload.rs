@@ -41,7 +41,7 @@ fn read_source(source: &Path) -> io::Result<Vec<ConfigPreload>> {
         } else {
             tracing::warn!(
                 file = entry.name,
-                "`load-configs` skips a file; expected NAMESPACE/GROUP/KEY"
+                "`load-configs` skips a file; expected NAMESPACE/GROUP/DATA_ID"
             );
         }
     }

@@ -72,7 +72,7 @@ pub(super) async fn review_one(config: &OpenConfig<'_>) -> PageResult {
         .await
 }
 
-/// The parameter `config` names each one as `GROUP/KEY`.
+/// The parameter `config` names each one as `GROUP/DATA_ID`.
 pub(super) async fn review_several(request: &PageRequest) -> PageResult {
     let names: Vec<String> = request.values("config").into_iter().map(str::to_owned).collect();
     let deletion = |dry_run| DeleteConfigs {

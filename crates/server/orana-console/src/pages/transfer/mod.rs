@@ -77,7 +77,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     }
 }
 
-/// The configurations that the user has selected in the list, each as `GROUP/KEY`.
+/// The configurations that the user has selected in the list, each as `GROUP/DATA_ID`.
 fn selected_configs(request: &PageRequest) -> Vec<String> {
     request.values("config").into_iter().map(str::to_owned).collect()
 }

@@ -115,7 +115,7 @@ pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
     if input.configs.is_empty() {
         let reason = message!(
             "archive-empty",
-            "no configuration was found; each must be a text file `GROUP/KEY`, with no parent folder above the groups"
+            "no configuration was found; each must be a text file `GROUP/DATA_ID`, with no parent folder above the groups"
         );
         return Err(OperationError::invalid("archive", reason));
     }

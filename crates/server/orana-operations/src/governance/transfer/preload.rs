@@ -19,7 +19,7 @@ use crate::{OperationResult, Operations};
 pub struct ConfigPreload(TransferInput);
 
 impl ConfigPreload {
-    /// Parses the files `GROUP/KEY` of one namespace.
+    /// Parses the files `GROUP/DATA_ID` of one namespace.
     ///
     /// # Errors
     /// If the namespace ID or the metadata is invalid, or there are no configs or too many.

@@ -24,11 +24,11 @@ pub(super) struct SelectedConfig {
     pub(super) changed: Zxid,
 }
 
-/// The configuration `GROUP/KEY`.
+/// The configuration `GROUP/DATA_ID`.
 pub(super) fn parse_name(namespace: &str, name: &str) -> OperationResult<ConfigId> {
     let (group, data_id) = name
         .split_once('/')
-        .ok_or_else(|| OperationError::field("configs", "expected `GROUP/KEY`"))?;
+        .ok_or_else(|| OperationError::field("configs", "expected `GROUP/DATA_ID`"))?;
     Ok(ConfigId::new(namespace, group, data_id)?)
 }
 

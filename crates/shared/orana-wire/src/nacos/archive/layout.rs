@@ -1,4 +1,4 @@
-//! The files of an archive: `GROUP/KEY` for each text, and one file with metadata.
+//! The files of an archive: `GROUP/DATA_ID` for each text, and one file with metadata.
 //!
 //! The new form has `.metadata.yml`. The old form has nothing, or `.meta.yml`, which is no YAML: it has lines
 //! `GROUP.KEY.app=APPLICATION`, where the last `.` of the key is written as `~`.
@@ -40,7 +40,7 @@ pub enum ArchiveForm {
 /// Why a file is no configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileDefect {
-    /// Its path is not `GROUP/KEY`.
+    /// Its path is not `GROUP/DATA_ID`.
     Name,
     /// It is a hidden binary file, such as `.DS_Store` or an editor's swap file.
     Binary,
@@ -60,7 +60,7 @@ pub struct ArchiveContent {
 }
 
 impl ArchivedConfig {
-    /// `GROUP/KEY`.
+    /// `GROUP/DATA_ID`.
     pub fn path(&self) -> String {
         format!("{}/{}", self.group, self.data_id)
     }
@@ -86,7 +86,7 @@ impl ArchivedConfig {
     }
 }
 
-/// Whether a path is that of the metadata, or a `GROUP/KEY` that stays inside its directory on every system. No group
+/// Whether a path is that of the metadata, or a `GROUP/DATA_ID` that stays inside its directory on every system. No group
 /// begins with a dot, so that an export cannot write into `.git`.
 pub fn is_portable_path(path: &str) -> bool {
     let is_name = |name: &str| {

@@ -1,7 +1,7 @@
 //! The ZIP file in which Nacos exports configurations. A directory has the same files.
 //!
 //! ```text
-//!  ZIP ─▶ unzip ─▶ ArchiveFile ─▶ layout.rs: `GROUP/KEY` and the metadata ─▶ ArchivedConfig, and back
+//!  ZIP ─▶ unzip ─▶ ArchiveFile ─▶ layout.rs: `GROUP/DATA_ID` and the metadata ─▶ ArchivedConfig, and back
 //! ```
 //!
 //! The limits count the unpacked bytes, not the sizes that a file declares, so a ZIP bomb ends at them.
