@@ -76,10 +76,10 @@ impl ClientsCommand {
             "SDK",
             "MEMBER",
             "NAMESPACES",
-            "REGISTERS",
-            "SUBSCRIBES",
-            "LISTENS",
-            "BEHIND",
+            "REGISTRATIONS",
+            "SUBSCRIPTIONS",
+            "CONFIGS",
+            "OUTDATED",
         ];
         let rows = list.clients.iter().map(client_row);
         self.client.print_rows(&list, headings, rows, Some(list.page.total))
@@ -91,7 +91,7 @@ impl ClientsCommand {
             size: Some(MAX_PAGE_SIZE),
             ..GetClient::default()
         })?;
-        let headings = ["USE", "NAME", "GROUP", "NAMESPACE", "ADDRESS", "STATE", "SINCE"];
+        let headings = ["RELATION", "NAME", "GROUP", "NAMESPACE", "ADDRESS", "STATE", "SINCE"];
         let rows = details.uses.iter().map(use_row);
         self.client
             .print_rows(&details, headings, rows, Some(details.page.total))

@@ -173,7 +173,7 @@ impl ListArgs {
             "DATA_ID",
             "TYPE",
             "VERSION",
-            "AT",
+            "UPDATED",
             "USER",
             "CLIENT",
             "CANARY_SINCE",

@@ -57,7 +57,7 @@ fn list_server(found: &ServerServices<'_>, output: OutputArgs) -> Result<(), Com
             "RELEASE",
             "STARTED",
             "NAMESPACE",
-            "THROUGH",
+            "SOURCE",
             "CLIENT",
         ];
         print::table(&headings, &entries.iter().map(consumer_row).collect::<Vec<_>>())?;

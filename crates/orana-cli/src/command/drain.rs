@@ -150,7 +150,7 @@ impl DrainCommand {
                 &service.needs_force,
             ])
         });
-        let headings = ["SERVICE", "NOW", "AFTER", "TAKEN_OVER_BY", "NEEDS_FORCE"];
+        let headings = ["SERVICE", "SERVING", "REMAINING", "FAILOVER_SITES", "NEEDS_FORCE"];
         self.client.print_rows(preview, headings, rows, None)
     }
 
@@ -179,10 +179,10 @@ impl DrainCommand {
         let headings = [
             "ADDRESS",
             "SERVICES",
-            "AT",
+            "STARTED",
             "UNTIL",
             "UNTIL_EXIT",
-            "BY",
+            "USER",
             "NAMESPACES",
             "REASON",
         ];

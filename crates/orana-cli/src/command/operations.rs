@@ -194,7 +194,7 @@ fn problems(ProblemArgs { namespace, client }: ProblemArgs) -> Result<(), Comman
     });
     client.print_rows(
         &overview,
-        ["KIND", "SUBJECT", "COUNT", "AT", "BY", "NAMESPACES", "REASON"],
+        ["KIND", "SUBJECT", "COUNT", "TIME", "USER", "NAMESPACES", "REASON"],
         rows,
         None,
     )
@@ -246,7 +246,7 @@ pub(super) fn rules(
         "STATE",
         "SERVICES",
         "VERSION",
-        "AT",
+        "UPDATED",
         "USER",
         "CLIENT",
         "NAMESPACE",
@@ -284,7 +284,7 @@ fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), Command
         ])
     });
     let headings = [
-        "AT",
+        "TIME",
         "EVENT",
         "ADDRESS",
         "SERVICE",
@@ -355,7 +355,7 @@ fn audit(
     });
     let headings = [
         "ID",
-        "AT",
+        "TIME",
         "USER",
         "PROTOCOL",
         "CLIENT",

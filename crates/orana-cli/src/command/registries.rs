@@ -140,7 +140,7 @@ fn list(schemes: &[SchemeDescription]) -> Result<(), CommandError> {
             ]
         })
         .collect();
-    print::table(&["SCHEME", "PORT", "REGISTRY", "CONFIG CENTER", "PRODUCT"], &rows)?;
+    print::table(&["SCHEME", "PORT", "REGISTRY", "CONFIG_CENTER", "PRODUCT"], &rows)?;
     print::text(&format!(
         "\n`orana registry get SCHEME` shows the URL parameters of a scheme.\nTo combine several registries, use \
          `{}://HOST?service-registry=ADDRESS,…&reference-registry=ADDRESS,…`.",
@@ -178,6 +178,6 @@ fn table(of: &str, parameters: &[ParameterDescription]) -> Result<(), CommandErr
     if rows.is_empty() {
         print::text("  none")
     } else {
-        print::table(&["  PARAMETER", "DEFAULT", "MEANING"], &rows)
+        print::table(&["  PARAMETER", "DEFAULT", "DESCRIPTION"], &rows)
     }
 }

@@ -206,9 +206,9 @@ fn list(client: &OperatorArgs, only: Option<&str>) -> Result<(), CommandError> {
         "AGE",
         "SERVICES",
         "INSTANCES",
-        "SHOWN",
+        "LISTED",
         "SKIPPED",
-        "COPIES UNTIL",
+        "EXPIRES_AT",
         "URL",
     ];
     client.print_rows(&list, headings, list.links.iter().map(link_row), None)?;
@@ -245,7 +245,7 @@ fn print_followers(followers: &[SiteFollower]) -> Result<(), CommandError> {
     };
     let rows: Vec<_> = followers.iter().map(to_row).collect();
     print::text("\n")?;
-    print::table(&["FOLLOWER", "STATE", "HEARD", "KEEP", "ACCOUNT"], &rows)
+    print::table(&["FOLLOWER", "STATE", "LAST_CONTACT", "KEEP", "ACCOUNT"], &rows)
 }
 
 fn link_row(link: &SiteLink) -> [String; 10] {

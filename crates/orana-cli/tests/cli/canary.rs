@@ -5,7 +5,7 @@ use tempfile::NamedTempFile;
 use crate::demo::Demo;
 use crate::running::eventually;
 
-const KEY: &str = "payment-service.yaml";
+const DATA_ID: &str = "payment-service.yaml";
 
 fn file_with(text: &str) -> NamedTempFile {
     let file = NamedTempFile::new_in(env!("CARGO_TARGET_TMPDIR")).expect("a file");
@@ -15,7 +15,7 @@ fn file_with(text: &str) -> NamedTempFile {
 
 fn wait_for_states(demo: &Demo, expected: [&str; 3]) {
     eventually("the states of the listeners", || {
-        let table = demo.text(&format!("config listeners {KEY}"));
+        let table = demo.text(&format!("config listeners {DATA_ID}"));
         let states = table.lines().skip(1).filter_map(|row| row.split_whitespace().nth(1));
         states.eq(expected)
     });
@@ -31,10 +31,13 @@ fn a_canary_release_reaches_its_clients_and_then_all_or_none() {
     let demo = Demo::start();
     let (new, other, broken) = (file_with("pool: 2\n"), file_with("pool: 3\n"), file_with("pool: [\n"));
     let start = |file: &NamedTempFile, options: &str| {
-        format!("config canary start {KEY} --file {} {options}", file.path().display())
+        format!(
+            "config canary start {DATA_ID} --file {} {options}",
+            file.path().display()
+        )
     };
-    let [show, promote, stop] = ["get", "promote", "stop"].map(|action| format!("config canary {action} {KEY}"));
-    let get = format!("config get {KEY}");
+    let [show, promote, stop] = ["get", "promote", "stop"].map(|action| format!("config canary {action} {DATA_ID}"));
+    let get = format!("config get {DATA_ID}");
     let first = demo.text(&get);
 
     assert_fails(

@@ -76,7 +76,7 @@ pub(crate) fn read_namespace_directory(directory: &Path, root: &Path) -> io::Res
     read_entries(directory, list_two_levels(directory, root)?)
 }
 
-/// Reads files that are named after their data IDs, and returns them as `group/KEY`. Projects often keep one folder per
+/// Reads files that are named after their data IDs, and returns them as `group/DATA_ID`. Projects often keep one folder per
 /// service, so the files of direct subdirectories count too. Hidden files and READMEs are skipped.
 ///
 /// # Errors

@@ -103,7 +103,7 @@ impl RecoverCommand {
                 .to_owned(),
             ]
         });
-        print::table(&["MEMBER", "ADDRESS", "VOTE", "STATE"], &rows.collect::<Vec<_>>())?;
+        print::table(&["MEMBER", "ADDRESS", "VOTER", "STATE"], &rows.collect::<Vec<_>>())?;
         print::text(&format!(
             "\nLast log entry: term {}, index {}. Last change: {}. Content: {} nodes, {} sessions.\n\n\
              - Writes are lost if only the other members have received them.\n\

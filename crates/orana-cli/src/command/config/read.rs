@@ -159,7 +159,7 @@ pub(super) fn history(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), Co
             &version.change,
         ])
     });
-    let headings = ["VERSION", "AT", "ACTION", "USER", "CLIENT", "ID", "REASON", "CHANGE"];
+    let headings = ["VERSION", "TIME", "ACTION", "USER", "CLIENT", "ID", "REASON", "CHANGE"];
     scope.client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 

@@ -33,7 +33,7 @@ const HEADINGS: [&str; 10] = [
     "RELEASE",
     "STARTED",
     "NAMESPACE",
-    "THROUGH",
+    "SOURCE",
     "STATE",
 ];
 const WIDE_HEADINGS: [&str; 4] = ["ZONE", "ID", "EXPIRES_IN", "METADATA"];
@@ -182,7 +182,7 @@ fn print_table(entries: &[InstanceEntry<'_>], shows_service: bool, is_wide: bool
 }
 
 /// The protocol of its registration, or the other site that has it.
-fn through(process: &Process) -> String {
+fn source(process: &Process) -> String {
     match &process.site {
         Some(site) => format!("site {site}"),
         None => process.registered_through.to_string(),
@@ -200,7 +200,7 @@ fn provider_row(provider: &InstanceEntry<'_>) -> [String; 10] {
         &process.release,
         &Time(process.started_at),
         &provider.entry.instance.namespace,
-        &through(process),
+        &source(process),
         &health(process),
     ])
 }
