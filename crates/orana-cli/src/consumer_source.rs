@@ -37,6 +37,7 @@ pub(crate) struct ConsumerSource {
 struct ServiceSnapshot {
     /// Where else to look, if the service has no providers.
     hint: Option<String>,
+    has_masked_token: bool,
     _registry: MemoryBackend,
     _configs: MemoryConfigCenter,
 }
@@ -107,6 +108,7 @@ impl ConsumerSource {
         };
         let snapshot = ServiceSnapshot {
             hint: if urls.is_empty() { found.hint() } else { None },
+            has_masked_token: urls.iter().any(|url| is_token_masked(url)),
             _registry: copy_urls(&namespace, &urls)?,
             _configs: configs,
         };
@@ -115,6 +117,11 @@ impl ConsumerSource {
             registries: Registries::new(vec![format!("memory://{}", snapshot_name(&namespace))]),
             snapshot: Some(snapshot),
         })
+    }
+
+    /// Whether some provider requires a token that the server hides from this account.
+    pub(crate) fn has_masked_token(&self) -> bool {
+        self.snapshot.as_ref().is_some_and(|snapshot| snapshot.has_masked_token)
     }
 
     /// Suggests another name or namespace for a service without providers.
@@ -132,6 +139,10 @@ fn implied_group<'a>(groups: &BTreeSet<&'a str>) -> &'a str {
         Some(only) if groups.len() == 1 => only,
         _ => DEFAULT_GROUP,
     }
+}
+
+fn is_token_masked(url: &str) -> bool {
+    ServiceUrl::parse(url).is_ok_and(|url| url.parameter("token") == Some(MASK))
 }
 
 fn copy_urls(namespace: &str, urls: &[String]) -> Result<MemoryBackend, CommandError> {

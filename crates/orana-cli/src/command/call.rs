@@ -123,6 +123,12 @@ impl CallCommand {
             return self.call_through_server(&self.source.namespace_of(&self.consumer.name)?);
         }
         let source = ConsumerSource::open(&self.source, &mut self.consumer)?;
+        if source.has_masked_token() {
+            print::note(
+                "warning: some providers require a token that is hidden from your account and will reject the call; \
+                 use an account with the operator role",
+            );
+        }
         block_on(self.call(Some(&source), arguments))
     }
 

@@ -10,5 +10,6 @@ mod health_checks;
 mod nacos_passwords;
 mod routes;
 mod same_data;
+mod service_urls;
 mod subject;
 mod tls_bridge;
