@@ -46,7 +46,11 @@ impl LoginCommand {
         }
         let mut target = self.server.target()?.clone();
         let mut saved = SavedContexts::load()?;
-        let earlier = earlier_context(&saved, &target);
+        // Several contexts can share a server, each with its own namespace.
+        let earlier = match self.server.saved_context()? {
+            Some(selected) if selected.server == target.origin() => Some((selected.name.clone(), selected)),
+            _ => earlier_context(&saved, &target),
+        };
         let mut user = None;
         if let Some((_, context)) = &earlier
             && matches!(&target.credentials, Credentials::Token(token) if Some(token) == context.token.as_ref())

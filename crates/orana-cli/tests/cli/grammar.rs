@@ -61,7 +61,9 @@ fn a_context_has_a_default_namespace_and_writes_print_it() {
         namespaces.dedup();
         namespaces.join(" ")
     };
-    text(&format!("login {} -n staging", demo.address("http")));
+    // Logging in again must not switch to another context of the same server.
+    text(&format!("login {} --name first", demo.address("http")));
+    text(&format!("login {} --name second -n staging", demo.address("http")));
     assert_eq!(namespaces(""), "staging");
     assert_eq!(run("context update -n nowhere").0, 3);
     text("context update -n 开发环境");
