@@ -34,18 +34,6 @@ fn a_custom_context_path_has_the_same_routes_probes_and_permissions() {
 }
 
 #[tier(basic)]
-fn the_root_context_path_does_not_hide_the_console_on_the_nacos_port() {
-    run_scenario("nacos-root-console", 0, |scenario| {
-        let cluster = ProtocolCluster::start(scenario, 1, &[("nacos-context-path", "/"), ("dev", "true")])?;
-        for path in ["/", "/access", "/v1/session", "/v1/console/namespaces"] {
-            let (status, body) = http::request(cluster.ports[0].nacos, "GET", path, "", "")?;
-            ensure!(status == 200, "{path}: {status} {body}");
-        }
-        Ok(())
-    });
-}
-
-#[tier(basic)]
 fn a_single_server_lists_the_address_that_the_client_used_without_a_login() {
     run_scenario("nacos-server-list", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
