@@ -224,7 +224,7 @@ async fn an_orderly_stop_differs_from_a_lost_process() {
     let rejected = PeerConnection::open(&TcpTransport, &peer.address, &caller, TIMEOUT).await;
     let rejected = rejected.map(|_| ()).unwrap_err();
     assert!(
-        matches!(rejected, PeerError::Unreachable { is_rejected: true, .. }),
+        matches!(rejected, PeerError::Unreachable { is_refused: true, .. }),
         "{rejected}"
     );
 }
