@@ -1,4 +1,4 @@
-//! The entry point of the container image: `orana container-entrypoint [COMMAND …]`.
+//! The entry point of the container image, selected by the first argument `container-entrypoint`.
 //!
 //! This file inspects the container, drops root privileges and runs the command. For `server`, the default command,
 //! [`plan`] decides on the mode and the default settings. The entry point is not listed in `--help`.

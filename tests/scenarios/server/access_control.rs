@@ -89,6 +89,8 @@ fn every_http_route_needs_its_role() {
         collect_paths(&paths::repository().join("crates/server/orana-server/src"), &mut closed)?;
         // Nacos clients get their token here.
         closed.remove("/nacos/v1/auth/login");
+        // They need the list of members before they can log in.
+        closed.retain(|path| !path.starts_with("/nacos/serverlist"));
         closed.retain(|path| !is_open_to_probes(path));
         let mut public = BTreeSet::new();
         for (path, methods) in root.get("openapi.json")?["paths"].as_object().context("paths")? {

@@ -35,7 +35,7 @@ fn anyone_can_change_everything_but_accounts() {
         }
 
         let api = AdminClient::new(ports.nacos);
-        ensure_fields(&api.get("/v1/session")?, json!({"role": "admin", "needs_setup": false}))?;
+        ensure_fields(&api.get("session")?, json!({"role": "admin", "needs_setup": false}))?;
         ensure!(http::binary_request(ports.nacos, "GET", "/v1/backup", "", &[])?.0 == 200);
         // Applications and scripts keep the credentials of other environments.
         api.with("Authorization: Bearer orana_ci_old")

@@ -46,7 +46,7 @@ impl Bank for SlowBank {
         Ok(amounts.map_ok(|amount| amount * 2))
     }
 
-    /// Two instalments, and then none for ever.
+    /// Two installments, and then none for ever.
     async fn installments(&self, amount: i32) -> Result<impl Stream<Item = Result<i32>> + 'static> {
         Ok(stream::iter([Ok(amount / 2), Ok(amount - amount / 2)]).chain(stream::pending()))
     }
@@ -177,7 +177,7 @@ async fn json_arguments_can_have_the_names_of_the_parameters() -> anyhow::Result
 async fn a_json_caller_gets_a_stream_as_events_and_its_error_as_the_last_one() -> anyhow::Result<()> {
     let provider = bank("memory://events").1.start().await?;
     let (mut socket, mut response) = (tokio::net::TcpStream::connect(provider.address()).await?, String::new());
-    let request = "GET /org.example.Bank/instalments?amount=5 HTTP/1.0\r\ntri-service-timeout: 500\r\n\r\n";
+    let request = "GET /org.example.Bank/installments?amount=5 HTTP/1.0\r\ntri-service-timeout: 500\r\n\r\n";
     socket.write_all(request.as_bytes()).await?;
     socket.read_to_string(&mut response).await?;
     let events = "data:2\n\ndata:3\n\ndata:{\"message\":\"the call deadline was exceeded\",\"status\":\"504\"}\n\n";

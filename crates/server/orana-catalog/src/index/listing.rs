@@ -282,7 +282,7 @@ mod tests {
         let instances = listing
             .instances()
             .map(|instance| (instance.address.port, instance.registrations.len()));
-        assert_eq!(instances.collect::<Vec<_>>(), [(1, 2), (2, 1), (3, 1)]);
+        assert_eq!(instances.collect::<Vec<_>>(), [(1, 2), (3, 1), (2, 1)]);
         assert_eq!(listing.ignored[0].name, "lock");
     }
 

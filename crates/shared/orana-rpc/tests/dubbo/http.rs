@@ -84,7 +84,7 @@ async fn errors_of_json_calls_have_the_status_and_the_fields_of_java() {
     let text = format!("POST /{INTERFACE}/echo HTTP/1.1\r\ncontent-type: text/plain");
     rejected(send(port, &text, "1").await, "415", "text/plain");
     let late = format!("POST /{INTERFACE}/pause HTTP/1.1\r\ncontent-type: application/json\r\ntri-service-timeout: 50");
-    rejected(send(port, &late, "100").await, "504", "time");
+    rejected(send(port, &late, "100").await, "504", "deadline");
     let delete = format!("DELETE /{INTERFACE}/echo HTTP/1.1");
     rejected(send(port, &delete, "").await, "405", "DELETE");
 }

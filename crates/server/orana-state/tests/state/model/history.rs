@@ -70,7 +70,7 @@ fn the_scripts_cover_every_effect_and_every_rejection() {
         }
     }
     let wanted = "
-        Grant Ok, Revoke Ok, Revoke LeaseGone, Reap Ok, Reap NoNode, Reap NotEmpty, Refuse Malformed,
+        Grant Ok, Revoke Ok, Revoke LeaseGone, Reap Ok, Reap NoNode, Reap NotEmpty, Reject Malformed,
         Create Ok, Create NoNode, Create NodeExists, Create NoAuth, Create NoChildrenForEphemerals,
         Create InvalidAcl, Create BadArguments, Create LeaseGone,
         Delete Ok, Delete NoNode, Delete NotEmpty, Delete BadVersion, Delete NoAuth, Delete BadArguments,
