@@ -122,7 +122,7 @@ pub trait Corpus {
     #[method(returns = "java.util.concurrent.CompletableFuture")]
     async fn later(&self, x: String, millis: i32) -> Result<String>;
     #[method(returns = "java.util.concurrent.CompletableFuture")]
-    async fn later_rejected(&self, message: String, code: i32) -> Result<String>;
+    async fn later_refused(&self, message: String, code: i32) -> Result<String>;
     async fn slow(&self, millis: i32) -> Result<i32>;
     async fn attachments(&self, prefix: String) -> Result<BTreeMap<String, String>>;
     async fn notice(&self, x: String) -> Result<()>;

@@ -90,7 +90,7 @@ async fn exceptions(corpus: &CorpusClient, cases: &mut CaseChecker) {
 
 async fn futures(corpus: &CorpusClient, cases: &mut CaseChecker) {
     cases.check_text("future", "x", corpus.later("x".into(), 50)).await;
-    let call = thrown(corpus.later_rejected("late".into(), 1));
+    let call = thrown(corpus.later_refused("late".into(), 1));
     cases
         .check_text("future.refused", "org.example.peer.Refused: late", call)
         .await;

@@ -198,7 +198,7 @@ impl Corpus for CorpusProvider {
         Ok(x)
     }
 
-    async fn later_rejected(&self, message: String, code: i32) -> Result<String> {
+    async fn later_refused(&self, message: String, code: i32) -> Result<String> {
         pause(10).await;
         Err(rejected(message, code))
     }
