@@ -196,6 +196,33 @@ fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
 }
 
 #[tier(interop)]
+fn a_publish_that_waited_for_a_paused_member_does_not_undo_a_later_one() {
+    run_scenario("pause-late-write", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let (followers, leader) = cluster.members.roles()?;
+        let paused = cluster.ports[followers[0]];
+        let config = |data_id, content| [("dataId", data_id), ("group", "SHOP"), ("content", content)];
+
+        cluster.members.pause(followers[0])?;
+        let form = "dataId=limit&group=SHOP&content=2";
+        let mut is_waiting = waiting_request(paused.nacos, "POST /nacos/v1/cs/configs", http::FORM, form)?;
+        // Longer than a Nacos client waits.
+        thread::sleep(Duration::from_secs(4));
+        ProtocolClients::new(cluster.ports[leader])?.nacos("POST cs/configs", &config("limit", "3"))?;
+        cluster.members.resume(followers[0])?;
+
+        let resumed = ProtocolClients::new(paused)?;
+        eventually(MAX_WAIT, || {
+            ensure!(!is_waiting(), "the old request has no response");
+            resumed.nacos("POST cs/configs", &config("marker", "1"))
+        })?;
+        let (_, content) = resumed.try_nacos("GET cs/configs", "", &[("dataId", "limit"), ("group", "SHOP")])?;
+        ensure!(content == "3", "the content is `{content}`");
+        Ok(())
+    });
+}
+
+#[tier(interop)]
 fn a_drain_names_the_member_that_it_cannot_ask() {
     for_each_partition("partition-drain", 0, |_, cluster, member, isolate| {
         let api = AdminClient::new(cluster.ports[cluster.members.roles()?.1].http);

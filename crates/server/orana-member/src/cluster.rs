@@ -26,6 +26,7 @@ use self::formation::FormationStatus;
 use crate::error::StartError;
 use crate::membership::MemberRole;
 use crate::panic_policy::Mutex;
+use crate::pause_guard::PauseGuard;
 use crate::peer::{
     CallResult, ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
     PeerService, PeerTransport,
@@ -99,6 +100,7 @@ pub(crate) struct ClusterMember {
     pub(crate) connections: Arc<ConnectionTracker>,
     /// `None` if the last report has found no quorum.
     quorum_contact: Mutex<Option<QuorumContact>>,
+    pub(crate) pause_guard: Mutex<PauseGuard>,
     /// Set once this member was removed.
     removal: OnceLock<HandshakeRejection>,
     /// Set once the protocol adapters exist.
@@ -195,6 +197,7 @@ impl ClusterMember {
             outage_at: Mutex::new(Instant::now()),
             connections: Arc::default(),
             quorum_contact: Mutex::default(),
+            pause_guard: Mutex::default(),
         }
     }
 

@@ -69,6 +69,9 @@ pub enum MemberError {
     /// This member has no contact to a quorum. The command had no effect.
     #[error("quorum lost; the request had no effect, send it to another member")]
     NoQuorum,
+    /// The request may have waited while the process was paused. The command had no effect.
+    #[error("write rejected: this member was paused, so the request may be outdated; send it again")]
+    RecentlyPaused,
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
     Removed(HandshakeRejection),

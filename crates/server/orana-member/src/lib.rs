@@ -26,6 +26,7 @@ mod mass_expiry;
 mod member_handle;
 pub mod membership;
 pub mod panic_policy;
+mod pause_guard;
 pub mod peer;
 mod proposer;
 mod provisional;

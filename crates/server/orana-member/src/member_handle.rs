@@ -15,6 +15,7 @@ use crate::leases::{LeaseDeadline, LeaseHolder};
 use crate::local_member::{LocalMember, MemberConfig, MemberStatus};
 use crate::lock_fence;
 use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
+use crate::pause_guard;
 use crate::peer::PeerService;
 use crate::replica::Completion;
 use crate::restore::StartProgress;
@@ -394,6 +395,9 @@ impl MemberHandle {
 impl LocalMember {
     /// As [`MemberHandle::propose`].
     pub(crate) async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
+        if pause_guard::is_guarded(&command) && self.cluster.pause_guard.lock().has_backlog(Instant::now()) {
+            return Err(MemberError::RecentlyPaused);
+        }
         let (sender, outcome) = oneshot::channel();
         let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
         let bytes = 256 + command.data_len();

@@ -105,6 +105,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
             _ = timer.tick() => {}
         }
         let now = Instant::now();
+        member.pause_guard.lock().tick(now);
         let response = match member.raft.leader() {
             Leadership::Own { .. } => {
                 replication = ReplicationState::Healthy;
