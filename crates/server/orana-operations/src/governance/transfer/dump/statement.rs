@@ -85,6 +85,7 @@ pub(super) struct UpdateClauses {
 pub(super) struct StatementParser<'a> {
     source: &'a ScriptStatement<'a>,
     parser: Parser<'static>,
+    qualifier: Option<String>,
 }
 
 impl<'a> StatementParser<'a> {
@@ -98,7 +99,11 @@ impl<'a> StatementParser<'a> {
         let tokens = Tokenizer::new(&MySqlDialect {}, &outline).tokenize_with_location();
         let tokens = tokens.map_err(|error| DumpError::new(file_line(source, error.location.line), error.message))?;
         let parser = Parser::new(&MySqlDialect {}).with_tokens_with_locations(tokens);
-        Ok(StatementParser { source, parser })
+        Ok(StatementParser {
+            source,
+            parser,
+            qualifier: None,
+        })
     }
 
     /// The line of the next token, or the last line of the statement at its end.
@@ -136,6 +141,11 @@ impl<'a> StatementParser<'a> {
         let _ = self.parser.parse_keyword(Keyword::INTO);
         let table = self.name()?;
         Ok(StatementHead::Insert { table, on_duplicate })
+    }
+
+    /// What qualified the most recent name, in lowercase: `nacos` for `nacos.config_info`.
+    pub(super) fn qualifier(&self) -> Option<&str> {
+        self.qualifier.as_deref()
     }
 
     /// The column names of a `CREATE TABLE`, in lowercase.
@@ -266,6 +276,7 @@ impl<'a> StatementParser<'a> {
 
     /// The last part of a name such as `nacos.config_info`, in lowercase.
     fn name(&mut self) -> Result<String, DumpError> {
+        self.qualifier = None;
         loop {
             let Token::Word(word) = self.peek() else {
                 return Err(self.expected("a name"));
@@ -275,6 +286,7 @@ impl<'a> StatementParser<'a> {
             if !self.parser.consume_token(&Token::Period) {
                 return Ok(name);
             }
+            self.qualifier = Some(name);
         }
     }
 

@@ -70,6 +70,10 @@ struct TableReader {
     filled: BTreeSet<NacosTable>,
     row_count: usize,
     updater: ConfigUpdater,
+    /// From `USE`, in lowercase.
+    current_database: Option<String>,
+    /// The database of the configs so far, if the script names it.
+    config_database: Option<String>,
 }
 
 /// The values of a row with the names of their columns.
@@ -108,7 +112,7 @@ impl NacosTable {
 }
 
 impl NacosTables {
-    /// Reads a script. Statements that mention none of the three tables are skipped without being parsed.
+    /// Reads a script. Statements that mention none of the three tables are only checked for session changes.
     pub(super) fn parse(script: &[u8]) -> Result<NacosTables, DumpError> {
         let mut statements = ScriptReader::new(script);
         let mut reader = TableReader::default();
@@ -140,6 +144,7 @@ impl NacosTables {
 
 impl TableReader {
     fn apply(&mut self, statement: &ScriptStatement<'_>) -> Result<(), DumpError> {
+        self.track_session(statement)?;
         let mentioned: BTreeSet<NacosTable> = statement.words().filter_map(NacosTable::named).collect();
         if mentioned.is_empty() {
             return Ok(());
@@ -160,6 +165,7 @@ impl TableReader {
             // Dumps clear a table before they fill it.
             _ if mentioned.is_disjoint(&self.filled) => {}
             StatementHead::Update { table } if NacosTable::named(table.as_bytes()) == Some(NacosTable::Configs) => {
+                self.check_database(&parser)?;
                 self.updater
                     .apply(&mut self.tables.configs, parser.update_clauses()?, statement.line)?;
             }
@@ -173,12 +179,54 @@ impl TableReader {
         parser.finish()
     }
 
+    /// Handles statements that change the meaning of other statements.
+    fn track_session(&mut self, statement: &ScriptStatement<'_>) -> Result<(), DumpError> {
+        let has_word = |expected: &[u8]| statement.words().any(|word| word.eq_ignore_ascii_case(expected));
+        let keyword = statement.words().next().unwrap_or_default().to_ascii_lowercase();
+        match keyword.as_slice() {
+            b"set" if has_word(b"standard_conforming_strings") => {
+                let reason = "PostgreSQL dumps are not supported; export a ZIP file from the Nacos console instead";
+                Err(DumpError::new(statement.line, reason))
+            }
+            b"set" if has_word(b"sql_mode") && mentions_no_backslash_escapes(statement) => Err(DumpError::unsupported(
+                statement.line,
+                "`NO_BACKSLASH_ESCAPES` is not supported",
+            )),
+            b"rollback" if !self.filled.is_empty() => Err(DumpError::unsupported(
+                statement.line,
+                "`ROLLBACK` may discard rows that the file has inserted",
+            )),
+            b"use" => {
+                let outline = String::from_utf8_lossy(&statement.outline).replace('`', " ");
+                self.current_database = outline.split_whitespace().nth(1).map(str::to_lowercase);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Keeps the configs of two Nacos installations from being merged. `parser` has just read the table name.
+    fn check_database(&mut self, parser: &StatementParser<'_>) -> Result<(), DumpError> {
+        let Some(database) = parser.qualifier().or(self.current_database.as_deref()) else {
+            return Ok(());
+        };
+        let first = self.config_database.get_or_insert_with(|| database.to_owned());
+        if first.as_str() != database {
+            let reason = "the file has configs from more than one database; dump each database separately";
+            return Err(DumpError::new(parser.line(), reason));
+        }
+        Ok(())
+    }
+
     fn read_rows(
         &mut self,
         table: NacosTable,
         on_duplicate: OnDuplicate,
         parser: &mut StatementParser<'_>,
     ) -> Result<(), DumpError> {
+        if table == NacosTable::Configs {
+            self.check_database(parser)?;
+        }
         self.filled.insert(table);
         let mut listed = parser.insert_columns()?;
         loop {
@@ -279,4 +327,10 @@ impl NamedRow<'_> {
         let missing = || DumpError::new(self.line, format!("the column `{column}` is missing"));
         self.text(column)?.ok_or_else(missing)
     }
+}
+
+fn mentions_no_backslash_escapes(statement: &ScriptStatement<'_>) -> bool {
+    const MODE: &[u8] = b"NO_BACKSLASH_ESCAPES";
+    let has_mode = |text: &[u8]| text.windows(MODE.len()).any(|word| word.eq_ignore_ascii_case(MODE));
+    has_mode(&statement.outline) || statement.literals.iter().copied().any(has_mode)
 }

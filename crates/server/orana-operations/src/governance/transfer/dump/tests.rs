@@ -36,6 +36,11 @@ fn styles() -> Vec<String> {
          ) ENGINE = InnoDB ROW_FORMAT = Dynamic;\r\nBEGIN;\r\n\
          INSERT INTO `config_info` VALUES ('a: 1\\n', 'dev', -1, 'a.yml', 'G');\r\nCOMMIT;\r\n"
             .to_owned(),
+        // Only one of the databases has configs.
+        format!(
+            "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO'; USE `my-db`; INSERT INTO config_info VALUES ({VALUES});\
+             USE shop; REPLACE INTO `my-db`.config_info VALUES ({VALUES});"
+        ),
         // DBeaver qualifies the table and keeps line breaks.
         "INSERT INTO `my-db`.CONFIG_INFO (DATA_ID,group_id,content,tenant_id) VALUES\n\t('a.yml','G','a: 1\n','dev')"
             .to_owned(),
@@ -140,6 +145,21 @@ fn an_error_names_its_line() {
         (
             ";UPDATE config_info SET tenant_id='x' WHERE data_id='a';",
             "can only set",
+        ),
+        (";SET standard_conforming_strings = on;", "PostgreSQL"),
+        (
+            ";SET @@SESSION.SQL_MODE = 'ANSI,no_backslash_escapes';",
+            "NO_BACKSLASH_ESCAPES",
+        ),
+        (";SET sql_mode = NO_BACKSLASH_ESCAPES;", "NO_BACKSLASH_ESCAPES"),
+        (";rollback;", "`ROLLBACK`"),
+        (
+            ";USE a; INSERT config_info (group_id,data_id,content) VALUES (1,2,3); USE `b`; INSERT config_info",
+            "more than one database",
+        ),
+        (
+            ";INSERT a.config_info (group_id,data_id,content) VALUES (1,2,3); INSERT b.config_info",
+            "more than one database",
         ),
         (";INSRT INTO config_info VALUES (1);", "typo"),
         (
