@@ -13,15 +13,23 @@ pub(super) const CONSOLE_PORT: &str = "NACOS_CONSOLE_PORT";
 
 /// The variable of the Nacos image, and the other spelling that Spring Boot accepts.
 const CONTEXT_PATH_VARIABLES: [&str; 2] = ["SERVER_SERVLET_CONTEXTPATH", "SERVER_SERVLET_CONTEXT_PATH"];
-const AUTH_PROPERTY: &str = "nacos.core.auth.enabled";
-/// The variables of the Nacos image, and the two spellings that Spring Boot binds to the property. A login for only the
+const AUTH_PROPERTIES: [&str; 3] = [
+    "nacos.core.auth.enabled",
+    "nacos.core.auth.admin.enabled",
+    "nacos.core.auth.console.enabled",
+];
+/// The variables of the Nacos image, and the two spellings that Spring Boot binds to each property. A login for only the
 /// console or the admin API counts too, because development mode would open both.
-const AUTH_VARIABLES: [&str; 5] = [
+const AUTH_VARIABLES: [&str; 9] = [
     "NACOS_AUTH_ENABLE",
     "NACOS_AUTH_ADMIN_ENABLE",
     "NACOS_AUTH_CONSOLE_ENABLE",
     "NACOS_CORE_AUTH_ENABLED",
-    AUTH_PROPERTY,
+    "NACOS_CORE_AUTH_ADMIN_ENABLED",
+    "NACOS_CORE_AUTH_CONSOLE_ENABLED",
+    AUTH_PROPERTIES[0],
+    AUTH_PROPERTIES[1],
+    AUTH_PROPERTIES[2],
 ];
 const DATABASE_PREFIXES: [&str; 4] = ["MYSQL_", "SPRING_DATASOURCE_", "SPRING_SQL_", "DB_"];
 const OTHER_PREFIXES: [&str; 10] = [
@@ -92,9 +100,11 @@ impl NacosEnvironment {
         from_variables.chain(from_properties).any(|value| !is_false(value))
     }
 
-    /// The value, if `assignment` sets [`AUTH_PROPERTY`]. Resolves a placeholder of the form `${VARIABLE:default}`.
+    /// The value, if `assignment` sets one of the [`AUTH_PROPERTIES`]. Resolves the placeholder `${VARIABLE:default}`.
     fn auth_property<'a>(&'a self, assignment: &'a str) -> Option<&'a str> {
-        let rest = assignment.trim().strip_prefix(AUTH_PROPERTY)?;
+        let rest = AUTH_PROPERTIES
+            .into_iter()
+            .find_map(|name| assignment.trim().strip_prefix(name))?;
         let value = rest.trim_start_matches(['=', ':', ' ']);
         let placeholder = value
             .strip_prefix("${")
@@ -125,7 +135,7 @@ impl NacosEnvironment {
         }
         if !self.properties.trim().is_empty() {
             warnings.push(format!(
-                "ignoring the mounted Nacos properties, except for `{AUTH_PROPERTY}`: {IMPORT_HINT}"
+                "ignoring the mounted Nacos properties, except for those that enable authentication: {IMPORT_HINT}"
             ));
         }
         warnings

@@ -90,6 +90,11 @@ fn the_variables_select_the_mode() {
         ("MODE=standalone NACOS_AUTH_CONSOLE_ENABLE=true", Password),
         ("MODE=standalone NACOS_AUTH_ADMIN_ENABLE=true", Password),
         ("MODE=standalone NACOS_AUTH_CONSOLE_ENABLE=false", Open),
+        (
+            "MODE=standalone JAVA_OPT=-Dnacos.core.auth.admin.enabled=true",
+            Password,
+        ),
+        ("MODE=standalone NACOS_CORE_AUTH_CONSOLE_ENABLED=true", Password),
         ("MODE=standalone ORANA_PLAIN_LOGINS=nacos", Password),
         ("MODE=standalone ORANA_CERTIFICATES=c", Closed),
         ("MODE=standalone ORANA_DEV=false", Password),
@@ -114,6 +119,9 @@ fn accounts_and_mounted_properties_keep_authentication_enabled() {
         (false, "nacos.core.auth.enabled=${AUTH:true}", Access::Password),
         (false, "nacos.core.auth.enabled=${AUTH:false}", Access::Open),
         (false, "nacos.core.auth.enabled=false", Access::Open),
+        (false, "nacos.core.auth.admin.enabled=true", Access::Password),
+        (false, "nacos.core.auth.console.enabled=true", Access::Password),
+        (false, "nacos.core.auth.console.enabled=false", Access::Open),
         (false, "#nacos.core.auth.enabled=true", Access::Open),
     ] {
         let case = TestContainer {
