@@ -48,10 +48,16 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<(), CommandError> {
         given: ServerConfig::load(&sources).map_err(|error| CommandError::new(FailureKind::Usage, error))?,
         nacos: NacosEnvironment::new(&sources.variables, read_nacos_properties()?),
         mounts: MountTable::parse(&read_if_present("/proc/self/mountinfo")?),
+        directories_with_data: DATA_DIRECTORIES
+            .into_iter()
+            .filter(|directory| may_have_data(directory))
+            .collect(),
         uses_host_network: Path::new("/sys/class/net/docker0").exists(),
         has_accounts: false,
     };
-    let data = facts.data_directory();
+    let data = facts
+        .data_directory()
+        .map_err(|reason| CommandError::new(FailureKind::Usage, reason))?;
     if geteuid().is_root() {
         prepare_data_directory(&data).map_err(|error| {
             let message = format!(
@@ -69,6 +75,14 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<(), CommandError> {
     let plan = plan::decide(&facts).map_err(|reason| CommandError::new(FailureKind::Usage, reason))?;
     sources.flags.extend(plan.defaults);
     server.run_with(&sources, &plan.warnings)
+}
+
+/// False for a missing or empty directory. An unreadable one counts, because it might have accounts.
+pub(crate) fn may_have_data(directory: &str) -> bool {
+    match fs::read_dir(directory) {
+        Ok(mut entries) => entries.next().is_some(),
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
+    }
 }
 
 /// Docker creates a missing bind mount as root, which is the only reason why the image starts as root. A directory

@@ -151,7 +151,8 @@ impl DataDirectory {
         let mut candidates = [DEFAULT_DATA, SERVICE_DATA]
             .into_iter()
             .chain(crate::container::DATA_DIRECTORIES);
-        let existing = candidates.find(|directory| Path::new(directory).exists());
+        let existing =
+            candidates.find(|directory| Path::new(directory).exists() && crate::container::may_have_data(directory));
         Ok(PathBuf::from(existing.unwrap_or(DEFAULT_DATA)))
     }
 

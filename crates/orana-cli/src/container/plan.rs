@@ -11,7 +11,8 @@ use super::mounts::MountTable;
 use super::nacos_environment::{APPLICATION_PORT, CONSOLE_PORT, NacosEnvironment};
 
 const DEFAULT_DATA: &str = "/data/orana";
-/// The first one that is on a volume is used. A subdirectory leaves the files of Nacos intact for a rollback.
+/// Of those on a volume, the one that has data is used, or else the first.
+/// A subdirectory leaves the files of Nacos intact for a rollback.
 pub(crate) const DATA_DIRECTORIES: [&str; 2] = [DEFAULT_DATA, "/home/nacos/data/orana"];
 
 const CLOSED_HINTS: [&str; 3] = [
@@ -26,6 +27,8 @@ pub(super) struct ContainerFacts {
     pub(super) given: LoadedConfig,
     pub(super) nacos: NacosEnvironment,
     pub(super) mounts: MountTable,
+    /// Those of the [`DATA_DIRECTORIES`] that are not empty.
+    pub(super) directories_with_data: Vec<&'static str>,
     pub(super) uses_host_network: bool,
     /// Whether the data directory has users or tokens. Finding out takes as long as a start, so it is only looked up if
     /// [`ContainerFacts::selects_development`].
@@ -51,14 +54,23 @@ enum StartMode {
 }
 
 impl ContainerFacts {
-    pub(super) fn data_directory(&self) -> PathBuf {
+    /// Fails if more than one volume has data.
+    pub(super) fn data_directory(&self) -> Result<PathBuf, &'static str> {
         if self.is_given("data") {
-            return self.given.config.data.clone();
+            return Ok(self.given.config.data.clone());
         }
-        let mounted = DATA_DIRECTORIES
+        let (with_data, empty): (Vec<&str>, Vec<&str>) = DATA_DIRECTORIES
             .into_iter()
-            .find(|directory| self.mounts.is_on_volume(Path::new(directory)));
-        mounted.unwrap_or(DEFAULT_DATA).into()
+            .filter(|directory| self.mounts.is_on_volume(Path::new(directory)))
+            .partition(|directory| self.directories_with_data.contains(directory));
+        match with_data.as_slice() {
+            [] => Ok(PathBuf::from(empty.first().copied().unwrap_or(DEFAULT_DATA))),
+            [directory] => Ok(PathBuf::from(*directory)),
+            _ => Err(
+                "both /data/orana and /home/nacos/data/orana have data or are unreadable; set ORANA_DATA to the \
+                 one to use, or remove the other mount",
+            ),
+        }
     }
 
     /// Whether `MODE=standalone` selects development mode, provided that there are no accounts.
@@ -80,9 +92,10 @@ impl ContainerFacts {
 /// Returns the plan, or the reason why the server must not start.
 pub(super) fn decide(facts: &ContainerFacts) -> Result<StartPlan, &'static str> {
     let mode = select_mode(facts)?;
+    let data = facts.data_directory()?;
     Ok(StartPlan {
-        defaults: defaults(facts, mode),
-        warnings: warnings(facts, mode),
+        defaults: defaults(facts, mode, &data),
+        warnings: warnings(facts, mode, &data),
     })
 }
 
@@ -109,14 +122,14 @@ fn select_mode(facts: &ContainerFacts) -> Result<StartMode, &'static str> {
     })
 }
 
-fn defaults(facts: &ContainerFacts, mode: StartMode) -> Vec<(String, String)> {
+fn defaults(facts: &ContainerFacts, mode: StartMode, data: &Path) -> Vec<(String, String)> {
     let mut defaults = Vec::new();
     let mut set = |key: &str, value: &str| {
         if !facts.is_given(key) {
             defaults.push((key.to_owned(), value.to_owned()));
         }
     };
-    set("data", &facts.data_directory().to_string_lossy());
+    set("data", &data.to_string_lossy());
     set("zookeeper", "0.0.0.0:2181");
     set("http", "0.0.0.0:7710");
     set("eureka", "0.0.0.0:8761");
@@ -145,11 +158,10 @@ fn defaults(facts: &ContainerFacts, mode: StartMode) -> Vec<(String, String)> {
     defaults
 }
 
-fn warnings(facts: &ContainerFacts, mode: StartMode) -> Vec<String> {
+fn warnings(facts: &ContainerFacts, mode: StartMode, data: &Path) -> Vec<String> {
     let config = &facts.given.config;
     let mut warnings = facts.nacos.warnings();
-    let data = facts.data_directory();
-    if !facts.mounts.is_on_volume(&data) {
+    if !facts.mounts.is_on_volume(data) {
         let target = if facts.is_given("data") {
             "there"
         } else {

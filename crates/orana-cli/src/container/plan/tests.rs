@@ -10,6 +10,7 @@ struct TestContainer {
     variables: &'static str,
     properties: &'static str,
     volumes: &'static [&'static str],
+    directories_with_data: &'static [&'static str],
     uses_host_network: bool,
     has_accounts: bool,
 }
@@ -44,6 +45,7 @@ impl TestContainer {
             given: ServerConfig::load(&sources).unwrap(),
             nacos: NacosEnvironment::new(&sources.variables, self.properties.to_owned()),
             mounts: MountTable::parse(&mounts.join("\n")),
+            directories_with_data: self.directories_with_data.to_vec(),
             uses_host_network: self.uses_host_network,
             has_accounts: self.has_accounts,
         })?;
@@ -152,6 +154,25 @@ fn the_data_goes_to_a_volume_or_causes_a_warning() {
         let (config, warnings) = case.start().unwrap();
         assert_eq!(config.data, Path::new(data), "{case:?}");
         assert_eq!(warnings.concat().contains("not on a volume"), warns, "{case:?}");
+    }
+}
+
+#[test]
+fn the_volume_that_has_data_is_preferred() {
+    let cases: [(&str, &[&str], Option<&str>); 4] = [
+        ("", &["/data/orana"], Some("/data/orana")),
+        ("", &["/home/nacos/data/orana"], Some("/home/nacos/data/orana")),
+        ("", &DATA_DIRECTORIES, None),
+        ("ORANA_DATA=/data/orana", &DATA_DIRECTORIES, Some("/data/orana")),
+    ];
+    for (variables, directories_with_data, expected) in cases {
+        let case = TestContainer {
+            volumes: &["/data", "/home/nacos/data"],
+            directories_with_data,
+            ..container(variables)
+        };
+        let data = case.start().ok().map(|(config, _)| config.data);
+        assert_eq!(data, expected.map(PathBuf::from), "{case:?}");
     }
 }
 
