@@ -142,6 +142,7 @@ fn check_development_mode(image: &RunningImage) -> Result<()> {
     ensure!(!image.log.contains("not on a volume"), "{}", image.log);
     HEALTH_CHECKS.iter().try_for_each(|check| image.exec(check))?;
     image.expect_response("-H 'Host: nacos:8848' -d content=kept", CONFIG, 200, "true")?;
+    image.expect_response("-A Mozilla/5.0 -H 'Host: nacos:8848'", CONFIG, 200, "kept")?;
     image.expect_response("-A Mozilla/5.0", "nacos", 200, "Development mode")?;
     let own_page = "-H 'Origin: http://localhost:18848' -H 'Content-Type: application/json'";
     image.expect_response(

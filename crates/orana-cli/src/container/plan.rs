@@ -144,6 +144,10 @@ fn defaults(facts: &ContainerFacts, mode: StartMode, data: &Path) -> Vec<(String
     if let Some(port) = facts.nacos.port(CONSOLE_PORT).or(needs_console_port.then_some(8080)) {
         set("nacos-console", &format!("0.0.0.0:{port}"));
     }
+    if mode != StartMode::Native {
+        // The usual service name. Hutool and PowerShell identify as browsers, so their host name is checked.
+        set("host-names", "nacos");
+    }
     match mode {
         StartMode::Development => set("dev", "true"),
         StartMode::Authenticated => {

@@ -177,6 +177,19 @@ fn the_volume_that_has_data_is_preferred() {
 }
 
 #[test]
+fn a_replacement_for_nacos_accepts_the_host_name_nacos() {
+    for (variables, expected) in [
+        ("", ""),
+        ("MODE=standalone", "nacos"),
+        ("NACOS_AUTH_ENABLE=true", "nacos"),
+        ("MODE=standalone ORANA_HOST_NAMES=registry", "registry"),
+    ] {
+        let (config, _) = container(variables).start().unwrap();
+        assert_eq!(config.host_names.join(","), expected, "{variables}");
+    }
+}
+
+#[test]
 fn the_ports_follow_the_nacos_variables() {
     for (variables, uses_host_network, nacos, console) in [
         ("", false, 8848, None),
