@@ -43,7 +43,10 @@ impl VersionCommand {
                     text.push_str(&format!("\nserver: {version}"));
                     versions.server = Some(version);
                 }
-                Err(error) if self.client.as_ref().is_given() => return Err(error),
+                Err(error) if self.client.as_ref().is_given() => {
+                    self.client.report(&versions, &text)?;
+                    return Err(error);
+                }
                 // People run this right after installing, before they have a server.
                 Err(error) => print::note(format_args!("warning: unknown server version: {}", error.message())),
             }

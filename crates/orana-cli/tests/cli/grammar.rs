@@ -40,7 +40,12 @@ fn instances_of_every_protocol_are_listed_in_every_format() {
     }
     assert_eq!(demo.json("version")["server"], env!("CARGO_PKG_VERSION"));
     assert_eq!(orana(&["version", "--client", "--server", "127.0.0.1:1"]).0, 0);
-    assert_eq!(orana(&["version", "--server", "127.0.0.1:1"]).0, 4);
+    let (code, output, _) = orana(&["version", "--server", "127.0.0.1:1"]);
+    assert_eq!(code, 4);
+    assert!(
+        output.contains(concat!("client: ", env!("CARGO_PKG_VERSION"))),
+        "{output}"
+    );
 }
 
 #[test]
