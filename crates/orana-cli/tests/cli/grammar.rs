@@ -82,6 +82,11 @@ fn a_context_has_a_default_namespace_and_writes_print_it() {
         "{error}"
     );
 
+    let dump = "INSERT INTO config_info (tenant_id, group_id, data_id, content) VALUES ('other','G','a','b');";
+    std::fs::write(directory.path().join("dump.sql"), dump).expect("a file");
+    let (_, _, note) = run(&format!("config import {home}/dump.sql --dry-run"));
+    assert!(note.contains("will be written to namespace `dev`; use -A"), "{note}");
+
     let instances = demo.json("instance list mall-search -n dev");
     let address = column(&instances, "address")[0];
     std::fs::write(directory.path().join("content"), "a: 1\n").expect("a file");

@@ -190,7 +190,7 @@ impl ImportArgs {
         let namespace = namespace.filter(|_| !self.all_namespaces);
         if !is_zip && let Some(namespace) = &namespace {
             print::note(format_args!(
-                "importing only into namespace `{namespace}`; use -A to import all namespaces of a SQL dump"
+                "the configs will be written to namespace `{namespace}`; use -A to import the whole dump and keep its namespaces"
             ));
         }
         let import = ImportConfigs {
