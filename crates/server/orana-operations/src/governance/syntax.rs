@@ -118,6 +118,18 @@ pub(super) fn check_properties(text: &str) -> Result<(), ContentError> {
     Ok(())
 }
 
+/// On a scalar, a custom tag is usually an unquoted password. A local tag on a collection is deliberate: ShardingSphere
+/// reads `- !SHARDING` with its own parser.
+fn has_unknown_yaml_tag(event: &Event<'_>) -> bool {
+    match event {
+        Event::Scalar(.., Some(tag)) => !is_known_yaml_tag(tag),
+        Event::SequenceStart(_, Some(tag)) | Event::MappingStart(_, Some(tag)) => {
+            tag.handle != "!" && !is_known_yaml_tag(tag)
+        }
+        _ => false,
+    }
+}
+
 fn is_known_yaml_tag(tag: &Tag) -> bool {
     let name = format!("{}{}", tag.handle, tag.suffix);
     let standard = name.strip_prefix("tag:yaml.org,2002:");
@@ -135,7 +147,7 @@ fn has_misplaced_tab(line: &str) -> bool {
     starts_with_tab(line) || entry.is_some_and(|(_, value)| starts_with_tab(value))
 }
 
-/// As SnakeYAML in Spring Boot: several documents are fine, but duplicate keys and custom tags are not. Our parser
+/// As SnakeYAML in Spring Boot: several documents are fine, but duplicate keys and unknown tags are not. Our parser
 /// implements YAML 1.2, which is stricter about the indentation of continued lines in brackets and quotes.
 pub(super) fn check_yaml(text: &str) -> Result<(), ContentError> {
     if let Some(offset) = text.find(is_forbidden_in_yaml) {
@@ -154,10 +166,7 @@ pub(super) fn check_yaml(text: &str) -> Result<(), ContentError> {
             open.pop();
             continue;
         }
-        if let Event::Scalar(.., Some(tag)) | Event::SequenceStart(_, Some(tag)) | Event::MappingStart(_, Some(tag)) =
-            &event
-            && !is_known_yaml_tag(tag)
-        {
+        if has_unknown_yaml_tag(&event) {
             return Err(error(
                 &span.start,
                 "unknown tag; quote a value that starts with '!'".to_owned(),
@@ -317,6 +326,7 @@ mod tests {
             ("a: 1\n\"a\": 2", Some(2)),
             ("a: @x@", Some(1)),
             ("a: !abc", Some(1)),
+            ("rules:\n- !SHARDING\n  tables: {}", None),
             ("a: !!com.x.Y {}", Some(1)),
             ("a: \tb", Some(1)),
             ("a: 1\n\t\nb: 2", Some(2)),
