@@ -31,7 +31,7 @@ pub(crate) fn check() -> Result<()> {
         differences.join("\n  ")
     );
     adapters::check()?;
-    println!("the arrows of ARCHITECTURE.md are those of the workspace, and no front-end has a new import");
+    println!("the dependencies match ARCHITECTURE.md, and no protocol adapter has a new import");
     Ok(())
 }
 

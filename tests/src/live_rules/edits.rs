@@ -21,7 +21,7 @@ pub type ProviderPorts = BTreeSet<u16>;
 pub struct AllowedProviders {
     /// By calls without a tag.
     pub plain: ProviderPorts,
-    /// By calls with the tag `canary`.
+    /// By calls with the tag `gray`.
     pub canary: ProviderPorts,
 }
 
