@@ -1,5 +1,6 @@
-//! The newest release of Dubbo Java. The other scenarios run 3.3.6.
+//! The newest release of Dubbo Java, with auth on. The other scenarios run 3.3.6.
 
+use orana_tests::admin_client::{AdminClient, PASSWORD, USER};
 use orana_tests::dubbo::DubboApplication;
 use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, run_scenario, tier};
@@ -14,9 +15,11 @@ const DUBBO_337: JavaProgram = JavaProgram {
 fn a_consumer_calls_providers_that_register_through_zookeeper_and_nacos() {
     for mode in ["interface", "instance"] {
         run_scenario(&format!("dubbo337-{mode}"), 3, |scenario| {
-            let cluster = ProtocolCluster::start(scenario, 1, &[])?;
-            let zookeeper = format!("zookeeper://{}", cluster.addresses(|ports| ports.zookeeper));
-            let nacos = format!("nacos://{}", cluster.addresses(|ports| ports.nacos));
+            let mut cluster = ProtocolCluster::start(scenario, 1, &[("anonymous", "none")])?;
+            AdminClient::set_up_with_user(cluster.members.server(0))?;
+            let ports = cluster.ports[0];
+            let zookeeper = format!("zookeeper://{USER}:{PASSWORD}@127.0.0.1:{}", ports.zookeeper);
+            let nacos = format!("nacos://127.0.0.1:{}?username={USER}&password={PASSWORD}", ports.nacos);
             // Each protocol serves the consumer in one of the modes.
             let registries = if mode == "interface" {
                 [zookeeper, nacos]
