@@ -38,8 +38,9 @@ final class DiscoveryScenarios {
             ServiceInstance<String> one = instance("one", 1, "first");
             registry.registerService(one);
             registry.registerService(instance("two", 2, "second"));
+            // In a cluster, the reader's member may apply a write a moment later.
+            becomes("instances", 5_000, List.of("one", "two"), () -> reader.queryForInstances("greeter").stream().map(ServiceInstance::getId).sorted().toList());
             equal("names", List.of("greeter"), List.copyOf(reader.queryForNames()));
-            equal("instances", List.of("one", "two"), reader.queryForInstances("greeter").stream().map(ServiceInstance::getId).sorted().toList());
             equal("payload", "first", reader.queryForInstance("greeter", "one").getPayload());
             try (ServiceProvider<String> provider =
                     reader.serviceProviderBuilder().serviceName("greeter").providerStrategy(new RoundRobinStrategy<>()).build()) {
@@ -50,9 +51,9 @@ final class DiscoveryScenarios {
             registry.updateService(instance("one", 1, "changed"));
             becomes("an update", 5_000, "changed", () -> reader.queryForInstance("greeter", "one").getPayload());
             registry.unregisterService(one);
-            equal("after it left", List.of("two"), reader.queryForInstances("greeter").stream().map(ServiceInstance::getId).toList());
+            becomes("after it left", 5_000, List.of("two"), () -> reader.queryForInstances("greeter").stream().map(ServiceInstance::getId).toList());
             registry.close();
-            equal("after the registry left", 0, reader.queryForInstances("greeter").size());
+            becomes("after the registry left", 5_000, 0, () -> reader.queryForInstances("greeter").size());
         }
     }
 
