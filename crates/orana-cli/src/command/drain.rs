@@ -5,6 +5,7 @@ mod progress;
 use std::time::{Duration, Instant};
 
 use clap::{ArgGroup, Args};
+use http::StatusCode;
 use orana_api::drains::{DrainPreview, DrainStatus, EndDrain, GetDrain, ListDrains, PreviewDrain, StartDrain};
 use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain, WHOLE_SITE};
 use orana_api::sites::ListSites;
@@ -206,7 +207,7 @@ impl DrainCommand {
                 print::note(&progress);
                 shown = progress;
             }
-            match self.client.send(&question) {
+            match self.poll(&question) {
                 // The drain is in the log, so it outlasts this member.
                 Err(CommandError::Message(FailureKind::Unreachable, _))
                     if started.elapsed() + RETRY_DELAY < self.timeout =>
@@ -217,5 +218,16 @@ impl DrainCommand {
             }
         }
         Ok(status)
+    }
+
+    /// A member that is still starting responds with 503, which counts as unreachable here.
+    fn poll(&self, request: &GetDrain) -> Result<DrainStatus, CommandError> {
+        let api = self.client.api()?;
+        self.client.as_ref().wait(async {
+            api.send(request).await.map_err(|error| match error.status() {
+                Some(StatusCode::SERVICE_UNAVAILABLE) => CommandError::new(FailureKind::Unreachable, error),
+                _ => error.into(),
+            })
+        })
     }
 }
