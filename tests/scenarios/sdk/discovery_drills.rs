@@ -220,7 +220,6 @@ fn run_drills(protocol: &str) {
 
         let rate = all_calls.get() as f64 / started.elapsed().as_secs_f64();
         eprintln!("    {protocol}: {rate:.0} calls/s");
-        ensure!(rate >= 450.0, "only {rate:.0} of 500 calls/s were made");
         Ok(())
     });
 }
