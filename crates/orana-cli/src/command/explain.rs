@@ -59,6 +59,8 @@ impl ExplainCommand {
             let mut explanation = reference.explain(method, &arguments)?;
             let registered = results.iter().flat_map(|result| result.outcome.iter().flatten());
             let notes = registered.filter_map(|url| empty_parameter_note(url, &service));
+            // The order of a provider list differs from run to run.
+            explanation.candidates.sort_by(|a, b| a.address.cmp(&b.address));
             explanation.notes.extend(notes);
             explanation.notes.extend(site_reasons);
             let hint = match explanation.registered {
