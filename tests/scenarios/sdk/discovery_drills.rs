@@ -227,13 +227,16 @@ fn run_drills(protocol: &str) {
 /// Counts successes and failures.
 async fn call_forever(stock: StockClient, counts: Arc<[AtomicUsize; 2]>) {
     let mut tick = tokio::time::interval(Duration::from_millis(2));
-    loop {
+    // On a host that cannot keep up, an unbounded backlog would make calls time out.
+    let in_flight = Arc::new(tokio::sync::Semaphore::new(100));
+    while let Ok(permit) = in_flight.clone().acquire_owned().await {
         tick.tick().await;
         let (stock, counts) = (stock.clone(), Arc::clone(&counts));
         // A slow call must not lower the rate.
         tokio::spawn(async move {
             let outcome = stock.count().await.inspect_err(|error| eprintln!("    {error}"));
             counts[usize::from(outcome.is_err())].fetch_add(1, Ordering::SeqCst);
+            drop(permit);
         });
     }
 }

@@ -18,6 +18,8 @@ const MAX_QUEUED_CALLS: usize = 4_096;
 pub struct CallRecord {
     /// Start of the call.
     pub started: Instant,
+    /// End of the call. It was routed at some time between its start and its end.
+    pub finished: Instant,
     /// Whether the call had the tag `canary`.
     pub canary: bool,
     /// The port of the provider, `None` if a rule forbids the call, or another error.
@@ -51,6 +53,7 @@ impl CallStream {
                     let response = greeter.greet("again".to_owned(), 0).await;
                     slot.send(CallRecord {
                         started,
+                        finished: Instant::now(),
                         canary: tagged,
                         response: answering_port(response),
                     });

@@ -100,7 +100,7 @@ impl PropagationCheck {
 
     fn update_evidence(&mut self, call: &CallRecord, before: &ProviderPorts, now: &ProviderPorts, was: bool, is: bool) {
         if is && !was {
-            self.shown = Some(call.started);
+            self.shown = Some(call.finished);
         } else if !is {
             self.evidence = 0.0;
             self.first = None;
@@ -141,6 +141,7 @@ mod tests {
     fn at(start: Instant, millis: u64, response: Option<u16>) -> CallRecord {
         CallRecord {
             started: start + Duration::from_millis(millis),
+            finished: start + Duration::from_millis(millis),
             canary: false,
             response: Ok(response),
         }

@@ -116,11 +116,11 @@ fn a_zookeeper_that_is_killed_under_writes_is_imported_as_it_would_restart() {
             .setting(ZOOKEEPER, "dataLogDir", &logs);
         let mut original = scenario.start_server(setup)?;
         let mut writer = RawClient::connect(original.port(), LONG_TIMEOUT_MS)?;
-        for round in 0..20 {
+        for round in 0..=LAST_ROUND {
             let count = queue_writes(&mut writer, round);
             writer.flush()?;
             // The last round is still under way when the server is killed.
-            for _ in 0..if round < 19 { count } else { count / 2 } {
+            for _ in 0..if round < LAST_ROUND { count } else { count / 2 } {
                 writer.receive(WAIT_TIMEOUT * 6)?;
             }
         }
@@ -138,6 +138,8 @@ fn a_zookeeper_that_is_killed_under_writes_is_imported_as_it_would_restart() {
     });
 }
 
+const LAST_ROUND: usize = 19;
+
 /// Creates, changes and deletes the same directories in each round. Returns the number of requests.
 fn queue_writes(writer: &mut RawClient, round: usize) -> usize {
     let mut count = 0;
@@ -149,6 +151,10 @@ fn queue_writes(writer: &mut RawClient, round: usize) -> usize {
             requests::create(&child, b"", NodeMode::Ephemeral),
             requests::set_data(&directory, b"changed"),
         ];
+        // ZooKeeper logs no digest for a failed request, so the log must not end with a `create` of an existing node.
+        if round == LAST_ROUND && !(number + round - 1).is_multiple_of(3) {
+            batch.drain(..2);
+        }
         if (number + round).is_multiple_of(3) {
             batch.extend([requests::delete(&child), requests::delete(&directory)]);
         }
