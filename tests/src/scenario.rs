@@ -12,15 +12,17 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{
-    interop_process::InteropProcess,
-    jvm_permits::{self, JvmPermits},
+use crate::host::{
     paths,
     ports::{self, PortClaim},
     process::LogFile,
-    program::InteropProgram,
-    test_server::{ServerProduct, ServerSetup, TestServer},
 };
+use crate::interop::{
+    interop_process::InteropProcess,
+    jvm_permits::{self, JvmPermits},
+    program::InteropProgram,
+};
+use crate::servers::test_server::{ServerProduct, ServerSetup, TestServer};
 
 /// A running scenario.
 #[derive(Debug)]

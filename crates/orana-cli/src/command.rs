@@ -42,9 +42,9 @@ use clap::Subcommand;
 use rustix::fs::Mode;
 use rustix::process::umask;
 
+use crate::args::operator_args::OperatorArgs;
+use crate::args::server_args::ServerArgs;
 use crate::failure::CommandError;
-use crate::operator_args::OperatorArgs;
-use crate::server_args::ServerArgs;
 
 /// Declares the commands under the headings of the help. `Name(Arguments)` runs `Arguments::run`, and
 /// `Name(Arguments) => function` runs the function.

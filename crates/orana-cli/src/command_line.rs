@@ -10,10 +10,10 @@ use std::ffi::OsString;
 use clap::builder::Styles;
 use clap::{Arg, Args, Command, CommandFactory, FromArgMatches, Parser};
 
+use crate::args::namespace_args::ClusterWideArgs;
+use crate::args::operator_args::OperatorArgs;
 use crate::command::{CliCommand, GROUPS};
 use crate::failure::EXIT_CODES;
-use crate::namespace_args::ClusterWideArgs;
-use crate::operator_args::OperatorArgs;
 
 /// The verb that a noun on its own stands for.
 const DEFAULT_VERB: &str = "list";

@@ -1,10 +1,13 @@
 //! Errors of commands and their exit codes.
 
+pub(crate) mod client_failure;
+pub(crate) mod zookeeper_failure;
+
 use std::fmt::Display;
 use std::io;
 use std::process::ExitCode;
 
-use crate::print;
+use crate::terminal::print;
 
 /// The exit codes, for `--help`.
 pub(crate) const EXIT_CODES: &str = "\

@@ -5,52 +5,27 @@
 //!
 //! | need | part |
 //! |---|---|
-//! | the server, its TLS and its account; `-o` | [`operator_args::OperatorArgs`], [`output_args`] |
-//! | `-n`, `-A` and the default namespace | [`namespace_args`] |
-//! | a question before a risky change; `--yes` | [`confirmation::ConfirmationArgs`] |
-//! | tables, differences and notes, in color on a terminal | [`print`], [`table_cell`] |
-//! | the HTTP API of a Nacos server | [`nacos_api`] |
-//! | progress bars | [`progress`] |
-//! | durations and addresses | [`grammar`] |
+//! | the server, its TLS and its account; `-o` | [`args::operator_args::OperatorArgs`], [`args::output_args`] |
+//! | `-n`, `-A` and the default namespace | [`args::namespace_args`] |
+//! | a question before a risky change; `--yes` | [`terminal::confirmation::ConfirmationArgs`] |
+//! | tables, differences and notes, in color on a terminal | [`terminal::print`], [`terminal::table_cell`] |
+//! | the HTTP API of a Nacos server | [`migration::nacos_api`] |
+//! | progress bars | [`terminal::progress`] |
+//! | durations and addresses | [`args::grammar`] |
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 
-mod client_failure;
+mod args;
 mod command;
 mod command_line;
-mod confirmation;
-mod consumer;
-mod consumer_source;
+mod connection;
 mod container;
-mod contexts;
-mod disabled_providers;
+mod discovery;
 mod failure;
-mod grammar;
-mod instance;
-mod local_member;
-mod logging;
-mod nacos_api;
-mod namespace_args;
-mod operator_args;
-mod output_args;
-mod password;
-mod print;
-mod progress;
-mod provider_tls_args;
-mod query_results;
+mod migration;
 #[cfg(test)]
 mod reference_pages;
-mod registry;
-mod server_args;
-mod server_service;
-mod server_target;
-mod service_name;
-mod source_args;
-mod suggestion;
-mod table_cell;
-mod tls_args;
-mod zookeeper_failure;
-mod zookeeper_migration;
+mod terminal;
 
 use std::process::ExitCode;
 

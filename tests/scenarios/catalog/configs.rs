@@ -3,11 +3,11 @@
 use anyhow::{Result, ensure};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigPath, GetConfig, ListVersions, PutConfig};
-use orana_tests::admin_client::ensure_fields;
-use orana_tests::protocol_clients::{HOST, ProtocolClients};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::ensure_fields;
+use orana_tests::clients::protocol_clients::{HOST, ProtocolClients};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{TreeClient, run_scenario, tier};
 use orana_wire::zookeeper::{Acl, ClientRequest, ErrorCode};
 use serde_json::json;

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 use orana_api::encode_segment;
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
 

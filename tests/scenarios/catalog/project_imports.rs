@@ -7,9 +7,11 @@ use anyhow::{Context, Result, ensure};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use orana_api::encode_segment;
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::{TestScenario, http, paths, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::http;
+use orana_tests::host::paths;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{TestScenario, run_scenario, tier};
 use serde_json::json;
 
 const DUMP: &str = r"INSERT INTO tenant_info VALUES (1,'1','dev','开发','Shared',NULL,0,0), (2,'1','unused','Unused',NULL,NULL,0,0);

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::encode_segment;
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, http, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{TestScenario, run_scenario, tier};
 use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
-use orana_tests::dubbo::{DubboApplication, DubboRelease};
-use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease};
+use orana_tests::interop::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
+use orana_tests::interop::program;
 use orana_tests::scenario::eventually;
-use orana_tests::{GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, program, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, run_scenario, tier};
 use serde_json::json;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

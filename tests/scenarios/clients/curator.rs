@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use orana_tests::protocol_clients::{HOST, ProtocolClients, eureka_instance};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::{JavaProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
+use orana_tests::clients::protocol_clients::{HOST, ProtocolClients, eureka_instance};
+use orana_tests::interop::interop_suite::InteropSuite;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{JavaProgram, ServerProduct, ServerSetup, run_scenario, tier};
 
 #[tier(quick, upstream)]
 fn every_curator_recipe_works_during_failures() {

@@ -8,14 +8,12 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Reference};
+use orana_tests::clients::cli_check;
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports};
+use orana_tests::servers::nacos_server::NacosServer;
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, Tier, TreeClient, cli_check,
-    dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports},
-    nacos_server::NacosServer,
-    run_scenario,
-    scenario::eventually,
-    sdk::programs::BuiltBinary,
-    tier,
+    ServerProduct, ServerSetup, TestScenario, Tier, TreeClient, run_scenario, scenario::eventually,
+    sdk::programs::BuiltBinary, tier,
 };
 use serde_json::Value;
 use tokio::runtime::Runtime;

@@ -4,11 +4,8 @@
 use std::{thread, time::Duration};
 
 use anyhow::{Result, ensure};
-use orana_tests::{
-    TestScenario, TreeClient,
-    dubbo::{DubboApplication, DubboRelease, registered_ports, wait_registered},
-    run_scenario, tier,
-};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, registered_ports, wait_registered};
+use orana_tests::{TestScenario, TreeClient, run_scenario, tier};
 
 const SESSION: Duration = Duration::from_secs(6);
 

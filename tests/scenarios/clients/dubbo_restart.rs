@@ -4,13 +4,10 @@
 use std::{thread, time::Duration};
 
 use anyhow::{Result, bail, ensure};
-use orana_tests::{
-    TestScenario, TreeClient,
-    dubbo::{ConsumerProcess, DubboApplication, DubboRelease, instance_ports, registered_ports, wait_registered},
-    run_scenario,
-    scenario::eventually,
-    tier,
+use orana_tests::interop::dubbo::{
+    ConsumerProcess, DubboApplication, DubboRelease, instance_ports, registered_ports, wait_registered,
 };
+use orana_tests::{TestScenario, TreeClient, run_scenario, scenario::eventually, tier};
 
 const SESSION: Duration = Duration::from_secs(6);
 

@@ -4,11 +4,8 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::{
-    TestScenario, TreeClient,
-    dubbo::{ConsumerProcess, DubboApplication, DubboRelease, SERVICE},
-    run_scenario, tier,
-};
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
+use orana_tests::{TestScenario, TreeClient, run_scenario, tier};
 
 /// The path of rules for both versions.
 const RULES: &str = "/dubbo/config/dubbo";

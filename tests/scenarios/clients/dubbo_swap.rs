@@ -13,16 +13,14 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::host::paths;
+use orana_tests::interop::dubbo::{
+    ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE, instance_ports, wait_registered,
+};
+use orana_tests::servers::zookeeper_data::{ensure_same_tree, export_directory, import_directory, list_tree};
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient,
-    dubbo::{
-        ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE, instance_ports, wait_registered,
-    },
-    paths, run_scenario,
-    scenario::eventually,
-    tcp_proxy::TcpProxy,
-    tier,
-    zookeeper_data::{ensure_same_tree, export_directory, import_directory, list_tree},
+    ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, run_scenario, scenario::eventually, tier,
 };
 use serde_json::Value;
 

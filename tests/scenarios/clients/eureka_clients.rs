@@ -5,9 +5,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use orana_tests::servers::{eureka::EurekaServer, shared_server::RestartableServer};
 use orana_tests::{
-    InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, Tier, eureka::EurekaServer,
-    run_scenario, scenario::eventually, shared_server::RestartableServer, tier,
+    InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, Tier, run_scenario,
+    scenario::eventually, tier,
 };
 
 const START_TIMEOUT: Duration = Duration::from_secs(90);

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use orana_tests::{GoProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
+use orana_tests::interop::interop_suite::InteropSuite;
+use orana_tests::{GoProgram, ServerProduct, ServerSetup, run_scenario, tier};
 
 #[tier(quick, upstream)]
 fn the_go_client_works() {

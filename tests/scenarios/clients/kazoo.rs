@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use orana_tests::{PythonProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
+use orana_tests::interop::interop_suite::InteropSuite;
+use orana_tests::{PythonProgram, ServerProduct, ServerSetup, run_scenario, tier};
 
 #[tier(endurance, upstream)]
 fn the_test_suite_of_kazoo_passes() {

@@ -4,13 +4,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::dubbo::{self, DubboApplication, DubboRelease, SERVICE};
-use orana_tests::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::http;
+use orana_tests::interop::dubbo::{self, DubboApplication, DubboRelease, SERVICE};
+use orana_tests::interop::nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NODE, NacosSdk, PYTHON, PYTHON_HTTP};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{
-    InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, TreeClient, http,
-    run_scenario, tier,
+    InteropProcess, InteropProgram, JavaProgram, NodeProgram, PythonProgram, TestScenario, TreeClient, run_scenario,
+    tier,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(90);

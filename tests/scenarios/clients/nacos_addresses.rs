@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use orana_tests::admin_client::{AdminClient, PASSWORD, USER};
-use orana_tests::nacos_sdk::{JAVA_1, JAVA_2, NacosSdk};
-use orana_tests::nacos_server::GRPC_PORT_OFFSET;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, USER};
+use orana_tests::interop::nacos_sdk::{JAVA_1, JAVA_2, NacosSdk};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 
 /// Clients refresh their server list every 30 seconds.

@@ -3,14 +3,13 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient,
+use orana_tests::clients::http;
+use orana_tests::interop::{
     dubbo::{DubboApplication, DubboRelease},
-    http,
     nacos_sdk::{JAVA_1, JAVA_3, NacosSdk, PYTHON_HTTP},
-    run_scenario,
-    scenario::eventually,
-    tier,
+};
+use orana_tests::{
+    ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, run_scenario, scenario::eventually, tier,
 };
 
 /// Clients derive the gRPC port from the HTTP port.

@@ -4,13 +4,12 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TreeClient,
-    admin_client::{AdminClient, PASSWORD, USER},
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, USER};
+use orana_tests::interop::{
     nacos_config_client::{GO, JAVA_2, JAVA_3, NODE, NacosConfigClient, PYTHON},
     program::InteropProgram,
-    run_scenario, tier,
 };
+use orana_tests::{ServerProduct, ServerSetup, TreeClient, run_scenario, tier};
 use orana_wire::nacos::content_md5;
 
 /// Clients derive the gRPC port from the HTTP port.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, run_scenario, tier};
 use serde_json::json;
 

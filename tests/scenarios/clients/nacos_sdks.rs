@@ -9,12 +9,12 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::{Registry, RegistryErrorKind, Subscription};
-use orana_tests::{
+use orana_tests::interop::{
     dubbo::{DubboApplication, DubboRelease},
     nacos_sdk::{GO, NacosSdk, PYTHON},
-    nacos_server::NacosServer,
-    run_scenario, tier,
 };
+use orana_tests::servers::nacos_server::NacosServer;
+use orana_tests::{run_scenario, tier};
 
 const INTERFACE: &str = "org.orana.interop.Greeter";
 

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::{InteropProcess, JavaProgram, http, run_scenario, scenario::eventually, tier};
+use orana_tests::clients::http;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{InteropProcess, JavaProgram, run_scenario, scenario::eventually, tier};
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! The newest release of Dubbo Java, with auth on. The other scenarios run 3.3.6.
 
-use orana_tests::admin_client::{AdminClient, PASSWORD, USER};
-use orana_tests::dubbo::DubboApplication;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, USER};
+use orana_tests::interop::dubbo::DubboApplication;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, run_scenario, tier};
 
 const DUBBO_337: JavaProgram = JavaProgram {

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::nacos_config_client::{self, NacosConfigClient};
-use orana_tests::nacos_sdk::{self, NacosSdk};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::interop::nacos_config_client::{self, NacosConfigClient};
+use orana_tests::interop::nacos_sdk::{self, NacosSdk};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{JavaProgram, run_scenario, tier};
 
 const NAMING: JavaProgram = JavaProgram {

@@ -4,7 +4,8 @@
 use std::{future::Future, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::{ServerProduct, TestScenario, TestServer, run_scenario, tcp_proxy::TcpProxy, tier};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::{ServerProduct, TestScenario, TestServer, run_scenario, tier};
 use tokio::time::timeout;
 use zookeeper_client::{
     Acl, Acls, AddWatchMode, AuthUser, CheckWriteError, Client, CreateMode, CreateOptions, Error, EventType,

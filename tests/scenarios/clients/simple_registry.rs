@@ -7,12 +7,10 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use orana_tests::cli_check::{self, ExpectedService};
+use orana_tests::clients::cli_check::{self, ExpectedService};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE, wait_registered};
 use orana_tests::{
-    JavaProgram, ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient,
-    dubbo::{DubboApplication, DubboRelease, SERVICE, wait_registered},
-    run_scenario,
-    scenario::eventually,
+    JavaProgram, ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, run_scenario, scenario::eventually,
     tier,
 };
 

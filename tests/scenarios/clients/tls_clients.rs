@@ -13,18 +13,20 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::{Registry, ServiceQuery};
+use orana_tests::clients::{
+    bystander::Bystanders,
+    raw_connection::{RawConnector, allow_many_descriptors},
+};
+use orana_tests::host::paths;
+use orana_tests::interop::{
+    dubbo::{DubboApplication, DubboRelease, wait_registered},
+    interop_suite::InteropSuite,
+    program,
+};
+use orana_tests::servers::health;
 use orana_tests::{
     InteropProcess, InteropProgram, JavaProgram, PythonProgram, ServerProduct, ServerSetup, TestScenario, TestServer,
-    TreeClient,
-    bystander::Bystanders,
-    dubbo::{DubboApplication, DubboRelease, wait_registered},
-    health,
-    interop_suite::InteropSuite,
-    paths, program,
-    raw_connection::{RawConnector, allow_many_descriptors},
-    run_scenario,
-    scenario::eventually,
-    tier,
+    TreeClient, run_scenario, scenario::eventually, tier,
 };
 
 /// Scenarios of the Java client, see `zookeeper_java.rs`.

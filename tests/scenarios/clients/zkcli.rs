@@ -4,7 +4,8 @@
 use std::{path::Path, process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{InteropProcess, InteropProgram, JavaProgram, TestScenario, program, run_scenario, tier};
+use orana_tests::interop::program;
+use orana_tests::{InteropProcess, InteropProgram, JavaProgram, TestScenario, run_scenario, tier};
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The shell prints a watch event as a heading, an empty line and the event.

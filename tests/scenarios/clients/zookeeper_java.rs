@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use orana_tests::{JavaProgram, ServerProduct, ServerSetup, interop_suite::InteropSuite, run_scenario, tier};
+use orana_tests::interop::interop_suite::InteropSuite;
+use orana_tests::{JavaProgram, ServerProduct, ServerSetup, run_scenario, tier};
 
 const COMMON_SCENARIOS: usize = 51;
 const SCENARIOS_SINCE_3_9: usize = 5;

@@ -14,12 +14,9 @@ use std::{
 };
 
 use anyhow::{Result, anyhow, ensure};
-use orana_tests::{
-    ServerProduct, TestCluster, TestScenario, Tier, TreeClient,
-    cluster_drill::wait_for_new_voters,
-    dubbo::{ConsumerProcess, DubboApplication, DubboRelease, registered_ports, wait_registered},
-    run_scenario, tier,
-};
+use orana_tests::faults::cluster_drill::wait_for_new_voters;
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, registered_ports, wait_registered};
+use orana_tests::{ServerProduct, TestCluster, TestScenario, Tier, TreeClient, run_scenario, tier};
 
 /// Calls of all consumers together.
 const CALLS_PER_SECOND: usize = 500;
@@ -111,7 +108,7 @@ struct RunningApplications<'a> {
     /// The ports of the providers.
     ports: Vec<u16>,
     /// The providers, which end with this value.
-    _providers: Vec<orana_tests::dubbo::ProviderProcess>,
+    _providers: Vec<orana_tests::interop::dubbo::ProviderProcess>,
     counted: Instant,
 }
 

@@ -7,12 +7,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::AdminClient;
-use orana_tests::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE};
-use orana_tests::protocol_clients::{HOST, ProtocolClients};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::protocol_clients::{HOST, ProtocolClients};
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE};
 use orana_tests::scenario::eventually;
 use orana_tests::sdk::programs::BuiltBinary;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, run_scenario, scenario_size, tier};
 
 const MAX_WAIT: Duration = Duration::from_secs(180);

@@ -10,15 +10,15 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, TestCluster,
-    cluster_drill::{SESSION_MS, WRITE_TIME, finish, run_cluster, wait_for_new_voters, writers},
-    health,
+use orana_tests::clients::{
     node_writer::{NodeWriter, WriterGroup},
-    paths,
     raw_client::RawClient,
-    requests, tier,
+    requests,
 };
+use orana_tests::faults::cluster_drill::{SESSION_MS, WRITE_TIME, finish, run_cluster, wait_for_new_voters, writers};
+use orana_tests::host::paths;
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, TestCluster, tier};
 use orana_wire::zookeeper::ClientRequest;
 
 /// Time in which a member of the earlier cluster tries to return.

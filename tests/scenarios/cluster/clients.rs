@@ -3,10 +3,8 @@
 
 use std::time::Duration;
 
-use orana_tests::{
-    JavaProgram, PythonProgram, ServerProduct, TestCluster, interop_suite::InteropSuite, program::InteropProgram,
-    run_scenario, tier,
-};
+use orana_tests::interop::{interop_suite::InteropSuite, program::InteropProgram};
+use orana_tests::{JavaProgram, PythonProgram, ServerProduct, TestCluster, run_scenario, tier};
 
 const TICK: Duration = Duration::from_secs(2);
 

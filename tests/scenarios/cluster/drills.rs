@@ -6,16 +6,17 @@
 use std::{net::TcpStream, thread, time::Duration};
 
 use anyhow::{Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestCluster, TestScenario,
-    cluster_drill::{self, SESSION_MS, TICK, WRITE_TIME, finish, run_cluster_with, wait_for_new_voters, writers},
-    health, http,
+use orana_tests::clients::{
+    http,
     node_writer::{NodeWriter, WriterGroup},
-    peer_network::PeerNetwork,
     requests::{self, NodeMode},
-    scenario::eventually,
-    scenario_size, tier,
 };
+use orana_tests::faults::{
+    cluster_drill::{self, SESSION_MS, TICK, WRITE_TIME, finish, run_cluster_with, wait_for_new_voters, writers},
+    peer_network::PeerNetwork,
+};
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, ServerSetup, TestCluster, TestScenario, scenario::eventually, scenario_size, tier};
 
 const SHORT_SESSION_MS: i32 = 2_000;
 /// The log format that a member claims to read stands for its version.

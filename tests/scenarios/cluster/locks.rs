@@ -4,15 +4,15 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use orana_tests::{
-    PythonProgram, ServerProduct, TestCluster,
-    cluster_drill::{SESSION_MS, run_cluster, run_cluster_with},
-    peer_network::PeerNetwork,
+use orana_tests::clients::{
     raw_client::{ConnectOptions, RawClient, RawError, ReceivedFrame, SessionKey, WAIT_TIMEOUT},
     requests::{self, NodeMode},
-    scenario::eventually,
-    tier,
 };
+use orana_tests::faults::{
+    cluster_drill::{SESSION_MS, run_cluster, run_cluster_with},
+    peer_network::PeerNetwork,
+};
+use orana_tests::{PythonProgram, ServerProduct, TestCluster, scenario::eventually, tier};
 
 const LOCK: &str = "/lock";
 const REGISTRATION: &str = "/dubbo/a.Service/providers/dubbo%3A%2F%2F127.0.0.1%3A1%2Fa.Service";

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::manual_page::{ManualPage, PageCommand};
-use orana_tests::nacos_sdk::{JAVA_2, NacosSdk};
-use orana_tests::page_hosts::{PageHosts, TYPED_PASSWORD};
+use orana_tests::host::{network, paths};
+use orana_tests::interop::nacos_sdk::{JAVA_2, NacosSdk};
+use orana_tests::manual::manual_page::{ManualPage, PageCommand};
+use orana_tests::manual::page_hosts::{PageHosts, TYPED_PASSWORD};
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, InteropProgram, JavaProgram, PythonProgram, TestScenario};
-use orana_tests::{network, paths, run_scenario, tier};
+use orana_tests::{run_scenario, tier};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -7,9 +7,10 @@ use std::{thread, time::Duration};
 use anyhow::{Context, Result, bail, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
+use orana_tests::clients::{raw_client::RawClient, requests};
+use orana_tests::servers::health;
 use orana_tests::{
-    InteropProcess, JavaProgram, ServerProduct, TestCluster, TestScenario, health, raw_client::RawClient, requests,
-    run_scenario, scenario::eventually, tier,
+    InteropProcess, JavaProgram, ServerProduct, TestCluster, TestScenario, run_scenario, scenario::eventually, tier,
 };
 use orana_wire::zookeeper::{OpCode, ServerReply};
 

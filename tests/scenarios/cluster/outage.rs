@@ -4,20 +4,19 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, TestCluster, TestScenario, TreeClient,
-    cluster_drill::{self, SESSION_MS, finish},
-    dubbo::{DubboApplication, DubboRelease, SERVICE},
+use orana_tests::clients::{
     nacos_connection::NacosConnection,
     node_writer::NodeWriter,
-    protocol_cluster::ProtocolCluster,
     raw_client::{ConnectOptions, RawClient, RawError},
     registry_client::DubboRegistryClient,
     requests::{self, NodeMode},
-    run_scenario,
-    scenario::eventually,
-    sdk::programs::BuiltBinary,
-    tier,
+};
+use orana_tests::faults::cluster_drill::{self, SESSION_MS, finish};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{
+    ServerProduct, TestCluster, TestScenario, TreeClient, run_scenario, scenario::eventually,
+    sdk::programs::BuiltBinary, tier,
 };
 use orana_wire::dubbo::url::JavaPackage;
 use orana_wire::nacos::setup::HealthCheckRequest;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use orana::Application;
 use orana::instance::ServiceInstance;
-use orana_tests::admin_client::AdminClient;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use tokio::runtime::Runtime;
 

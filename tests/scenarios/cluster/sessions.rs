@@ -9,13 +9,9 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, TestCluster,
-    cluster_drill::{self, WRITE_TIME, finish, writers},
-    differential::rng::SeededRng,
-    node_writer::WriterGroup,
-    scenario_size, tier,
-};
+use orana_tests::clients::node_writer::WriterGroup;
+use orana_tests::faults::cluster_drill::{self, WRITE_TIME, finish, writers};
+use orana_tests::{ServerProduct, TestCluster, differential::rng::SeededRng, scenario_size, tier};
 
 /// Number of killed members after which the trees are compared. Reading them takes longer than a kill.
 const KILLS_PER_ROUND: usize = 20;

@@ -7,8 +7,8 @@ use std::process::Command;
 use anyhow::Result;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use orana_tests::paths;
-use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::host::paths;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use serde_json::{Value, json};
 
 use super::page::ReaderShell;

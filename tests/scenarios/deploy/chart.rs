@@ -3,8 +3,9 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use orana_tests::host::paths;
 use orana_tests::scenario::eventually;
-use orana_tests::{paths, run_scenario, tier};
+use orana_tests::{run_scenario, tier};
 use serde_json::Value;
 
 use super::api_server::{ApiServer, selects};

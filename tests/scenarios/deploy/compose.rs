@@ -6,9 +6,10 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::host::paths;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
-use orana_tests::{paths, tier};
+use orana_tests::tier;
 use serde_json::Value;
 
 use super::container::{Container, ContainerMount, PortTunnel, USER, create_volume, image_instruction};

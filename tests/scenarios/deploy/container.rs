@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::host::process::{ChildProcess, LogFile};
+use orana_tests::host::{network, paths};
 use orana_tests::scenario::eventually;
-use orana_tests::{network, paths};
 
 use super::TIMEOUT;
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::ensure_fields;
+use orana_tests::clients::admin_client::ensure_fields;
 use orana_tests::scenario::eventually;
 use orana_tests::tier;
 use serde_json::{Value, json};

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use orana_tests::paths;
-use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::host::paths;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use serde_json::{Value, json};
 
 use super::api_server::{ApiServer, selects};

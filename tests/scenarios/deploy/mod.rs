@@ -16,7 +16,8 @@ mod probes;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use orana_tests::{TestScenario, network, run_scenario};
+use orana_tests::host::network;
+use orana_tests::{TestScenario, run_scenario};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(300);

@@ -6,10 +6,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::PASSWORD;
-use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::clients::admin_client::PASSWORD;
+use orana_tests::host::paths;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
-use orana_tests::{paths, tier};
+use orana_tests::tier;
 
 use super::container::{Container, ContainerMount, USER, image_instruction};
 use super::page::ReaderShell;

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::PASSWORD;
-use orana_tests::paths;
+use orana_tests::clients::admin_client::PASSWORD;
+use orana_tests::host::paths;
 use orana_tests::scenario::eventually;
 
 use super::TIMEOUT;

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use anyhow::{Result, ensure};
-use orana_tests::admin_client::PASSWORD;
+use orana_tests::clients::admin_client::PASSWORD;
 
 use super::page::ReaderShell;
 

@@ -1,9 +1,10 @@
 //! Spring Boot Admin, which walks all services and asks each instance for its health.
 
 use anyhow::{Result, ensure};
-use orana_tests::protocol_clients::HOST;
+use orana_tests::clients::http;
+use orana_tests::clients::protocol_clients::HOST;
 use orana_tests::scenario::eventually;
-use orana_tests::{JavaProgram, http, run_scenario, tier};
+use orana_tests::{JavaProgram, run_scenario, tier};
 use serde_json::Value;
 
 use super::MAX_WAIT;

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
-use orana_tests::{JavaProgram, http, run_scenario, tier};
+use orana_tests::{JavaProgram, run_scenario, tier};
 use serde_json::Value;
 
 use super::MAX_WAIT;

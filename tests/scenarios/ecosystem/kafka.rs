@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::kafka::{BrokerSetup, KafkaBroker, KafkaClient, KafkaCluster};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::kafka::{BrokerSetup, KafkaBroker, KafkaClient, KafkaCluster};
 use orana_tests::{TreeClient, run_scenario, tier};
 
 use super::MAX_WAIT;

@@ -1,7 +1,7 @@
 //! Patroni, which keeps one PostgreSQL of a cluster writable for as long as it holds an ephemeral node.
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::peer_network::PeerNetwork;
+use orana_tests::faults::peer_network::PeerNetwork;
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, PythonProgram, TestScenario, TreeClient, run_scenario, tier};
 

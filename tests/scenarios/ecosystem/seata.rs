@@ -1,7 +1,7 @@
 //! The sources through which Seata's clients find their coordinators and their configuration. No coordinator runs.
 
 use anyhow::Result;
-use orana_tests::protocol_clients::{HOST, eureka_instance};
+use orana_tests::clients::protocol_clients::{HOST, eureka_instance};
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, TreeClient, run_scenario, tier};
 use serde_json::json;
 

@@ -4,7 +4,7 @@
 //! while another thread fills it. The empty result can then replace the rules that have just arrived.
 
 use anyhow::{Result, ensure};
-use orana_tests::protocol_clients::HOST;
+use orana_tests::clients::protocol_clients::HOST;
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario, TreeClient, run_scenario, tier};
 use serde_json::json;

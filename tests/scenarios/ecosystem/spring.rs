@@ -1,8 +1,8 @@
 //! Starts a Spring application that has the discovery clients of all three registries, with one of them enabled.
 
 use anyhow::Result;
-use orana_tests::protocol_clients::HOST;
-use orana_tests::protocol_cluster::ProtocolPorts;
+use orana_tests::clients::protocol_clients::HOST;
+use orana_tests::servers::protocol_cluster::ProtocolPorts;
 use orana_tests::{InteropProcess, JavaProgram, TestScenario};
 
 use super::MAX_WAIT;

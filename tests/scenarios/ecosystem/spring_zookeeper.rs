@@ -1,7 +1,7 @@
 //! An application with the discovery and the configuration of Spring Cloud Zookeeper.
 
 use anyhow::{Result, ensure};
-use orana_tests::protocol_clients::{HOST, eureka_instance};
+use orana_tests::clients::protocol_clients::{HOST, eureka_instance};
 use orana_tests::scenario::eventually;
 use orana_tests::{JavaProgram, TreeClient, run_scenario, tier};
 use serde_json::json;

@@ -1,8 +1,8 @@
 //! What the neighbors need of the translation between protocols, checked without them.
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::{OpCode, ServerReply};
 use serde_json::Value;

@@ -5,7 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use orana_tests::{paths, tier};
+use orana_tests::host::paths;
+use orana_tests::tier;
 use serde_json::Value;
 
 const PAGE: &str = "docs/reference/compatibility.md";

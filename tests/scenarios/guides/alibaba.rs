@@ -1,6 +1,6 @@
 //! `docs/guides/spring-cloud-alibaba.md`.
 
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
 use super::application::{ALIBABA, GuideApplication};

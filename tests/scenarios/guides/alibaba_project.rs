@@ -5,10 +5,11 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::encode_segment;
-use orana_tests::admin_client::AdminClient;
-use orana_tests::manual_page::ManualPage;
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::http;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::scenario::eventually;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::{run_scenario, tier};
 
 use super::alibaba::PAGE;
 use super::application::{ALIBABA, GATEWAY, GuideApplication};

@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::Result;
-use orana_tests::admin_client::PASSWORD;
+use orana_tests::clients::admin_client::PASSWORD;
 use orana_tests::{InteropProcess, InteropProgram, JavaProgram};
 
 use super::reader::{GuideReader, WAIT_TIMEOUT};

@@ -1,7 +1,7 @@
 //! `docs/guides/canary-releases.md`.
 
 use anyhow::{Result, ensure};
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 

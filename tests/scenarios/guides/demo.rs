@@ -1,9 +1,9 @@
 //! `docs/start/demo.md`.
 
 use anyhow::{Context, ensure};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::page_shell::PageShell;
-use orana_tests::process::LogFile;
+use orana_tests::host::process::LogFile;
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::manual::page_shell::PageShell;
 use orana_tests::{run_scenario, tier};
 
 use super::reader::WAIT_TIMEOUT;

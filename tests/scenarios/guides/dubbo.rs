@@ -1,7 +1,7 @@
 //! `docs/guides/dubbo-java.md`.
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{InteropProcess, JavaProgram, run_scenario, tier};
 
 use super::application::{DUBBO, DUBBO_27, GuideApplication};

@@ -1,7 +1,7 @@
 //! `docs/guides/http.md`.
 
 use anyhow::{Context, ensure};
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
 use super::reader::{GuideReader, WAIT_TIMEOUT};

@@ -1,6 +1,6 @@
 //! `docs/guides/spring-cloud-netflix.md`.
 
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
 use super::application::{GuideApplication, NETFLIX};

@@ -4,12 +4,13 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::PASSWORD;
-use orana_tests::manual_page::PageCommand;
-use orana_tests::page_shell::PageShell;
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::TestScenario;
+use orana_tests::clients::admin_client::PASSWORD;
+use orana_tests::host::process::LogFile;
+use orana_tests::manual::manual_page::PageCommand;
+use orana_tests::manual::page_shell::PageShell;
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, process::LogFile};
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 
 /// Limit for a reaction of the server or of an application on a busy host.
 pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(120);

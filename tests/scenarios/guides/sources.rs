@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::{paths, tier};
+use orana_tests::host::paths;
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::tier;
 
 fn without_space(text: &str) -> String {
     text.split_whitespace().collect()

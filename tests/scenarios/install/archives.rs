@@ -7,10 +7,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::process::{ChildProcess, LogFile};
-use orana_tests::release_files::{self, output_of};
+use orana_tests::clients::http;
+use orana_tests::host::paths;
+use orana_tests::host::process::{ChildProcess, LogFile};
+use orana_tests::host::release_files::{self, output_of};
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, TreeClient, http, paths, run_scenario, tier};
+use orana_tests::{TestScenario, TreeClient, run_scenario, tier};
 
 const WAIT_LIMIT: Duration = Duration::from_secs(180);
 const INSTANCE: &str = "/nacos/v1/ns/instance?serviceName=stock&ip=127.0.0.9&port=80&ephemeral=false";

@@ -4,9 +4,9 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::release_files::{self, VERSION, output_of};
-use orana_tests::systemd_machine::SystemdMachine;
+use orana_tests::host::release_files::{self, VERSION, output_of};
+use orana_tests::host::systemd_machine::SystemdMachine;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
 const PAGE: &str = "docs/start/install.md";

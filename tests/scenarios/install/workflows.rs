@@ -3,8 +3,9 @@
 use std::process::Command;
 
 use anyhow::Result;
-use orana_tests::release_files::output_of;
-use orana_tests::{paths, tier};
+use orana_tests::host::paths;
+use orana_tests::host::release_files::output_of;
+use orana_tests::tier;
 
 #[tier(packages)]
 fn actionlint_accepts_the_workflows() -> Result<()> {

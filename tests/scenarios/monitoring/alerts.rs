@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::ensure;
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
 use super::fixture::{PAGE, shipped_file, shipped_files};

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::AdminClient;
-use orana_tests::protocol_cluster::ProtocolPorts;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolPorts;
 use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::ClientRequest;
 use serde_json::{Value, json};

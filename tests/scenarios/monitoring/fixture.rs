@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::page_shell::PageShell;
-use orana_tests::process::LogFile;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::host::paths;
+use orana_tests::host::process::LogFile;
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::manual::page_shell::PageShell;
 use orana_tests::scenario::eventually;
-use orana_tests::{InteropProcess, TestScenario, paths};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{InteropProcess, TestScenario};
 use orana_tls::{CertificateRequest, create_certificates};
 use serde_json::Value;
 

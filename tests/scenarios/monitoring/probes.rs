@@ -1,10 +1,10 @@
 //! The probes of Nacos, Eureka and ZooKeeper pass without a login, with the bodies of the originals.
 
 use anyhow::{Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::eureka::EurekaServer;
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::eureka::EurekaServer;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{ServerProduct, TestServer, run_scenario, tier};
 use serde_json::{Value, json};
 

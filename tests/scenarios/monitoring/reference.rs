@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
+use orana_tests::host::paths;
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, paths, run_scenario, tier};
+use orana_tests::{TestScenario, run_scenario, tier};
 
 use super::fixture::{SecuredCluster, TIMEOUT, shipped_file};
 

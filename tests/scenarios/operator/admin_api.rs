@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields, keep_alive, register_all, registration_path};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::raw_client::RawClient;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields, keep_alive, register_all, registration_path};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests;
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, TreeClient, requests, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TestScenario, TreeClient, run_scenario, tier};
 use orana_wire::discovery::ServiceInstance;
 use orana_wire::zookeeper::{ClientRequest, EventKind};
 use serde_json::{Value, json};
@@ -226,7 +227,7 @@ fn check_lists(api: &AdminClient) -> Result<()> {
     )?;
     let failure = api.expect(502, "GET /v1/monitor/top", "")?.to_string();
     ensure!(!failure.contains("private-password"), "{failure}");
-    let (_, file) = orana_tests::http::request(api.port, "GET", "/v1/services?format=csv&q=stock", "", "")?;
+    let (_, file) = orana_tests::clients::http::request(api.port, "GET", "/v1/services?format=csv&q=stock", "", "")?;
     ensure!(file.lines().count() == 2 && file.contains(STOCK), "{file}");
     for (command, expected) in [
         ("problems", "org.example.Price"),

@@ -4,7 +4,8 @@
 use std::process::{Command, Output};
 
 use anyhow::{Result, ensure};
-use orana_tests::{ServerProduct, ServerSetup, TestScenario, TreeClient, paths, run_scenario, tier};
+use orana_tests::host::paths;
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TreeClient, run_scenario, tier};
 use serde_json::{Value, json};
 
 #[tier(basic, upstream)]

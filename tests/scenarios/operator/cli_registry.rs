@@ -7,13 +7,9 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    InteropProcess, TestScenario,
-    dubbo::{DubboApplication, DubboRelease, SERVICE},
-    paths,
-    process::LogFile,
-    run_scenario, tier,
-};
+use orana_tests::host::{paths, process::LogFile};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
+use orana_tests::{InteropProcess, TestScenario, run_scenario, tier};
 use serde_json::{Value, json};
 
 #[tier(interop, upstream)]

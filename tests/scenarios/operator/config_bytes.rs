@@ -5,10 +5,12 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, bail, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::raw_client::RawClient;
-use orana_tests::{TestScenario, http, paths, requests, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::{http, requests};
+use orana_tests::host::paths;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TestScenario, run_scenario, tier};
 use orana_wire::nacos::archive::{self, ArchiveFile};
 use orana_wire::nacos::content_md5;
 use orana_wire::zookeeper::{OpCode, ServerReply};

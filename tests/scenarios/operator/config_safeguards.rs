@@ -3,9 +3,10 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::{paths, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::host::paths;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
 const CONFIG: &str = "configs/public/G/pay.properties";

@@ -4,10 +4,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::nacos_connection::NacosConnection;
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::{paths, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::nacos_connection::NacosConnection;
+use orana_tests::host::paths;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use orana_wire::nacos::config::{
     ConfigBatchListenRequest, ConfigListenContext, ConfigQueryRequest, NacosConfigKey, content_md5,
 };

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use orana_tests::{NodeProgram, paths, run_scenario, tier};
+use orana_tests::host::paths;
+use orana_tests::{NodeProgram, run_scenario, tier};
 
 const BROWSER: NodeProgram = NodeProgram {
     project: "console",

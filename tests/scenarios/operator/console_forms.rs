@@ -5,10 +5,13 @@ mod configs;
 
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, keep_alive, register_all, registration_path};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::clients::admin_client::{
+    AdminClient, PASSWORD, ensure_fields, keep_alive, register_all, registration_path,
+};
+use orana_tests::clients::http;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 
 const STOCK: &str = "org.example.Stock";

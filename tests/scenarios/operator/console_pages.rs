@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, keep_alive, register_all, registration_path};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, keep_alive, register_all, registration_path};
+use orana_tests::clients::http;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 
 const MARKUP: &str = "<img id=injected src=x>";
 /// A missing translation, a missing argument of one, and what only the API may say.

@@ -4,11 +4,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::admin_client::AdminClient;
-use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE};
-use orana_tests::process::LogFile;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::host::process::LogFile;
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{InteropProcess, JavaProgram, run_scenario, tier};
 
 const JAVA_26: JavaProgram = JavaProgram {

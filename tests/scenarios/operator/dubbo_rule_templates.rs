@@ -5,11 +5,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::host::{network, paths};
+use orana_tests::interop::dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_tests::sdk::programs::BuiltBinary;
-use orana_tests::{network, paths, run_scenario, scenario_size, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, scenario_size, tier};
 use serde_json::{Value, json};
 
 /// The tag rules of Dubbo Java cannot match loopback addresses, so the test has a private network.

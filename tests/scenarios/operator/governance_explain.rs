@@ -10,13 +10,14 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Export, Provider, Reference, Value};
+use orana_tests::host::paths;
 use orana_tests::{
     TreeClient,
     governance::{
         orders::{INTERFACE, OrderProvider, OrderServiceService},
         stored_rule::StoredRule,
     },
-    paths, run_scenario, tier,
+    run_scenario, tier,
 };
 use serde_json::{Value as Json, json};
 use tokio::runtime::Runtime;

@@ -7,19 +7,19 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    InteropProcess, ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient,
-    eureka::{CREDENTIALS, EurekaServer},
-    nacos_server::{NacosProduct, NacosServer},
-    paths,
-    process::LogFile,
+use orana_tests::clients::{
     raw_client::RawClient,
     requests::{self, NodeMode},
-    run_scenario,
-    scenario::eventually,
-    scenario_size,
-    tcp_proxy::TcpProxy,
-    tier,
+};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::host::{paths, process::LogFile};
+use orana_tests::servers::{
+    eureka::{CREDENTIALS, EurekaServer},
+    nacos_server::{NacosProduct, NacosServer},
+};
+use orana_tests::{
+    InteropProcess, ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, run_scenario,
+    scenario::eventually, scenario_size, tier,
 };
 use orana_wire::eureka::{InstanceInfo, InstancePort, InstanceStatus};
 use orana_wire::zookeeper::{
@@ -381,11 +381,11 @@ fn disabled_instances_of_nacos_are_copied_or_reported() {
                 continue;
             }
             let path = "/nacos/v1/ns/catalog/instances?serviceName=database&clusterName=west";
-            let copied = orana_tests::http::request(orana.admin().port(), "GET", path, "", "")?;
+            let copied = orana_tests::clients::http::request(orana.admin().port(), "GET", path, "", "")?;
             ensure_contains(&copied.1, r#""enabled":false"#)?;
             ensure_contains(&import()?.1, ": 0 created, 0 updated")?;
             let disable = "/nacos/v1/ns/instance?serviceName=cart&ip=127.0.0.1&port=1&clusterName=west&enabled=false";
-            ensure!(orana_tests::http::request(nacos.port(), "PATCH", disable, "", "")?.0 == 200);
+            ensure!(orana_tests::clients::http::request(nacos.port(), "PATCH", disable, "", "")?.0 == 200);
             ensure_contains(&import()?.1, "1 updated")?;
         }
         Ok(())

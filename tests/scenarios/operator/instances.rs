@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::registry_client::DubboRegistryClient;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::clients::registry_client::DubboRegistryClient;
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 

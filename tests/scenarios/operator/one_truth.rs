@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::{AdminClient, ensure_fields, keep_alive, register_all, registration_path};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::raw_client::RawClient;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields, keep_alive, register_all, registration_path};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::{http, requests};
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, http, requests, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TestScenario, run_scenario, tier};
 use serde_json::{Value, json};
 
 const STOCK: &str = "org.example.Stock";

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::admin_client::{AdminClient, keep_alive, register_all, registration_path};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
-use orana_tests::{PythonProgram, TestScenario, paths, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, keep_alive, register_all, registration_path};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::host::paths;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{PythonProgram, TestScenario, run_scenario, tier};
 use serde_json::json;
 
 const SNAPSHOT: &str = "docs/reference/openapi.json";

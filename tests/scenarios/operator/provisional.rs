@@ -5,10 +5,11 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 
 use super::console_pages::{RAW_TEXTS, crawl};

@@ -6,10 +6,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use orana::{Application, Reference};
 use orana_core::percent;
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 

@@ -19,12 +19,9 @@ use orana_discovery::{
     },
     suite::{ScenarioResult, TestCapability, TestLogin},
 };
-use orana_tests::{
-    TestServer, TreeClient, run_scenario,
-    shared_server::{self, OldZooKeeper, RestartableServer, SESSION_TIMEOUT, SharedServer},
-    tcp_proxy::TcpProxy,
-    tier,
-};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::servers::shared_server::{self, OldZooKeeper, RestartableServer, SESSION_TIMEOUT, SharedServer};
+use orana_tests::{TestServer, TreeClient, run_scenario, tier};
 use tokio::time::timeout;
 
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);

@@ -10,10 +10,9 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
+use orana_tests::interop::dubbo::wait_registered;
 use orana_tests::{
-    TestScenario,
-    dubbo::wait_registered,
-    run_scenario,
+    TestScenario, run_scenario,
     scenario::eventually,
     scenario_size,
     sdk::programs::BuiltBinary,

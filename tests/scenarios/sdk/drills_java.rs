@@ -4,8 +4,8 @@
 use std::{thread, time::Duration, time::Instant};
 
 use anyhow::{Result, bail};
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease};
 use orana_tests::{
-    dubbo::{ConsumerProcess, DubboApplication, DubboRelease},
     run_scenario,
     sdk::programs::BuiltBinary,
     sdk_drill::outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Value};
-use orana_tests::interop_process::InteropProcess;
-use orana_tests::program::JavaProgram;
+use orana_tests::interop::interop_process::InteropProcess;
+use orana_tests::interop::program::JavaProgram;
 use orana_tests::{TestScenario, run_scenario, tier};
 use tokio::runtime::Runtime;
 

@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use orana_tests::host::paths;
+use orana_tests::interop::program::{InteropProgram, JavaProgram};
 use orana_tests::{
     InteropProcess, TestScenario,
     governance::{
@@ -17,8 +19,6 @@ use orana_tests::{
         rule_file::{JavaRelease, RuleFile},
         rule_tester::{ConsumerLanguage, RuleTester},
     },
-    paths,
-    program::{InteropProgram, JavaProgram},
     run_scenario, scenario_size,
     sdk::programs::BuiltBinary,
     tier,

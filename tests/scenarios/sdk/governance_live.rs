@@ -10,16 +10,18 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana::{Application, Client, Export, Provider};
+use orana_tests::servers::{
+    health::resident_mib,
+    test_server::{ServerProduct, ServerSetup},
+};
 use orana_tests::{
     TestScenario,
-    health::resident_mib,
     live_rules::{
         AllowedProviders, CallStream, NodeEdit, PropagationCheck, RuleNode, RuleOperator, connections, edit_cycle,
         edits::{CONSUMER, PROVIDER, REGIONS},
     },
     run_scenario, scenario_size,
     sdk_drill::greeter::{GreeterClient, GreeterProvider, GreeterService},
-    test_server::{ServerProduct, ServerSetup},
     tier,
 };
 

@@ -9,10 +9,9 @@ use std::{
 
 use anyhow::{Result, ensure};
 use orana_core::percent;
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, SERVICE};
 use orana_tests::{
-    TreeClient,
-    dubbo::{ConsumerProcess, DubboApplication, DubboRelease, SERVICE},
-    run_scenario,
+    TreeClient, run_scenario,
     sdk::programs::BuiltBinary,
     sdk_drill::outage::{self, SESSION_TIMEOUT},
     tier,

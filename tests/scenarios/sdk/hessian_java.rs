@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use bytes::BytesMut;
-use orana_tests::program::{InteropProgram, JavaProgram};
+use orana_tests::interop::program::{InteropProgram, JavaProgram};
 use orana_tests::tier;
 use orana_wire::hessian::java::*;
 use orana_wire::hessian::*;

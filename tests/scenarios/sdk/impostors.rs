@@ -8,8 +8,9 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
+use orana_tests::servers::health;
 use orana_tests::{
-    InteropProcess, TestScenario, TreeClient, health, run_scenario,
+    InteropProcess, TestScenario, TreeClient, run_scenario,
     sdk::{
         faulty_provider::{FaultyProvider, ProtocolFault},
         programs::BuiltBinary,

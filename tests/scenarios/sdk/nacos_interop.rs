@@ -7,15 +7,10 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::cli_check::{self, ExpectedService};
-use orana_tests::{
-    dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE},
-    nacos_server::NacosServer,
-    run_scenario,
-    scenario::eventually,
-    sdk::programs::BuiltBinary,
-    tier,
-};
+use orana_tests::clients::cli_check::{self, ExpectedService};
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess, SERVICE};
+use orana_tests::servers::nacos_server::NacosServer;
+use orana_tests::{run_scenario, scenario::eventually, sdk::programs::BuiltBinary, tier};
 
 /// The default group of Dubbo.
 const GROUP: &str = "DEFAULT_GROUP";

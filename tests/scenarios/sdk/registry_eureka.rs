@@ -12,13 +12,12 @@ use orana_discovery::{
         selected_scenarios,
     },
 };
-use orana_tests::{
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::servers::{
     eureka::{CREDENTIALS, EVICTION_INTERVAL, EurekaServer},
-    run_scenario,
     shared_server::SharedServer,
-    tcp_proxy::TcpProxy,
-    tier,
 };
+use orana_tests::{run_scenario, tier};
 
 /// How often clients fetch changes.
 const FETCH_INTERVAL: Duration = Duration::from_millis(300);

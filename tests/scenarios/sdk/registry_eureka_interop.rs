@@ -10,9 +10,10 @@ use orana_discovery::{
     ServiceQuery,
     backend::{BACKENDS, RegistryBackend},
 };
-use orana_tests::cli_check::{self, ExpectedService};
+use orana_tests::clients::cli_check::{self, ExpectedService};
+use orana_tests::servers::eureka::EurekaServer;
 use orana_tests::{
-    InteropProcess, JavaProgram, PythonProgram, TestScenario, eureka::EurekaServer, run_scenario, scenario::eventually,
+    InteropProcess, JavaProgram, PythonProgram, TestScenario, run_scenario, scenario::eventually,
     sdk::programs::BuiltBinary, tier,
 };
 use tokio::runtime::Runtime;

@@ -12,13 +12,8 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use orana_core::{Category, ServiceUrl, UrlPool};
 use orana_discovery::{Registry, Subscription, cache::CacheFile};
-use orana_tests::{
-    TestScenario,
-    dubbo::{DubboApplication, DubboRelease, SERVICE},
-    run_scenario,
-    scenario::eventually,
-    tier,
-};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
+use orana_tests::{TestScenario, run_scenario, scenario::eventually, tier};
 use tokio::runtime::Runtime;
 
 const SESSION: Duration = Duration::from_secs(6);

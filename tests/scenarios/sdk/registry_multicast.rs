@@ -16,17 +16,11 @@ use orana_discovery::{
     backend::{BACKENDS, ConnectionStatus, RegistryBackend, SnapshotReceiver},
     suite::{RegistryTestClient, RegistryUnderTest, SCENARIOS, ScenarioResult, TestCapability, TestLogin},
 };
-use orana_tests::cli_check::{self, ExpectedService};
-use orana_tests::{
-    TestScenario,
-    dubbo::{DubboApplication, DubboRelease, SERVICE},
-    health,
-    network::{self, MULTICAST_ON_LOOPBACK, NetworkHost, ProgramOnHost},
-    run_scenario,
-    scenario::eventually,
-    sdk::programs::BuiltBinary,
-    tier,
-};
+use orana_tests::clients::cli_check::{self, ExpectedService};
+use orana_tests::host::network::{self, MULTICAST_ON_LOOPBACK, NetworkHost, ProgramOnHost};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
+use orana_tests::servers::health;
+use orana_tests::{TestScenario, run_scenario, scenario::eventually, sdk::programs::BuiltBinary, tier};
 use tokio::runtime::Runtime;
 
 const GROUP: &str = "multicast://224.5.6.7:1234";

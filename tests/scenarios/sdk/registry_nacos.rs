@@ -17,13 +17,9 @@ use orana_discovery::{
     config_center::{self, CONFIG_BACKENDS, ConfigBackend},
     suite::{self, RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin},
 };
-use orana_tests::{
-    TestScenario,
-    nacos_server::{NacosInstance, NacosServer},
-    run_scenario,
-    tcp_proxy::TcpProxy,
-    tier,
-};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::servers::nacos_server::{NacosInstance, NacosServer};
+use orana_tests::{TestScenario, run_scenario, tier};
 use tokio::time::sleep;
 
 /// The server collects changes for half a second and checks for them twice per second. A quarter of

@@ -13,7 +13,8 @@ use orana_discovery::{
     ServiceQuery, ServiceSnapshot,
     backend::{BACKENDS, ConnectionStatus, RegistryBackend, SnapshotReceiver},
 };
-use orana_tests::{ServerProduct, ServerSetup, TestServer, TreeClient, run_scenario, tcp_proxy::TcpProxy, tier};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::{ServerProduct, ServerSetup, TestServer, TreeClient, run_scenario, tier};
 use tokio::time::timeout;
 
 const REACTION_TIMEOUT: Duration = Duration::from_secs(20);

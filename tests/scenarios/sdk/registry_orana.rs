@@ -14,12 +14,13 @@ use orana_discovery::backend::{BACKENDS, BackendEntry, RegistryBackend};
 use orana_discovery::config_center::suite::{ConfigCenterUnderTest, ConfigTestClient, SCENARIOS};
 use orana_discovery::config_center::{CONFIG_BACKENDS, ConfigBackend};
 use orana_discovery::suite::{self, RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::{http, requests};
+use orana_tests::faults::tcp_proxy::TcpProxy;
 use orana_tests::scenario::eventually;
-use orana_tests::shared_server::{self, RestartableServer, SESSION_TIMEOUT, SharedServer, TICK};
-use orana_tests::tcp_proxy::TcpProxy;
-use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, http, requests, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::servers::shared_server::{self, RestartableServer, SESSION_TIMEOUT, SharedServer, TICK};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, run_scenario, tier};
 use tokio::runtime::Runtime;
 
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -15,14 +15,12 @@ use orana_discovery::{
     backend::{BACKENDS, ConnectionStatus, RegistryBackend, SnapshotReceiver},
     suite::{self, RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin},
 };
-use orana_tests::{
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::servers::{
     redis::RedisProcess,
-    run_scenario,
-    scenario::eventually,
     shared_server::{RestartableServer, SharedServer},
-    tcp_proxy::TcpProxy,
-    tier,
 };
+use orana_tests::{run_scenario, scenario::eventually, tier};
 use redis::{Value, cmd};
 use tokio::runtime::Runtime;
 
@@ -762,7 +760,7 @@ fn the_command_clean_removes_only_expired_entries() {
             ("dubbo://h:3/a.B", "99999999999999"),
         ];
         redis.request_all(&entries.map(|(url, expiry)| cmd("HSET").arg(key).arg(url).arg(expiry).take()))?;
-        let output = std::process::Command::new(orana_tests::paths::orana_binary()?)
+        let output = std::process::Command::new(orana_tests::host::paths::orana_binary()?)
             .args(["registry", "clean", &format!("redis://{}", redis.address())])
             .output()?;
         ensure!(

@@ -6,15 +6,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use orana_core::{Category, ServiceUrl};
 use orana_discovery::{Registry, ServiceQuery, Subscription};
-use orana_tests::cli_check::{self, ExpectedService};
-use orana_tests::{
-    dubbo::{DubboApplication, DubboRelease, SERVICE},
-    redis::RedisProcess,
-    run_scenario,
-    scenario::eventually,
-    sdk::programs::BuiltBinary,
-    tier,
-};
+use orana_tests::clients::cli_check::{self, ExpectedService};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
+use orana_tests::servers::redis::RedisProcess;
+use orana_tests::{run_scenario, scenario::eventually, sdk::programs::BuiltBinary, tier};
 use tokio::runtime::Runtime;
 
 /// Lifetime of a registration that is not renewed.

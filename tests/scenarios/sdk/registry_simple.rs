@@ -24,12 +24,13 @@ use orana_rpc::{
     dubbo::{Callback, RpcServer, ServerOptions},
     encode_arguments, encode_reply,
 };
-use orana_tests::{
-    InteropProcess, JavaProgram, ServerSetup, TestScenario, TestServer, run_scenario,
-    scenario::eventually,
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::servers::{
     shared_server::{RestartableServer, SharedServer},
-    tcp_proxy::TcpProxy,
-    test_server, tier,
+    test_server,
+};
+use orana_tests::{
+    InteropProcess, JavaProgram, ServerSetup, TestScenario, TestServer, run_scenario, scenario::eventually, tier,
 };
 
 /// The Dubbo release of the registry, which determines its notifications.

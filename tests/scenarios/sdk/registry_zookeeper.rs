@@ -10,12 +10,9 @@ use orana_discovery::{
     backend::{BACKENDS, RegistryBackend},
     suite::{self, RegistryTestClient, RegistryUnderTest, ScenarioResult, TestCapability, TestLogin},
 };
-use orana_tests::{
-    run_scenario,
-    shared_server::{self, OldZooKeeper, RestartableServer, SESSION_TIMEOUT, SharedServer, TICK},
-    tcp_proxy::TcpProxy,
-    tier,
-};
+use orana_tests::faults::tcp_proxy::TcpProxy;
+use orana_tests::servers::shared_server::{self, OldZooKeeper, RestartableServer, SESSION_TIMEOUT, SharedServer, TICK};
+use orana_tests::{run_scenario, tier};
 
 #[tier(interop, upstream, endurance)]
 fn the_back_end_passes_the_contract_suite() {

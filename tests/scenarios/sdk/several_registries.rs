@@ -8,14 +8,11 @@ use std::{
 
 use anyhow::{Result, bail, ensure};
 use orana::{Application as Rust, Client, Reference, Value};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease};
+use orana_tests::servers::{nacos_server::NacosServer, redis::RedisProcess, shared_server::RestartableServer};
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, Tier,
-    dubbo::{DubboApplication, DubboRelease},
-    nacos_server::NacosServer,
-    redis::RedisProcess,
-    run_scenario,
+    ServerProduct, ServerSetup, TestScenario, Tier, run_scenario,
     sdk_drill::greeter::{GreeterClient, GreeterProvider, GreeterService},
-    shared_server::RestartableServer,
     tier,
 };
 

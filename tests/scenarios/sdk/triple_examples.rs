@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use futures_util::stream::{self, TryStreamExt};
 use orana::{Application, Stream};
+use orana_tests::clients::http;
+use orana_tests::host::paths;
 use orana_tests::sdk::programs::BuiltBinary;
-use orana_tests::{
-    GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, http, paths, run_scenario, tier,
-};
+use orana_tests::{GoProgram, InteropProgram, JavaProgram, PythonProgram, TestScenario, run_scenario, tier};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(90);

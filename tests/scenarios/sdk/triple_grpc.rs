@@ -12,7 +12,8 @@ use orana_rpc::{
     reply_attachments,
     triple::TripleConnector,
 };
-use orana_tests::{TestScenario, interop_process::InteropProcess, program::PythonProgram, run_scenario, tier};
+use orana_tests::interop::{interop_process::InteropProcess, program::PythonProgram};
+use orana_tests::{TestScenario, run_scenario, tier};
 use talk::{Talk, Word, call, word};
 
 // The service is the one of the tests of `orana-rpc`.

@@ -5,12 +5,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, register_all, registration_path};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::raw_client::{RawClient, ReceivedFrame};
-use orana_tests::registry_client::DubboRegistryClient;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields, register_all, registration_path};
+use orana_tests::clients::raw_client::{RawClient, ReceivedFrame};
+use orana_tests::clients::registry_client::DubboRegistryClient;
+use orana_tests::clients::{http, requests};
+use orana_tests::host::{network, paths};
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, http, network, paths, requests, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TestScenario, run_scenario, tier};
 use orana_wire::dubbo::JavaPackage;
 use orana_wire::zookeeper::{ClientRequest, OpCode, request::AuthRequest};
 use serde_json::json;
@@ -427,7 +429,7 @@ fn anonymous_clients_of_a_remote_port_cannot_operate() -> Result<()> {
     let mut command = std::process::Command::new(paths::orana_binary()?);
     command.env_remove("ORANA_BIN").current_dir(scenario.dir());
     command.args("server --data data --http 0.0.0.0:7710 --zookeeper 0.0.0.0:2181 --anonymous http".split(' '));
-    let _server = orana_tests::process::ChildProcess::start(&mut command, "orana")?;
+    let _server = orana_tests::host::process::ChildProcess::start(&mut command, "orana")?;
     let client = AdminClient::new(7710);
     eventually(TIMEOUT, || client.get("services"))?;
     client.expect(

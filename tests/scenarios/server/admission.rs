@@ -7,17 +7,20 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::nacos_connection::{self, NacosConnection};
-use orana_tests::nacos_server::GRPC_PORT_OFFSET;
-use orana_tests::port_client::{HTTP2_START, PortClient, TestedPort, http2_call, http2_data, http2_get};
-use orana_tests::process::{ChildProcess, LogFile};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::raw_client::RawClient;
-use orana_tests::raw_connection::{RawConnector, allow_many_descriptors};
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::clients::http;
+use orana_tests::clients::nacos_connection::{self, NacosConnection};
+use orana_tests::clients::port_client::{HTTP2_START, PortClient, TestedPort, http2_call, http2_data, http2_get};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::raw_connection::{RawConnector, allow_many_descriptors};
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::host::paths;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
-use orana_tests::{TestScenario, health, http, paths, run_scenario, tier};
+use orana_tests::servers::health;
+use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TestScenario, run_scenario, tier};
 use orana_wire::nacos::Payload;
 use orana_wire::nacos::setup::HealthCheckRequest;
 use orana_wire::zookeeper::request::AuthRequest;
@@ -227,7 +230,7 @@ fn incomplete_bodies_count_and_a_stranger_may_send_only_a_small_one() {
         ensure!(status == 400 && reason.contains("before a login"), "{status} {reason}");
         ensure!(http::request(closed.ports.http, "POST", "/v1/session", http::JSON, &body)?.0 == 413);
         let mut stranger = closed.greet(TestedPort::ZooKeeper, 1)?;
-        stranger.send(&orana_tests::raw_connection::frame(1_000_000, body.as_bytes()));
+        stranger.send(&orana_tests::clients::raw_connection::frame(1_000_000, body.as_bytes()));
         closed.expect_warning(1, "before a login")
     });
 }

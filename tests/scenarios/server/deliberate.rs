@@ -4,11 +4,8 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario,
-    raw_client::{ConnectOptions, RawClient, RawError, RawEvent, ReceivedFrame, SessionKey},
-    run_scenario, tier,
-};
+use orana_tests::clients::raw_client::{ConnectOptions, RawClient, RawError, RawEvent, ReceivedFrame, SessionKey};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, run_scenario, tier};
 use orana_wire::zookeeper::{
     Acl, ClientRequest, ErrorCode, EventKind, MultiOp, MultiResult, OpCode, ServerReply, acl,
     request::{

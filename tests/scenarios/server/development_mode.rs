@@ -1,10 +1,11 @@
 //! `orana server --dev`. Clients count as remote here, as they do when they reach a container.
 
 use anyhow::{Context, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::nacos_server::GRPC_PORT_OFFSET;
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::clients::http;
+use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
 const SETTINGS: [(&str, &str); 2] = [("dev", "true"), ("test-remote-clients", "true")];

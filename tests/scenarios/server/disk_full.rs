@@ -5,15 +5,15 @@
 use std::{fs, path::Path, process::Command, thread, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestCluster, TestScenario, TestServer, cluster_drill,
-    disks::MemoryDisk,
-    health, paths,
+use orana_tests::clients::{
     raw_client::{ConnectOptions, RawClient, RawError},
     requests::{self, NodeMode},
-    run_scenario,
-    scenario::eventually,
-    tier,
+};
+use orana_tests::faults::{cluster_drill, disks::MemoryDisk};
+use orana_tests::host::paths;
+use orana_tests::servers::health;
+use orana_tests::{
+    ServerProduct, ServerSetup, TestCluster, TestScenario, TestServer, run_scenario, scenario::eventually, tier,
 };
 use orana_wire::zookeeper::{ClientRequest, ErrorCode, ServerReply};
 
@@ -353,6 +353,6 @@ fn an_unusable_data_directory_is_named_in_the_error() {
             .context("the server has started")?
             .to_string();
         ensure!(rejected.contains(&*data.to_string_lossy()), "{rejected}");
-        health::ensure_no_panic(&orana_tests::process::LogFile::new(scenario.dir().join("none")))
+        health::ensure_no_panic(&orana_tests::host::process::LogFile::new(scenario.dir().join("none")))
     });
 }

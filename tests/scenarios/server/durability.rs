@@ -11,9 +11,8 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, durability::CrashTest, health, run_scenario, scenario_size, tier,
-};
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, durability::CrashTest, run_scenario, scenario_size, tier};
 
 const TICK: Duration = Duration::from_millis(100);
 

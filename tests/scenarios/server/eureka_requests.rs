@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{eureka::EurekaServer, run_scenario, scenario::eventually, tier};
+use orana_tests::servers::eureka::EurekaServer;
+use orana_tests::{run_scenario, scenario::eventually, tier};
 use serde_json::{Value, json};
 
 const JSON: &str = "Accept: application/json\r\nContent-Type: application/json\r\n";
@@ -183,7 +184,7 @@ fn invalid_input_gets_an_error_and_harms_no_other_client() {
         let listed: Value = serde_json::from_str(&server.request("GET", "apps/", "")?)?;
         ensure!(listed["applications"]["application"].is_array(), "{listed}");
         let mut process = server;
-        orana_tests::health::ensure_healthy(process.orana_mut().context("Orana")?)
+        orana_tests::servers::health::ensure_healthy(process.orana_mut().context("Orana")?)
     });
 }
 

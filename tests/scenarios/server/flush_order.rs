@@ -8,14 +8,12 @@ use std::{
 };
 
 use anyhow::{Context, Result, anyhow, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario,
+use orana_tests::clients::{
     raw_client::{RawClient, ReceivedFrame, WAIT_TIMEOUT},
     requests::{self, NodeMode},
-    run_scenario,
-    syscall_trace::{SyscallEffect, SyscallRecord, SyscallTracer},
-    tier,
 };
+use orana_tests::host::syscall_trace::{SyscallEffect, SyscallRecord, SyscallTracer};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, run_scenario, tier};
 
 /// Length field and header of a reply. Length and request number are the first eight bytes.
 const REPLY_HEADER_BYTES: usize = 8;
@@ -69,7 +67,7 @@ fn writes_that_share_a_flush_are_acknowledged_after_it() {
 
 #[tier(interop)]
 fn the_test_detects_an_acknowledgement_before_the_flush() {
-    let trace = |order: [&str; 4]| orana_tests::syscall_trace::parse(&order.join("\n")).expect("a trace");
+    let trace = |order: [&str; 4]| orana_tests::host::syscall_trace::parse(&order.join("\n")).expect("a trace");
     let received = "1 recvfrom(5<TCP:[127.0.0.1:9->127.0.0.1:7]>, \"\\x74\\x6f\\x6b\", 64, 0, NULL, NULL) = 3";
     let written = "2 write(6</d/log/0.jnl>, \"\\x74\\x6f\\x6b\", 3) = 3";
     let flushed = "2 fdatasync(6</d/log/0.jnl>) = 0";

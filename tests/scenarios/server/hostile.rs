@@ -9,16 +9,15 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer,
+use orana_tests::clients::{
     bystander::Bystanders,
-    health,
-    malformed::{ExpectedReaction, bad_first_frames, bad_requests},
     raw_client::RawClient,
     raw_connection::{RawConnector, allow_many_descriptors, connect_request, frame, request},
     requests::{self, NodeMode},
-    run_scenario, tier,
 };
+use orana_tests::faults::malformed::{ExpectedReaction, bad_first_frames, bad_requests};
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, run_scenario, tier};
 use orana_wire::zookeeper::{ConnectResponse, ErrorCode, OpCode};
 
 /// Limit until the server closes a connection.

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::encode_segment;
-use orana_tests::http::{self, FORM, JSON};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::{TestServer, health, run_scenario, tier};
+use orana_tests::clients::http::{self, FORM, JSON};
+use orana_tests::servers::health;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TestServer, run_scenario, tier};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 

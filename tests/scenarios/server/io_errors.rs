@@ -9,15 +9,13 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestServer,
-    disks::failing::{DiskFailure, FailingDisk},
-    durability::CrashTest,
-    health,
+use orana_tests::clients::{
     raw_client::RawClient,
     requests::{self, NodeMode},
-    run_scenario, tier,
 };
+use orana_tests::faults::disks::failing::{DiskFailure, FailingDisk};
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, ServerSetup, TestServer, durability::CrashTest, run_scenario, tier};
 use orana_wire::zookeeper::ErrorCode;
 
 /// Number of failures.

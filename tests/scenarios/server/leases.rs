@@ -7,14 +7,13 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer,
+use orana_tests::clients::{
     raw_client::{ConnectOptions, RawClient, RawError, ReceivedFrame, SessionKey, WAIT_TIMEOUT},
     raw_connection::{RawConnector, connect_request},
     requests::{self, NodeMode},
-    run_scenario,
-    scenario::eventually,
-    scenario_size, tier,
+};
+use orana_tests::{
+    ServerProduct, ServerSetup, TestScenario, TestServer, run_scenario, scenario::eventually, scenario_size, tier,
 };
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ConnectResponse, ErrorCode, EventKind};
 

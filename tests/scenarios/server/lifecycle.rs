@@ -12,14 +12,14 @@ use std::{
 };
 
 use anyhow::{Context, Result, anyhow, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer, health, paths,
-    process::Signal,
+use orana_tests::clients::{
     raw_client::{RawClient, RawError, ReceivedFrame},
     raw_connection::{RawConnector, request},
     requests::{self, NodeMode},
-    run_scenario, tier,
 };
+use orana_tests::host::{paths, process::Signal};
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, run_scenario, tier};
 use orana_wire::zookeeper::OpCode;
 
 /// Limit for an orderly shutdown.
@@ -112,7 +112,7 @@ fn sigterm_ends_a_busy_server_within_seconds_and_no_acknowledged_write_is_lost()
 /// A server that has received SIGTERM and waits for a client that does not read its replies.
 fn shutdown_with_unread_replies(
     scenario: &TestScenario,
-) -> Result<(TestServer, orana_tests::raw_connection::RawConnection)> {
+) -> Result<(TestServer, orana_tests::clients::raw_connection::RawConnection)> {
     let mut server = scenario.start_server(orana())?;
     let mut client = RawClient::connect(server.port(), 20_000)?;
     ensure!(
@@ -407,8 +407,8 @@ fn the_ready_line_is_printed_at_every_log_level_and_in_every_format() {
                 format,
             ]);
             command.stderr(fs::File::create(&log)?);
-            let mut process = orana_tests::process::ChildProcess::start(&mut command, "orana")?;
-            let log = orana_tests::process::LogFile::new(log);
+            let mut process = orana_tests::host::process::ChildProcess::start(&mut command, "orana")?;
+            let log = orana_tests::host::process::LogFile::new(log);
             let line = health::wait_for_line(&log, 0, &["ready "], SHUTDOWN_TIMEOUT)?;
             TcpStream::connect(("127.0.0.1", port)).context("the server was not ready")?;
             let took = line

@@ -3,12 +3,8 @@
 use std::{net::TcpListener, thread, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::{
-    nacos_server::{NacosProduct, NacosServer},
-    run_scenario,
-    scenario::eventually,
-    tier,
-};
+use orana_tests::servers::nacos_server::{NacosProduct, NacosServer};
+use orana_tests::{run_scenario, scenario::eventually, tier};
 use serde_json::Value;
 
 const INSTANCE: &str = "/nacos/v1/ns/instance";

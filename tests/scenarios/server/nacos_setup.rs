@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, USER, ensure_fields};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use serde_json::json;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,9 +1,10 @@
 //! What the console of Nacos, dubbo-admin and scripts send, and the answer to what is not supported.
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::{TreeClient, http, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::http;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TreeClient, run_scenario, tier};
 use orana_wire::nacos::archive;
 use serde_json::{Value, json};
 

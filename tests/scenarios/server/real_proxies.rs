@@ -7,11 +7,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::port_client::TestedPort;
-use orana_tests::process::{ChildProcess, LogFile};
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::clients::port_client::TestedPort;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{NodeProgram, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
 

@@ -9,9 +9,10 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
+use orana_tests::clients::registry_client::DubboRegistryClient;
+use orana_tests::servers::health;
 use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, health, registry_client::DubboRegistryClient,
-    run_scenario, scenario::eventually, tier,
+    ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, run_scenario, scenario::eventually, tier,
 };
 use orana_wire::dubbo::JavaPackage::{self, Alibaba, Apache};
 

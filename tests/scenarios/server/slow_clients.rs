@@ -10,17 +10,14 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::{
-    ServerProduct, ServerSetup, TestScenario, TestServer,
+use orana_tests::clients::{
     bystander::Bystanders,
-    health,
     raw_client::{ConnectOptions, RawClient, RawError, ReceivedFrame, WAIT_TIMEOUT},
     raw_connection::{RawConnection, RawConnector, allow_many_descriptors, request},
     requests::{self, NodeMode},
-    run_scenario,
-    scenario::eventually,
-    tier,
 };
+use orana_tests::servers::health;
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, run_scenario, scenario::eventually, tier};
 use orana_wire::zookeeper::{ClientRequest, EventKind, OpCode, ServerReply, request::AddWatchRequest};
 
 const MEGABYTE: usize = 1_000_000;

@@ -7,10 +7,12 @@ use std::fs::{self, File};
 
 use anyhow::{Context, Result, ensure};
 use flate2::read::GzDecoder;
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use orana_tests::raw_client::RawClient;
-use orana_tests::{TreeClient, http, paths, requests, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::{http, requests};
+use orana_tests::host::paths;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{TreeClient, run_scenario, tier};
 use serde_json::{Value, json};
 
 /// Must stay readable for ever.

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::sites::LinkState;
-use orana_tests::dubbo::{ConsumerProcess, ProviderProcess};
+use orana_tests::interop::dubbo::{ConsumerProcess, ProviderProcess};
 use orana_tests::scenario::eventually;
-use orana_tests::test_sites::{SITE_TIMEOUT, TestLink, TestSite, link_all};
+use orana_tests::servers::test_sites::{SITE_TIMEOUT, TestLink, TestSite, link_all};
 use orana_tests::{TestScenario, run_scenario, tier};
 
 use super::shop::{Framework, RegistryProtocol, ShopApplications};

@@ -9,7 +9,7 @@ use axum::routing::post;
 use orana_api::site_offer::MAX_OFFER_BYTES;
 use orana_api::sites::{AddSite, LinkState, SiteLink};
 use orana_core::percent;
-use orana_tests::test_sites::TestSite;
+use orana_tests::servers::test_sites::TestSite;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;

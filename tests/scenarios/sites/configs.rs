@@ -3,9 +3,9 @@
 use anyhow::{Result, ensure};
 use orana_api::ContentBytes;
 use orana_api::configs::{ConfigPath, GetConfig, PutConfig};
-use orana_tests::manual_page::{ManualPage, PageCommand};
-use orana_tests::page_shell::PageShell;
-use orana_tests::test_sites::TestSite;
+use orana_tests::manual::manual_page::{ManualPage, PageCommand};
+use orana_tests::manual::page_shell::PageShell;
+use orana_tests::servers::test_sites::TestSite;
 use orana_tests::{TestScenario, run_scenario, tier};
 use serde_json::json;
 

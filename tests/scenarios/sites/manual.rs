@@ -1,9 +1,10 @@
 //! Follows `docs/operate/sites.md` word for word, on two hosts with TLS and users.
 
 use anyhow::Result;
-use orana_tests::manual_page::ManualPage;
-use orana_tests::page_hosts::{PageHosts, TYPED_PASSWORD};
-use orana_tests::{network, run_scenario, tier};
+use orana_tests::host::network;
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::manual::page_hosts::{PageHosts, TYPED_PASSWORD};
+use orana_tests::{run_scenario, tier};
 
 const SITES: [&str; 2] = ["east", "west"];
 

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use orana_api::site_policies::{GetServiceSites, ListSitePolicies};
 use orana_api::sites::AddSite;
 use orana_tests::scenario::eventually;
-use orana_tests::test_sites::{SITE_TIMEOUT, TestSite};
+use orana_tests::servers::test_sites::{SITE_TIMEOUT, TestSite};
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
 

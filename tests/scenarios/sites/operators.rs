@@ -6,10 +6,10 @@ use orana_api::overview::{GetOverview, OpenProblemKind};
 use orana_api::parse_term;
 use orana_api::site_policies::{GetServiceSites, ListSitePolicies, ServiceSites, SetSitePolicy, SitePolicy};
 use orana_api::sites::{AddSite, LinkState};
-use orana_tests::admin_client::{AdminClient, ensure_fields};
-use orana_tests::http::{self, FORM};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::http::{self, FORM};
 use orana_tests::scenario::eventually;
-use orana_tests::test_sites::SITE_TIMEOUT;
+use orana_tests::servers::test_sites::SITE_TIMEOUT;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;
 

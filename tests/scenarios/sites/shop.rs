@@ -2,9 +2,9 @@
 //! rate without retries, and providers answer with their port.
 
 use anyhow::{Context, Result};
-use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports};
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE, instance_ports, registered_ports};
 use orana_tests::sdk::programs::BuiltBinary;
-use orana_tests::test_sites::TestSite;
+use orana_tests::servers::test_sites::TestSite;
 use orana_tests::{JavaProgram, TestScenario, TreeClient};
 
 const SHOP: &str = "shop";

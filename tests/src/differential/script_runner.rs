@@ -19,7 +19,7 @@ use super::{
     observation::{Observation, ReplyNormalizer},
     script::{ROOT, RequestForm, SLOTS, ScriptRequest, ScriptStep, SessionStart},
 };
-use crate::raw_client::{ConnectOptions, RawClient, RawError, RawReply, ReceivedFrame, SessionKey};
+use crate::clients::raw_client::{ConnectOptions, RawClient, RawError, RawReply, ReceivedFrame, SessionKey};
 
 /// Limit for a reply, an event or the end of a session on a busy host.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(15);

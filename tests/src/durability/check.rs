@@ -12,7 +12,7 @@ use super::{
     operation::TreeOperation,
     worker::{SentOperation, SessionWorker},
 };
-use crate::{
+use crate::clients::{
     raw_client::{RawClient, RawReply, ReceivedFrame, WAIT_TIMEOUT},
     requests,
 };

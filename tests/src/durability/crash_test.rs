@@ -17,13 +17,12 @@ use super::{
     worker::{AnsweredWrites, SessionWorker},
     zxid_history::ZxidHistory,
 };
-use crate::{
-    differential::rng::SeededRng,
+use crate::clients::{
     raw_client::{ConnectOptions, RawClient, RawError},
     requests::{self, NodeMode},
-    scenario::eventually,
-    test_server::TestServer,
 };
+use crate::servers::test_server::TestServer;
+use crate::{differential::rng::SeededRng, scenario::eventually};
 
 /// Number of sessions that are always resumed.
 const RESUMED_SESSIONS: usize = 4;

@@ -234,7 +234,7 @@ fn parent_of(path: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::requests::NodeMode;
+    use crate::clients::requests::NodeMode;
 
     fn create(path: &str, mode: NodeMode) -> TreeOperation {
         TreeOperation::Create {

@@ -5,7 +5,7 @@ use orana_wire::zookeeper::{
     request::{PathAndVersion, SetDataRequest},
 };
 
-use crate::requests::{self, NodeMode};
+use crate::clients::requests::{self, NodeMode};
 
 /// One request.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -15,11 +15,11 @@ use super::{
     operation::TreeOperation,
     shared_nodes,
 };
-use crate::{
-    differential::rng::SeededRng,
+use crate::clients::{
     raw_client::{ConnectOptions, RawClient, RawError, RawReply, ReceivedFrame, SessionKey},
     requests::NodeMode,
 };
+use crate::differential::rng::SeededRng;
 
 /// Maximum number of requests in flight.
 const MAX_IN_FLIGHT: usize = 24;

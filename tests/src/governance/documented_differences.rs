@@ -7,7 +7,7 @@ use std::fs;
 use anyhow::{Context, Result};
 
 use super::rule_file::RuleFile;
-use crate::paths;
+use crate::host::paths;
 
 /// Rules that expect an undocumented difference, and documented rules that do not expect one.
 pub fn undocumented_differences(rules: &[RuleFile]) -> Result<BTreeSet<String>> {

@@ -5,9 +5,9 @@
 use anyhow::Result;
 
 use super::{identity, providers};
-use crate::network;
+use crate::host::network;
 
-pub use crate::network::is_isolated;
+pub use crate::host::network::is_isolated;
 
 /// Runs the current test again in a network that has the addresses of all providers and consumers.
 pub fn run_test_inside() -> Result<()> {

@@ -14,10 +14,10 @@ use super::identity::ConsumerIdentity;
 use super::providers;
 use super::rule_file::{JavaRelease, RuleCheck, RuleFile, RuleStep};
 use super::stored_rule::RuleStorage;
-use crate::interop_process::InteropProcess;
-use crate::program::{InteropProgram, JavaProgram};
+use crate::clients::tree::TreeClient;
+use crate::interop::interop_process::InteropProcess;
+use crate::interop::program::{InteropProgram, JavaProgram};
 use crate::scenario::{TestScenario, eventually};
-use crate::tree::TreeClient;
 
 /// Limit for the start of a program while others start as well.
 const START_TIMEOUT: Duration = Duration::from_secs(120);

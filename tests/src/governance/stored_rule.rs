@@ -6,7 +6,7 @@ use orana_core::percent;
 
 use super::orders::INTERFACE;
 use super::providers::BLUE;
-use crate::tree::TreeClient;
+use crate::clients::tree::TreeClient;
 
 /// A stored rule.
 #[derive(Debug, Clone, PartialEq, Eq)]

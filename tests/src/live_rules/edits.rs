@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use orana_core::percent;
 
-use crate::dubbo::SERVICE;
+use crate::interop::dubbo::SERVICE;
 
 /// The application of the providers.
 pub const PROVIDER: &str = "stock";

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
 use super::edits::{NodeEdit, RuleEdit, RuleNode};
-use crate::dubbo::SERVICE;
+use crate::interop::dubbo::SERVICE;
 
 /// Edits rules in the tree.
 pub struct RuleOperator(Client);

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::interop_process::InteropProcess;
-use crate::paths;
-use crate::program::{GoProgram, InteropProgram, JavaProgram};
+use crate::host::paths;
+use crate::interop::interop_process::InteropProcess;
+use crate::interop::program::{GoProgram, InteropProgram, JavaProgram};
 use crate::scenario::TestScenario;
 
 /// Limit for the start of a peer while others start as well.

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{
+use crate::clients::tree::TreeClient;
+use crate::interop::{
     dubbo::{ConsumerCalls, ConsumerProcess, DubboApplication, ProviderProcess, wait_registered},
     program::InteropProgram,
-    scenario::TestScenario,
-    test_server::{ServerProduct, ServerSetup, TestServer},
-    tree::TreeClient,
 };
+use crate::scenario::TestScenario;
+use crate::servers::test_server::{ServerProduct, ServerSetup, TestServer};
 
 /// Calls of a consumer per second.
 pub const CALLS_PER_SECOND: u32 = 500;

@@ -12,11 +12,11 @@ use orana_api::{MAX_PAGE_SIZE, TextList, TimeSpan};
 use orana_server::SetupSecret;
 
 use super::operations::one_of;
+use crate::args::operator_args::OperatorArgs;
+use crate::args::server_args::ServerArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::operator_args::OperatorArgs;
-use crate::server_args::ServerArgs;
-use crate::table_cell::{Time, row};
-use crate::{password, print};
+use crate::terminal::table_cell::{Time, row};
+use crate::terminal::{password, print};
 
 /// The data directory of `orana server` without settings.
 const DEFAULT_DATA: &str = "./orana-data";

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use http::Method;
 
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::operator_args::OperatorArgs;
-use crate::print;
+use crate::terminal::print;
 
 /// The verbs of `orana api`.
 #[derive(Subcommand)]

@@ -9,13 +9,13 @@ use orana_core::{ServiceKey, ServiceUrl};
 use orana_discovery::{ServiceQuery, discovery};
 use serde::Serialize;
 
-use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::note_if_empty;
-use crate::query_results::{
+use crate::args::namespace_args::note_if_empty;
+use crate::discovery::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all,
 };
-use crate::registry::{ListingArgs, Registries, block_on, query_url};
-use crate::table_cell::row;
+use crate::discovery::registry::{ListingArgs, Registries, block_on, query_url};
+use crate::failure::{CommandError, FailureKind};
+use crate::terminal::table_cell::row;
 
 /// The verbs of `orana application`.
 #[derive(Subcommand)]

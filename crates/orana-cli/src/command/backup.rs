@@ -10,9 +10,9 @@ use orana_server::{BackupChecker, BackupHeader, parse_recipient};
 use tempfile::NamedTempFile;
 
 use super::restore::RestoreCommand;
+use crate::args::server_args::ServerArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::server_args::ServerArgs;
-use crate::{print, progress};
+use crate::terminal::{print, progress};
 
 /// The verbs of `orana backup`.
 #[derive(Subcommand)]

@@ -13,14 +13,14 @@ use serde::Serialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use crate::consumer::ConsumerArgs;
-use crate::consumer_source::ConsumerSource;
+use crate::args::grammar::parse_call_timeout;
+use crate::args::output_args::OutputArgs;
+use crate::args::source_args::SourceArgs;
+use crate::discovery::consumer::ConsumerArgs;
+use crate::discovery::consumer_source::ConsumerSource;
+use crate::discovery::registry::{block_on, failure_kind, rejected_by_provider};
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_call_timeout;
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::registry::{block_on, failure_kind, rejected_by_provider};
-use crate::source_args::SourceArgs;
+use crate::terminal::print;
 
 /// Maximum size of a printed result. A small value can expand to a huge document, because it can refer to
 /// itself many times.

@@ -3,9 +3,9 @@
 
 use clap::Args;
 
+use crate::args::output_args::OutputArgs;
 use crate::failure::CommandError;
-use crate::output_args::OutputArgs;
-use crate::print;
+use crate::terminal::print;
 
 const IDLE_BYTES: f64 = 25e6;
 /// Without its template, with its share of the index of services and of the log in memory.

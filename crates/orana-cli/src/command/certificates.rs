@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use orana_tls::{CertificateRequest, TlsError, create_certificates};
 
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::terminal::print;
 
 /// The verbs of `orana certificate`.
 #[derive(Subcommand)]

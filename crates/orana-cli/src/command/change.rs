@@ -7,12 +7,12 @@ use orana_api::changes::{ApplyRuleTemplate, ChangeResult, RuleTemplateKind, Undo
 use orana_api::{TextList, TimeSpan, parse_term};
 
 use super::operations::one_of;
-use crate::confirmation::ConfirmationArgs;
+use crate::args::grammar::parse_address;
+use crate::args::namespace_args::{NamespaceArgs, describe_namespaces};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_address;
-use crate::namespace_args::{NamespaceArgs, describe_namespaces};
-use crate::operator_args::OperatorArgs;
-use crate::print;
+use crate::terminal::confirmation::ConfirmationArgs;
+use crate::terminal::print;
 
 const RULE_TEMPLATES: &[&str] = &[
     "timeout", "retries", "balance", "weight", "share", "disable", "access", "tag", "route",

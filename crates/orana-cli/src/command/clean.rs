@@ -7,9 +7,9 @@ use clap::Args;
 use orana_core::ServiceUrl;
 use orana_discovery::backend::clean_redis;
 
+use crate::args::grammar::parse_duration;
+use crate::discovery::registry::{block_on, parse_registry};
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_duration;
-use crate::registry::{block_on, parse_registry};
 
 #[derive(Args, Debug)]
 pub(crate) struct CleanCommand {

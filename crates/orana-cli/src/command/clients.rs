@@ -4,11 +4,11 @@ use clap::{Args, Subcommand};
 use orana_api::clients::{Client, ClientUse, GetClient, ListClients};
 use orana_api::{MAX_PAGE_SIZE, Protocol, parse_term};
 
+use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::{Time, row};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row};
 
 const PROTOCOLS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
 

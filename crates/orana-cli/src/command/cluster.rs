@@ -11,13 +11,13 @@ use orana_api::cluster::{
 };
 use orana_api::status::ProvisionalChanges;
 
+use crate::args::grammar::{Address, parse_address};
+use crate::args::operator_args::OperatorArgs;
 use crate::command::operations::self_check;
 use crate::command::status::format_size;
+use crate::discovery::instance::or_dash;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::{Address, parse_address};
-use crate::instance::or_dash;
-use crate::operator_args::OperatorArgs;
-use crate::print;
+use crate::terminal::print;
 
 /// The arguments of `orana cluster`.
 #[derive(Args)]

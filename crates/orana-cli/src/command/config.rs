@@ -14,11 +14,11 @@ use orana_api::configs::{ConfigSummary, ListConfigs};
 
 pub(super) use self::name::ConfigScope;
 pub(super) use self::transfer::{ImportArgs, PolicyArg, abort_error};
+use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::{Time, row};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row};
 
 #[derive(Args)]
 pub(crate) struct ConfigCommand {
@@ -108,7 +108,7 @@ impl ConfigCommand {
             }
             ConfigAction::Import(arguments) => {
                 // The namespace of a context limits a SQL dump just as `-n` does.
-                let of_context = Some(or_default(None)?).filter(|id| id != crate::namespace_args::PUBLIC);
+                let of_context = Some(or_default(None)?).filter(|id| id != crate::args::namespace_args::PUBLIC);
                 arguments.run(client, namespace.or(of_context)).map(drop)
             }
             ConfigAction::Export(arguments) => arguments.run(client, or_default(namespace)?),

@@ -4,13 +4,13 @@ use clap::Args;
 use orana_api::processes::Consumer;
 use orana_core::Category;
 
+use crate::args::output_args::OutputArgs;
+use crate::discovery::instance::{ServiceInstance, or_dash};
+use crate::discovery::registry::ServiceArgs;
+use crate::discovery::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry};
 use crate::failure::CommandError;
-use crate::instance::{ServiceInstance, or_dash};
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::registry::ServiceArgs;
-use crate::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry};
-use crate::table_cell::{Time, row, utc};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row, utc};
 
 /// The arguments of `orana service consumers`.
 #[derive(Args)]

@@ -6,13 +6,13 @@ use orana_tls::TlsClientFiles;
 use serde::Serialize;
 
 use super::login::send;
-use crate::contexts::{SavedContext, SavedContexts};
+use crate::args::namespace_args::{PUBLIC, namespace_id};
+use crate::args::output_args::OutputArgs;
+use crate::args::server_args::ServerArgs;
+use crate::connection::contexts::{SavedContext, SavedContexts};
+use crate::connection::server_target::{Credentials, ServerAddress, ServerTarget};
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::{PUBLIC, namespace_id};
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::server_args::ServerArgs;
-use crate::server_target::{Credentials, ServerAddress, ServerTarget};
+use crate::terminal::print;
 
 #[derive(Args)]
 pub(crate) struct ContextCommand {

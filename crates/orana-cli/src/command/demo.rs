@@ -24,11 +24,11 @@ use tracing::level_filters::LevelFilter;
 
 use self::environment::{Environment, STAGES};
 use super::server::ready_address;
+use crate::args::output_args::OutputArgs;
+use crate::args::server_args::foreign_client;
+use crate::discovery::registry::block_on;
 use crate::failure::{CommandError, FailureKind};
-use crate::output_args::OutputArgs;
-use crate::registry::block_on;
-use crate::server_args::foreign_client;
-use crate::{logging, print};
+use crate::terminal::{logging, print};
 
 /// Nacos clients expect gRPC at a port that is this much higher than the one in their address.
 const GRPC_PORT_OFFSET: u16 = 1000;

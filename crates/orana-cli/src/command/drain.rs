@@ -12,12 +12,12 @@ use orana_api::sites::ListSites;
 use orana_api::{MAX_PAGE_SIZE, TimeSpan};
 
 use self::progress::{describe, subject, warnings};
+use crate::args::grammar::{parse_address, parse_duration};
+use crate::args::namespace_args::{ClusterWideArgs, describe_namespaces};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::{parse_address, parse_duration};
-use crate::namespace_args::{ClusterWideArgs, describe_namespaces};
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::{Time, row};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row};
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long the server holds back its answer while it is not safe.

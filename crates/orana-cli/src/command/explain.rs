@@ -8,15 +8,15 @@ use orana_api::site_policies::{GetServiceSites, ServiceSites};
 use orana_core::ServiceKey;
 
 use super::call::parse_arguments;
-use crate::consumer::{ConsumerArgs, settle};
-use crate::consumer_source::ConsumerSource;
+use crate::args::output_args::OutputArgs;
+use crate::args::source_args::SourceArgs;
+use crate::discovery::consumer::{ConsumerArgs, settle};
+use crate::discovery::consumer_source::ConsumerSource;
+use crate::discovery::instance::empty_parameter_note;
+use crate::discovery::query_results::check_all_answered;
+use crate::discovery::registry::{Registries, block_on, query_url};
 use crate::failure::{CommandError, FailureKind};
-use crate::instance::empty_parameter_note;
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::query_results::check_all_answered;
-use crate::registry::{Registries, block_on, query_url};
-use crate::source_args::SourceArgs;
+use crate::terminal::print;
 
 /// The arguments of `orana explain`.
 #[derive(Args)]

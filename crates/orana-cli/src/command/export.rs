@@ -6,10 +6,10 @@ mod zookeeper_data;
 use clap::Args;
 use orana_core::mask_credentials;
 
+use crate::args::server_args::ServerArgs;
+use crate::discovery::registry::parse_registry;
 use crate::failure::{CommandError, FailureKind};
-use crate::registry::parse_registry;
-use crate::server_args::ServerArgs;
-use crate::zookeeper_migration;
+use crate::migration::zookeeper_migration;
 
 /// The arguments of `orana export`.
 #[derive(Args)]

@@ -4,13 +4,13 @@ use orana_api::accounts::{GetSession, Role};
 use serde::Serialize;
 
 use super::context::end_session;
-use crate::contexts::SavedContexts;
+use crate::args::operator_args::OperatorArgs;
+use crate::args::server_args::ServerArgs;
+use crate::connection::contexts::SavedContexts;
+use crate::connection::server_target::Credentials;
 use crate::failure::{CommandError, FailureKind};
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::server_args::ServerArgs;
-use crate::server_target::Credentials;
-use crate::table_cell::row;
+use crate::terminal::print;
+use crate::terminal::table_cell::row;
 
 /// The output of `whoami`. The server's response is not printed, because it contains the session token.
 #[derive(Serialize)]

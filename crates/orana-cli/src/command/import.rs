@@ -21,11 +21,11 @@ mod zookeeper_session;
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::args::server_args::ServerArgs;
+use crate::discovery::registry::{block_on, parse_registry};
 use crate::failure::{CommandError, FailureKind};
-use crate::nacos_api::check_address;
-use crate::registry::{block_on, parse_registry};
-use crate::server_args::ServerArgs;
-use crate::zookeeper_migration;
+use crate::migration::nacos_api::check_address;
+use crate::migration::zookeeper_migration;
 
 /// The arguments of `orana import`.
 #[derive(Args)]
@@ -55,7 +55,7 @@ pub(crate) struct ImportCommand {
     #[command(flatten)]
     server: ServerArgs,
     /// Address of Orana's ZooKeeper port, if it differs from the one that the server reports
-    #[arg(long, value_name = "HOST:PORT", env = "ORANA_ZOOKEEPER", value_parser = crate::grammar::parse_address)]
+    #[arg(long, value_name = "HOST:PORT", env = "ORANA_ZOOKEEPER", value_parser = crate::args::grammar::parse_address)]
     zookeeper: Option<String>,
 }
 

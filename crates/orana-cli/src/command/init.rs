@@ -14,7 +14,7 @@ use orana_tls::{CertificateRequest, TlsError, create_certificates};
 
 use self::plan::{CA_FILE, ClusterPlan, PLAN_FILE, url_host};
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::terminal::print;
 
 /// Where `orana.service` reads the settings.
 const CONFIG_DIRECTORY: &str = "/etc/orana";

@@ -9,12 +9,12 @@ use clap::{Args, Subcommand};
 use orana_api::services::Service;
 
 use super::watch::WatchCommand;
+use crate::args::grammar::parse_address;
+use crate::args::namespace_args::NamespaceArgs;
+use crate::args::operator_args::OperatorArgs;
+use crate::args::service_name::ServiceName;
+use crate::discovery::server_service::ServerServices;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_address;
-use crate::namespace_args::NamespaceArgs;
-use crate::operator_args::OperatorArgs;
-use crate::server_service::ServerServices;
-use crate::service_name::ServiceName;
 
 /// The verbs of `orana instance`.
 #[derive(Subcommand)]

@@ -10,13 +10,13 @@ use orana_api::accounts::{GetSession, LogIn};
 use orana_api::services::ListNamespaces;
 
 use super::context::discard_session;
-use crate::contexts::{SavedContext, SavedContexts};
+use crate::args::namespace_args::find_namespace;
+use crate::args::server_args::{ServerArgs, check_privacy, connect, unless_silent};
+use crate::connection::contexts::{SavedContext, SavedContexts};
+use crate::connection::server_target::{Credentials, ServerTarget};
+use crate::discovery::registry::block_on;
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::find_namespace;
-use crate::registry::block_on;
-use crate::server_args::{ServerArgs, check_privacy, connect, unless_silent};
-use crate::server_target::{Credentials, ServerTarget};
-use crate::{password, print};
+use crate::terminal::{password, print};
 
 #[derive(Args)]
 #[command(after_help = "\

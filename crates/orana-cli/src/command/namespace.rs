@@ -5,11 +5,11 @@ use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::services::ListNamespaces;
 use orana_api::transfers::{CompareNamespaces, ComparisonState};
 
+use crate::args::namespace_args::namespace_id;
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::namespace_args::namespace_id;
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::row;
+use crate::terminal::print;
+use crate::terminal::table_cell::row;
 
 #[derive(Args)]
 pub(crate) struct NamespaceCommand {

@@ -10,11 +10,11 @@ use orana_api::overview::{DiagnosticLevel, GetOverview, GetSelfCheck, Search};
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 use serde_json::value::RawValue;
 
+use crate::args::grammar::parse_time;
+use crate::args::namespace_args::{AllNamespacesArgs, ClusterWideArgs, NamespaceArgs, note_if_empty};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_time;
-use crate::namespace_args::{AllNamespacesArgs, ClusterWideArgs, NamespaceArgs, note_if_empty};
-use crate::operator_args::OperatorArgs;
-use crate::table_cell::{Time, row};
+use crate::terminal::table_cell::{Time, row};
 
 /// The verbs of `orana problem`.
 #[derive(Subcommand)]

@@ -8,10 +8,10 @@ use orana_discovery::multiple;
 use serde::Serialize;
 
 use super::clean::CleanCommand;
+use crate::args::output_args::OutputArgs;
+use crate::discovery::instance::or_dash;
 use crate::failure::{CommandError, FailureKind};
-use crate::instance::or_dash;
-use crate::output_args::OutputArgs;
-use crate::print;
+use crate::terminal::print;
 
 /// The verbs of `orana registry`.
 #[derive(Subcommand)]

@@ -11,7 +11,7 @@ use clap::Args;
 use orana_server::{BackupError, restore_backup};
 
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::terminal::print;
 
 /// The beginning of each file that age has encrypted.
 const AGE_HEADER: &[u8] = b"age-encryption.org/";

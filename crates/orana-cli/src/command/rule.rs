@@ -5,9 +5,9 @@ use clap::{Args, Subcommand};
 use super::change::RuleTemplateCommand;
 use super::config::{ConfigScope, ContentAction};
 use super::operations::rules;
+use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs};
-use crate::operator_args::OperatorArgs;
 
 #[derive(Args)]
 pub(crate) struct RuleCommand {

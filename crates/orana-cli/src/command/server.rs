@@ -13,8 +13,9 @@ use orana_server::config::{ConfigFile, ConfigSources, KEYS, ServerConfig};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
+use crate::connection::local_member;
 use crate::failure::{CommandError, FailureKind};
-use crate::{local_member, logging, print};
+use crate::terminal::{logging, print};
 
 /// The configuration file that is read by default, if it exists.
 const DEFAULT_FILE: &str = "orana.toml";

@@ -10,15 +10,17 @@ use serde::Serialize;
 
 use super::consumers::ConsumersCommand;
 use super::operations::{MonitorArgs, monitor};
+use crate::args::namespace_args::{NamespaceArgs, note_if_empty};
+use crate::args::operator_args::OperatorArgs;
+use crate::discovery::instance::or_dash;
+use crate::discovery::query_results::{
+    RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables,
+};
+use crate::discovery::registry::{ListingArgs, Registries, query_url};
+use crate::discovery::server_service::{all_pages, service_notes, service_state};
 use crate::failure::CommandError;
-use crate::instance::or_dash;
-use crate::namespace_args::{NamespaceArgs, note_if_empty};
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::query_results::{RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables};
-use crate::registry::{ListingArgs, Registries, query_url};
-use crate::server_service::{all_pages, service_notes, service_state};
-use crate::table_cell::{TableCell, row};
+use crate::terminal::print;
+use crate::terminal::table_cell::{TableCell, row};
 
 /// Page size for fetching the whole list, the maximum of the server.
 const FETCH_PAGE_SIZE: u32 = 100_000;

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use clap_complete::Shell;
 
+use crate::command_line;
 use crate::failure::{CommandError, FailureKind};
-use crate::{command_line, print};
+use crate::terminal::print;
 
 /// The verbs of `orana shell`.
 #[derive(Subcommand)]

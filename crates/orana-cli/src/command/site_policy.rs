@@ -7,11 +7,11 @@ use orana_api::site_policies::{
 use orana_api::sites::LinkState;
 
 use super::operations::one_of;
+use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::namespace_args::{AllNamespacesArgs, NamespaceArgs};
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::row;
+use crate::terminal::print;
+use crate::terminal::table_cell::row;
 
 /// The arguments of `orana site policy`.
 #[derive(Args)]

@@ -9,11 +9,11 @@ use orana_api::site_drains::{ForgetFollower, SiteFollower};
 use orana_api::sites::{AddSite, ListSites, RemoveSite, SiteLink};
 
 use super::site_policy::SitePolicyCommand;
+use crate::args::grammar::parse_duration;
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_duration;
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::{Time, row};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row};
 
 #[derive(Args)]
 pub(crate) struct SitesCommand {

@@ -7,10 +7,10 @@ use orana_api::Endpoint;
 use orana_api::status::GetStatus;
 use serde::{Deserialize, Serialize};
 
+use crate::args::output_args::OutputArgs;
+use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 use crate::failure::CommandError;
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
+use crate::terminal::print;
 
 /// The arguments of `orana status`.
 #[derive(Args)]

@@ -16,11 +16,11 @@ use serde::Serialize;
 
 use self::source::TreeSource;
 use self::stat::StatDocument;
+use crate::args::operator_args::OperatorArgs;
+use crate::args::output_args::OutputArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::operator_args::OperatorArgs;
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::table_cell::row;
+use crate::terminal::print;
+use crate::terminal::table_cell::row;
 
 /// The arguments of `orana znode`.
 #[derive(Args)]

@@ -5,9 +5,9 @@ use orana_api::Endpoint;
 use orana_api::status::GetStatus;
 use serde::{Deserialize, Serialize};
 
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::operator_args::OperatorArgs;
-use crate::print;
+use crate::terminal::print;
 
 #[derive(Args)]
 pub(crate) struct VersionCommand {

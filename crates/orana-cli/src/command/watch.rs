@@ -15,12 +15,12 @@ use orana_discovery::{Notification, Registry, ServiceQuery, Subscription, discov
 use serde::Serialize;
 use tokio::task::JoinSet;
 
+use crate::discovery::instance::{ServiceInstance, empty_parameter_note};
+use crate::discovery::registry::{Registries, ServiceArgs, block_on, query_url};
+use crate::discovery::server_service::ListSource;
 use crate::failure::{CommandError, FailureKind};
-use crate::instance::{ServiceInstance, empty_parameter_note};
-use crate::print;
-use crate::registry::{Registries, ServiceArgs, block_on, query_url};
-use crate::server_service::ListSource;
-use crate::table_cell::utc;
+use crate::terminal::print;
+use crate::terminal::table_cell::utc;
 
 /// The arguments of `orana instance watch`.
 #[derive(Args)]

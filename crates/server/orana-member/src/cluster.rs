@@ -3,8 +3,11 @@
 mod change;
 mod contact;
 mod formation;
+pub mod membership;
 mod removal;
 mod report;
+pub(crate) mod shedding;
+pub(crate) mod synchronizer;
 mod upgrade;
 
 use std::collections::BTreeMap;
@@ -23,19 +26,19 @@ use tokio::task::JoinSet;
 
 use self::contact::{QuorumContact, RenewalResponse};
 use self::formation::FormationStatus;
+use crate::cluster::membership::MemberRole;
+use crate::cluster::shedding::ConnectionTracker;
 use crate::error::StartError;
-use crate::membership::MemberRole;
-use crate::panic_policy::Mutex;
-use crate::pause_guard::PauseGuard;
 use crate::peer::{
     CallResult, ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
     PeerService, PeerTransport,
 };
+use crate::proposer::pause_guard::PauseGuard;
 use crate::proposer::{ForwardRequest, Proposer};
 use crate::raft::{Leadership, RaftEngine, method};
+use crate::recovery::restore::StartProgress;
 use crate::replica::Replica;
-use crate::restore::StartProgress;
-use crate::shedding::ConnectionTracker;
+use crate::runtime::panic_policy::Mutex;
 
 pub(crate) use report::ConnectionCounter;
 pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};

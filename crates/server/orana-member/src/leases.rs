@@ -9,6 +9,12 @@
 //! ```
 
 mod deadline;
+pub(crate) mod expiry;
+pub(crate) mod instance_counter;
+pub(crate) mod lease_claim;
+pub(crate) mod lock_fence;
+pub(crate) mod lost_connections;
+pub(crate) mod mass_expiry;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,9 +25,9 @@ use orana_state::{LeaseId, State};
 
 pub use self::deadline::LeaseDeadline;
 use self::deadline::{NEVER_CONFIRMED_MS, millis};
-use crate::mass_expiry::LateLease;
-use crate::panic_policy::Mutex;
-use crate::wakeup::PendingWakeups;
+use crate::leases::mass_expiry::LateLease;
+use crate::runtime::panic_policy::Mutex;
+use crate::watches::wakeup::PendingWakeups;
 
 /// The current user of a lease, for example a connection that is attached to a session.
 pub trait LeaseHolder: Send + Sync + 'static {

@@ -17,30 +17,30 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
+use crate::cluster::membership::MemberAddresses;
+use crate::cluster::synchronizer::Synchronizer;
 use crate::cluster::{ClusterConfig, ClusterMember, MemberQueryHandler};
-use crate::disk_recovery::DiskRecovery;
-use crate::disk_reserve::DiskReserve;
 use crate::error::{MemberError, StartError};
-use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
-use crate::lost_connections::LostConnections;
+use crate::leases::lost_connections::LostConnections;
+use crate::leases::mass_expiry::MassExpiryConfig;
+use crate::limits::disk_reserve::DiskReserve;
+use crate::limits::state_limit::{StateGuard, StateLimits};
+use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::maintenance::{self, sweep_interval};
-use crate::mass_expiry::MassExpiryConfig;
 use crate::member_handle::MemberHandle;
-use crate::membership::MemberAddresses;
 use crate::peer::{
     self, ClusterId, HandshakeRejection, MemberId, PROTOCOL_VERSION, PeerHello, PeerLinks, PeerTransport, TcpTransport,
 };
 use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use};
 use crate::provisional::{self, ProvisionalRegistry};
 use crate::raft::RaftEngine;
+use crate::recovery::disk_recovery::DiskRecovery;
+use crate::recovery::restore::{self, StartProgress};
+use crate::recovery::skipped_commands;
 use crate::replica::Replica;
-use crate::restore::{self, StartProgress};
-use crate::skipped_commands;
-use crate::state_limit::{StateGuard, StateLimits};
 use crate::store::{DiskUsage, MemberIdentity, MemberStore, StoreOptions};
-use crate::subscription_budget::SubscriptionBudget;
-use crate::synchronizer::Synchronizer;
+use crate::watches::fan_out::FanOutPool;
 use crate::watches::{EventWindows, WatchRegistry};
 
 /// Configuration of a member.
@@ -186,7 +186,7 @@ impl LocalMember {
         let is_alone = cluster.is_none();
         let (store, replica, identity) = {
             let (config, progress) = (config.clone(), progress.clone());
-            let opened = crate::blocking::spawn_blocking(move || open_state(&config, &progress));
+            let opened = crate::runtime::blocking::spawn_blocking(move || open_state(&config, &progress));
             opened.await.map_err(|error| StartError::Raft(error.to_string()))??
         };
         let member = MemberId(identity.member);

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandAction};
 
-use crate::clock::unix_ms;
-use crate::expiry::LeaseExpiry;
+use crate::leases::expiry::LeaseExpiry;
+use crate::leases::lock_fence;
 use crate::local_member::{LocalMember, MemberConfig, ON_DEMAND_LOG_FORMATS};
-use crate::lock_fence;
 use crate::raft::Leadership;
+use crate::recovery::restore;
 use crate::replica::{Completion, IgnoreOutcome};
-use crate::restore;
+use crate::runtime::clock::unix_ms;
 use crate::store::MemberStore;
 
 /// Maximum number of nodes removed per sweep, so that a sweep cannot fill the proposal queue.

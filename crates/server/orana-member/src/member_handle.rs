@@ -7,23 +7,23 @@ use std::time::{Duration, Instant};
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::backup::Backup;
+use crate::cluster::membership::{ChangeRequest, MemberAddresses, MemberReport};
+use crate::cluster::shedding::TrackedConnection;
 use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler, MemberResponse};
 use crate::error::{MemberError, StartError};
-use crate::lease_claim;
+use crate::leases::lease_claim;
+use crate::leases::lock_fence;
 use crate::leases::{LeaseDeadline, LeaseHolder};
+use crate::limits::state_limit::StateUsage;
+use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::local_member::{LocalMember, MemberConfig, MemberStatus};
-use crate::lock_fence;
-use crate::membership::{ChangeRequest, MemberAddresses, MemberReport};
-use crate::pause_guard;
 use crate::peer::PeerService;
+use crate::proposer::pause_guard;
+use crate::recovery::backup::Backup;
+use crate::recovery::restore::StartProgress;
 use crate::replica::Completion;
-use crate::restore::StartProgress;
-use crate::shedding::TrackedConnection;
-use crate::state_limit::StateUsage;
-use crate::subscription_budget::SubscriptionBudget;
 use crate::timings::WriteTimings;
-use crate::wakeup::PendingWakeups;
+use crate::watches::wakeup::PendingWakeups;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
 /// A cloneable handle to the local member.

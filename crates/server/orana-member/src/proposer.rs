@@ -12,7 +12,9 @@
 //! sent again. The state applies each batch once and in order, see `State::start_batch`. Commands that have
 //! timed out are withdrawn from the batch first, see [`timeouts`].
 
+pub(crate) mod forward_permit;
 mod forwarded;
+pub(crate) mod pause_guard;
 mod timeouts;
 
 use std::collections::VecDeque;
@@ -30,14 +32,14 @@ use tokio::time::Instant;
 pub(crate) use self::forwarded::ForwardRequest;
 use self::forwarded::{ForwardRejection, ForwardedBatch, drain_forwarded};
 use self::timeouts::TimedOutCallers;
-use crate::clock::unix_ms;
-use crate::disk_reserve::DiskReserve;
 use crate::error::MemberError;
-use crate::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
-use crate::panic_policy::Mutex;
+use crate::limits::disk_reserve::DiskReserve;
 use crate::peer::MemberId;
+use crate::proposer::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
+use crate::runtime::clock::unix_ms;
+use crate::runtime::panic_policy::Mutex;
 
 /// Limits the time for which applying a batch blocks readers.
 const MAX_BATCH_COMMANDS: usize = 2048;

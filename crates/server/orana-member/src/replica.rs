@@ -21,16 +21,16 @@ use orana_state::{
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
 
-use crate::blocking::block_in_place;
 use crate::error::MemberError;
-use crate::fan_out::FanOutPool;
 use crate::leases::LeaseDeadlines;
 use crate::provisional::RecentActions;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
-use crate::skipped_commands::CommandPosition;
+use crate::recovery::skipped_commands::CommandPosition;
+use crate::runtime::blocking::block_in_place;
 use crate::timings::WriteTimings;
-use crate::wakeup::PendingWakeups;
 use crate::watches::WatchRegistry;
+use crate::watches::fan_out::FanOutPool;
+use crate::watches::wakeup::PendingWakeups;
 
 /// Maximum time for which a slice locks the state, unless a single command takes longer.
 pub(crate) const MAX_APPLY_SLICE: Duration = Duration::from_millis(2);

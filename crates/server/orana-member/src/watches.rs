@@ -4,9 +4,11 @@
 
 mod coalescer;
 mod dispatch;
+pub(crate) mod fan_out;
 mod table;
 #[cfg(test)]
 mod tests;
+pub(crate) mod wakeup;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,9 +18,9 @@ use orana_state::{SharedAcl, TreeChange, Zxid};
 use self::coalescer::EventCoalescer;
 pub use self::coalescer::EventWindows;
 use self::table::{KINDS, WatchTable};
-use crate::panic_policy::Mutex;
-use crate::subscription_budget::{ClientShare, ShareExceeded};
-use crate::wakeup::PendingWakeups;
+use crate::limits::subscription_budget::{ClientShare, ShareExceeded};
+use crate::runtime::panic_policy::Mutex;
+use crate::watches::wakeup::PendingWakeups;
 
 /// What a watch reports, and whether it fires once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::acl::{AclEntry, ClientIdentities};
-use crate::audit::AuditedChange;
-use crate::drain;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::RejectionReason;
-use crate::registration::{Registration, RegistrationKey};
-use crate::setting::SettingWrite;
+use crate::records::audit::AuditedChange;
+use crate::records::system::RecordWrite;
+use crate::registry::drain;
+use crate::registry::registration::{Registration, RegistrationKey};
+use crate::registry::setting::SettingWrite;
+use crate::registry::site::{self, CopyWrite};
+use crate::registry::suspect::ServiceDirectory;
 use crate::shared_text;
-use crate::site::{self, CopyWrite};
-use crate::stat_import::{self, StatImport};
-use crate::suspect::ServiceDirectory;
-use crate::system::RecordWrite;
+use crate::tree::acl::{AclEntry, ClientIdentities};
+use crate::tree::stat_import::{self, StatImport};
 
 /// An entry of the replicated log: a batch of commands with one timestamp.
 #[derive(Clone, Debug)]

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use crate::acl::ClientIdentity;
 use crate::command::Command;
 use crate::id::Zxid;
-use crate::instance::InstanceRef;
+use crate::registry::instance::InstanceRef;
 use crate::state::State;
+use crate::tree::acl::ClientIdentity;
 
 /// The commands of all forks have higher zxids than those of the log.
 const FORK_ORIGIN: i64 = 1 << 61;
@@ -121,7 +121,7 @@ impl Command {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::describe_client;
+    use crate::records::audit::describe_client;
     use crate::{CommandAction, LeaseId};
 
     #[test]

@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 use orana_core::registry::tree;
 
 use crate::command::{Command, CommandAction, NodeLifetime, WriteOp};
-use crate::history::{CONFIG_AREA, CONFIG_AREA_PATH};
-use crate::node::NodeSlot;
-use crate::registration::{PUBLIC_NAMESPACE, RegistrationOwner};
+use crate::path;
+use crate::records::history;
+use crate::records::history::{CONFIG_AREA, CONFIG_AREA_PATH};
+use crate::records::system::RecordWrite;
+use crate::registry::registration::{PUBLIC_NAMESPACE, RegistrationOwner};
+use crate::registry::site;
 use crate::state::State;
-use crate::system::RecordWrite;
-use crate::{history, path, site};
+use crate::tree::node::NodeSlot;
 
 /// The memory of a node besides its path and data: its place in the tree and in the indexes.
 const NODE_BYTES: u64 = 200;
@@ -43,7 +45,7 @@ const DATA_AREAS: [&str; 5] = [
 ];
 /// The areas that operators need to control a full server.
 const CONTROL_AREAS: [&str; 5] = [
-    crate::drain::AREA,
+    crate::registry::drain::AREA,
     "drain-sequence",
     "http-addresses",
     "users",

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::change::TreeChange;
 use crate::id::{LeaseId, Zxid};
-use crate::stat::NodeStat;
+use crate::tree::change::TreeChange;
+use crate::tree::stat::NodeStat;
 
 /// The result of applying one log entry.
 #[derive(Debug, Default)]
@@ -79,7 +79,7 @@ pub enum CommandEffect {
     Disconnected(LeaseId),
     /// Registrations were taken out of their lists.
     Hidden,
-    /// For each node of a [`StatImport`](crate::stat_import::StatImport), whether it has got all its metadata.
+    /// For each node of a [`StatImport`](crate::tree::stat_import::StatImport), whether it has got all its metadata.
     StatsImported(Vec<Result<(), RejectionReason>>),
 }
 

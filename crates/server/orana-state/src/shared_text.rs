@@ -33,7 +33,7 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::acl::AclEntry;
+    use crate::tree::acl::AclEntry;
 
     #[test]
     fn frequent_texts_are_shared() {

@@ -10,12 +10,14 @@
 //! same orders, and is encoded to the same bytes. The hash detects damage of the whole snapshot. The
 //! storage may add a checksum to each block to locate the damage.
 
+pub(crate) mod new_cluster;
+
 use std::borrow::Cow;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::node::TreeNode;
 use crate::state::{FIRST_LOG_FORMAT, State};
+use crate::tree::node::TreeNode;
 use crate::tree::{RecentData, SlabEntry};
 
 mod audit;

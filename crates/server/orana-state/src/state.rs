@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::acl::{AclDecisions, AclEntry, AclTable, Permission};
-use crate::change::TreeChange;
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::fork::Fork;
-use crate::heartbeat_status::HeartbeatStatus;
 use crate::id::{LeaseId, Zxid};
-use crate::instance_change::InstanceObserver;
-use crate::lease::Lease;
-use crate::lease_table::LeaseTable;
-use crate::members::Members;
-use crate::node::{NodeOwner, NodeSlot, TreeNode};
+use crate::leases::heartbeat_status::HeartbeatStatus;
+use crate::leases::lease::Lease;
+use crate::leases::lease_table::LeaseTable;
+use crate::leases::members::Members;
 use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
-use crate::owner_list::OwnerList;
-use crate::query::{NodeRef, StateStats};
-use crate::suspect::{HiddenEntries, Suspicion};
-use crate::system::SYSTEM_PREFIX;
+use crate::records::system::SYSTEM_PREFIX;
+use crate::registry::instance_change::InstanceObserver;
+use crate::registry::suspect::{HiddenEntries, Suspicion};
+use crate::tree::acl::{AclDecisions, AclEntry, AclTable, Permission};
+use crate::tree::change::TreeChange;
+use crate::tree::node::{NodeOwner, NodeSlot, TreeNode};
+use crate::tree::owner_list::OwnerList;
+use crate::tree::query::{NodeRef, StateStats};
 use crate::tree::{NodeTree, PathBuilder};
 
 /// The replicated state. Cloning is cheap: clones share memory until one of them is changed.

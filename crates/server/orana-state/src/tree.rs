@@ -8,13 +8,25 @@
 //!
 //! A write while a clone exists copies only the chunks and index shards that it changes.
 
+pub mod acl;
+pub mod change;
+pub mod ensemble;
+pub(crate) mod node;
+pub(crate) mod owner_list;
+pub mod query;
+pub(crate) mod reap;
+pub(crate) mod stat;
+pub mod stat_import;
+pub(crate) mod stored_tree;
+pub(crate) mod write;
+
 use std::hash::{BuildHasher, Hasher};
 
 use hashbrown::HashTable;
 use triomphe::Arc;
 
-use crate::node::{NodeSlot, TreeNode};
-use crate::registration::instance_name;
+use crate::registry::registration::instance_name;
+use crate::tree::node::{NodeSlot, TreeNode};
 
 mod name_delta;
 mod path;

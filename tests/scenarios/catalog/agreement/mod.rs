@@ -18,8 +18,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
 use orana_tests::differential::rng::SeededRng;
-use orana_tests::protocol_cluster::ProtocolCluster;
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{TestScenario, run_scenario, scenario_size, tier};
 
 use self::driver::OperationDriver;

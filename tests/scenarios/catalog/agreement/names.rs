@@ -2,7 +2,7 @@
 
 use orana_api::configs::ConfigPath;
 use orana_api::encode_segment;
-use orana_tests::protocol_clients::HOST;
+use orana_tests::clients::protocol_clients::HOST;
 
 use super::model::{FullName, InstanceId};
 

@@ -7,10 +7,10 @@ use anyhow::{Context, Result, bail, ensure};
 use orana_api::configs::{GetConfig, ListConfigs, ListVersions};
 use orana_api::processes::InstanceState;
 use orana_api::services::{ListInstances, ListNamespaces, ListServices};
-use orana_tests::protocol_clients::ProtocolClients;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests;
-use orana_tests::tree::instance_metadata;
+use orana_tests::clients::protocol_clients::ProtocolClients;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests;
+use orana_tests::clients::tree::instance_metadata;
 use orana_wire::zookeeper::{OpCode, ServerReply};
 use serde_json::Value;
 

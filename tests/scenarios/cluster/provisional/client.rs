@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_api::encode_segment;
-use orana_tests::http::{self, JSON};
-use orana_tests::nacos_connection::NacosConnection;
-use orana_tests::protocol_clients::{HOST, eureka_instance};
-use orana_tests::protocol_cluster::ProtocolPorts;
+use orana_tests::clients::http::{self, JSON};
+use orana_tests::clients::nacos_connection::NacosConnection;
+use orana_tests::clients::protocol_clients::{HOST, eureka_instance};
+use orana_tests::servers::protocol_cluster::ProtocolPorts;
 use orana_wire::nacos::Instance;
 use orana_wire::nacos::naming::{InstanceRequest, NacosServiceKey, RegisterOp};
 use orana_wire::nacos::setup::HealthCheckRequest;

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use orana_tests::http;
-use orana_tests::peer_network::PeerNetwork;
+use orana_tests::clients::http;
+use orana_tests::faults::peer_network::PeerNetwork;
 use orana_tests::scenario::eventually;
 use orana_tests::{ServerSetup, run_scenario, tier};
 

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{TreeClient, run_scenario, tier};
 
 use super::client::{ALL, ClientGroup, LeasedClient, OVER_HTTP, Protocol, Reply, repeat_during};

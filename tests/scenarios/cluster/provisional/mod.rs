@@ -13,9 +13,9 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::http;
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 
 const MAX_WAIT: Duration = Duration::from_secs(45);
 /// Longer than any scenario.

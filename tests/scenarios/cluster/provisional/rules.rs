@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::http::{self, FORM};
-use orana_tests::protocol_clients::{HOST, ProtocolClients};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::clients::http::{self, FORM};
+use orana_tests::clients::protocol_clients::{HOST, ProtocolClients};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 

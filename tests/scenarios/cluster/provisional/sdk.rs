@@ -9,13 +9,13 @@ use orana::instance::ServiceInstance;
 use orana::{Application, Provider, RegisterMode};
 use orana_core::ServiceUrl;
 use orana_discovery::Registry;
-use orana_tests::admin_client::AdminClient;
-use orana_tests::peer_network::PeerNetwork;
-use orana_tests::protocol_clients::HOST;
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::protocol_clients::HOST;
+use orana_tests::faults::peer_network::PeerNetwork;
 use orana_tests::scenario::eventually;
 use orana_tests::sdk_drill::BlackholeProxy;
 use orana_tests::sdk_drill::greeter::{Greeter, GreeterClient, GreeterProvider, GreeterService};
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{ServerProduct, ServerSetup, run_scenario, tier};
 use tokio::runtime::Runtime;
 

@@ -7,10 +7,10 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 use orana::Application;
-use orana_tests::admin_client::AdminClient;
-use orana_tests::protocol_clients::HOST;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::protocol_clients::HOST;
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;

@@ -3,8 +3,8 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::process::LogFile;
+use orana_tests::host::process::LogFile;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::sdk::programs::BuiltBinary;
 use orana_tests::{InteropProcess, InteropProgram, TestScenario, run_scenario, tier};
 

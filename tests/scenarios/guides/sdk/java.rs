@@ -1,7 +1,7 @@
 //! The guide of the SDK with Dubbo for Java on the other side.
 
 use anyhow::{Result, ensure};
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
 use super::examples::{JAVA_SERVICE, RUST_SERVICE};

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use orana::ErrorCode;
-use orana_tests::manual_page::ManualPage;
-use orana_tests::{paths, tier};
+use orana_tests::host::paths;
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::tier;
 
 use super::examples::{AXUM, JAVA_SERVICE, RUST_SERVICE, SELF_CONTAINED};
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Result;
 use orana::Application;
 use orana::config::Layers;
-use orana_tests::manual_page::ManualPage;
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::tier;
 
 #[tier(basic)]

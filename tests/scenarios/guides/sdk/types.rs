@@ -7,7 +7,8 @@ use anyhow::{Context, Result, ensure};
 use orana::hessian::java::*;
 use orana::hessian::{FromHessian, ToHessian, from_value, to_value};
 use orana::{Reference, Value};
-use orana_tests::{paths, tier};
+use orana_tests::host::paths;
+use orana_tests::tier;
 
 /// A Rust type of the page.
 struct TypeSample {

@@ -5,9 +5,10 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use orana_tests::process::{ChildProcess, LogFile};
+use orana_tests::clients::http;
+use orana_tests::host::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
-use orana_tests::{ServerProduct, ServerSetup, TestScenario, http, run_scenario, tier};
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, run_scenario, tier};
 
 use super::{CHANGE_TIMEOUT, MigrationServer};
 

@@ -2,13 +2,14 @@
 
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
-use orana_tests::dubbo::{DubboApplication, DubboRelease, SERVICE};
-use orana_tests::eureka::{CREDENTIALS, EurekaServer};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::nacos_server::NacosServer;
-use orana_tests::page_shell::PageShell;
-use orana_tests::process::LogFile;
-use orana_tests::{InteropProcess, ServerProduct, ServerSetup, TestScenario, TreeClient, http, run_scenario, tier};
+use orana_tests::clients::http;
+use orana_tests::host::process::LogFile;
+use orana_tests::interop::dubbo::{DubboApplication, DubboRelease, SERVICE};
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::manual::page_shell::PageShell;
+use orana_tests::servers::eureka::{CREDENTIALS, EurekaServer};
+use orana_tests::servers::nacos_server::NacosServer;
+use orana_tests::{InteropProcess, ServerProduct, ServerSetup, TestScenario, TreeClient, run_scenario, tier};
 use orana_wire::eureka::{InstanceInfo, InstancePort, InstanceStatus};
 
 use super::{CHANGE_TIMEOUT, MigrationServer, PASSWORD};

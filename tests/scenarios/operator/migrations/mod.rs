@@ -12,8 +12,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::nacos_server::GRPC_PORT_OFFSET;
-use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer, paths};
+use orana_tests::host::paths;
+use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer};
 
 /// Time in which a change must arrive on a busy host.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -75,7 +76,8 @@ impl MigrationServer {
 
     /// Sends a request of a Nacos client, which must succeed. `path` is below `/nacos/`, and has the parameters.
     fn nacos(&self, method: &str, path: &str) -> Result<String> {
-        let (status, body) = orana_tests::http::request(self.nacos_port, method, &format!("/nacos/{path}"), "", "")?;
+        let (status, body) =
+            orana_tests::clients::http::request(self.nacos_port, method, &format!("/nacos/{path}"), "", "")?;
         ensure!(status == 200, "{method} {path}: {status} {body}");
         Ok(body)
     }

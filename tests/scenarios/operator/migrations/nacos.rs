@@ -147,7 +147,7 @@ fn the_zip_file_of_nacos_is_imported_into_the_namespace_that_is_named() {
         let orana = MigrationServer::start(scenario, &[])?;
         orana.publish("group=SHOP&dataId=shop.yaml&type=yaml&desc=Settings", "first")?;
         let export = "/nacos/v3/admin/cs/config/export";
-        let (_, file) = orana_tests::http::binary_request(orana.nacos_port, "GET", export, "", &[])?;
+        let (_, file) = orana_tests::clients::http::binary_request(orana.nacos_port, "GET", export, "", &[])?;
         let path = scenario.dir().join("nacos_config_export.zip");
         std::fs::write(&path, file)?;
         orana.run("namespace create dev --name Development")?.expect(0, &[])?;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use anyhow::{Context, Result};
-use orana_tests::http;
+use orana_tests::clients::http;
 
 /// User and password, as in an address.
 pub(super) const ACCOUNT: &str = "nacos:secret";

@@ -1,9 +1,9 @@
 //! Imports from a running ZooKeeper keep counters, versions and times. In tier 1, Orana is the source.
 
 use anyhow::{Result, bail, ensure};
-use orana_tests::process::LogFile;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::host::process::LogFile;
 use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, ServerProduct, ServerSetup, TestScenario, TestServer, Tier, run_scenario, tier};
 use orana_wire::zookeeper::request::{CreateRequest, SetAclRequest};

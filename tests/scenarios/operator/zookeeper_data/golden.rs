@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use orana_server::zookeeper_data::{MigrationError, ZooKeeperDirectories, ZooKeeperImport};
-use orana_tests::raw_client::SessionKey;
-use orana_tests::{TestScenario, paths};
+use orana_tests::TestScenario;
+use orana_tests::clients::raw_client::SessionKey;
+use orana_tests::host::paths;
 
 pub(super) const LINES: [&str; 6] = ["3.4", "3.5", "3.6", "3.7", "3.8", "3.9"];
 

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_tests::manual_page::{ManualPage, PageCommand};
-use orana_tests::page_shell::PageShell;
+use orana_tests::manual::manual_page::{ManualPage, PageCommand};
+use orana_tests::manual::page_shell::PageShell;
 use orana_tests::scenario::eventually;
-use orana_tests::zookeeper_data::with_long_sessions;
+use orana_tests::servers::zookeeper_data::with_long_sessions;
 use orana_tests::{
     InteropProcess, JavaProgram, ServerProduct, ServerSetup, TestCluster, TestScenario, run_scenario, tier,
 };

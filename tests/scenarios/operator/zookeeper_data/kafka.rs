@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use orana_tests::kafka::{BrokerSetup, KafkaBroker, KafkaClient};
 use orana_tests::scenario::eventually;
-use orana_tests::zookeeper_data::{
+use orana_tests::servers::kafka::{BrokerSetup, KafkaBroker, KafkaClient};
+use orana_tests::servers::zookeeper_data::{
     ensure_same_tree, export_directory, import_directory, list_tree, with_long_sessions, zookeeper_release,
 };
 use orana_tests::{ServerProduct, ServerSetup, TreeClient, run_scenario, tier};

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use orana_tests::raw_client::{ConnectOptions, RawClient, RawError, SessionKey, WAIT_TIMEOUT};
-use orana_tests::requests::{self, NodeMode};
-use orana_tests::zookeeper_data::{
+use orana_tests::clients::raw_client::{ConnectOptions, RawClient, RawError, SessionKey, WAIT_TIMEOUT};
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::servers::zookeeper_data::{
     LONG_TIMEOUT_MS, create_numbered, ensure_same_tree, expect_ok, export_directory, import_directory, list_tree,
     wait_until_deleted, with_long_sessions, write_sample, zookeeper_release,
 };

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_server::zookeeper_data::{ExportedKinds, MigrationWarning, ZooKeeperExport};
-use orana_tests::admin_client::AdminClient;
-use orana_tests::protocol_clients::{ProtocolClients, eureka_instance};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::{ConnectOptions, RawClient, RawError, SessionKey};
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::protocol_clients::{ProtocolClients, eureka_instance};
+use orana_tests::clients::raw_client::{ConnectOptions, RawClient, RawError, SessionKey};
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
-use orana_tests::zookeeper_data::{
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::servers::zookeeper_data::{
     LONG_TIMEOUT_MS, SAMPLE_RULE, create_numbered, ensure_same_tree, expect_ok, list_tree, wait_until_deleted,
     with_long_sessions,
 };

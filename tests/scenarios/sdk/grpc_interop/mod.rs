@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana::Application;
 use orana::tls::{ClientTls, ServerTls};
-use orana_tests::program::JavaProgram;
+use orana_tests::interop::program::JavaProgram;
 use orana_tests::{TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
 use tokio::runtime::Runtime;

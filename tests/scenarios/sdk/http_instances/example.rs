@@ -1,13 +1,14 @@
 //! The example `axum` with the commands of its page, up to its stop by a signal.
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::manual_page::ManualPage;
-use orana_tests::page_shell::PageShell;
-use orana_tests::process::LogFile;
-use orana_tests::protocol_cluster::ProtocolCluster;
+use orana_tests::clients::http;
+use orana_tests::host::process::LogFile;
+use orana_tests::manual::manual_page::ManualPage;
+use orana_tests::manual::page_shell::PageShell;
 use orana_tests::scenario::eventually;
 use orana_tests::sdk::programs::BuiltBinary;
-use orana_tests::{InteropProcess, InteropProgram, http, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{InteropProcess, InteropProgram, run_scenario, tier};
 use rustix::process::Signal;
 
 use super::shop::{WAIT_LIMIT, registry};

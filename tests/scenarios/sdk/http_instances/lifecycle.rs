@@ -143,7 +143,7 @@ fn a_running_request_is_answered_after_the_port_has_closed() -> Result<()> {
         server.drain_time(Duration::ZERO).stop_limit(AN_HOUR)
     })?;
     let port = shop.port;
-    let request = thread::spawn(move || orana_tests::http::request(port, "GET", "/slow", "", ""));
+    let request = thread::spawn(move || orana_tests::clients::http::request(port, "GET", "/slow", "", ""));
     runtime.block_on(shop.slow_request.wait());
 
     shop.begin_stop();
@@ -162,7 +162,7 @@ fn the_stop_limit_ends_a_request_that_hangs() -> Result<()> {
         server.drain_time(Duration::ZERO).stop_limit(limit)
     })?;
     let port = shop.port;
-    let request = thread::spawn(move || orana_tests::http::request(port, "GET", "/slow", "", ""));
+    let request = thread::spawn(move || orana_tests::clients::http::request(port, "GET", "/slow", "", ""));
     runtime.block_on(shop.slow_request.wait());
 
     shop.begin_stop();

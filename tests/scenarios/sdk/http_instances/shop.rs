@@ -15,8 +15,8 @@ use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use orana::instance::{InstanceServer, InstanceWatch, ServiceInstance};
 use orana::{Application, SetupError};
-use orana_tests::protocol_cluster::ProtocolPorts;
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolPorts;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::sync::{Barrier, oneshot};
@@ -75,7 +75,7 @@ impl AxumShop {
 
     /// The status and the body of the answer.
     pub(super) fn get(&self, path: &str) -> Result<(u16, String)> {
-        orana_tests::http::request(self.port, "GET", path, "", "")
+        orana_tests::clients::http::request(self.port, "GET", path, "", "")
     }
 
     /// Does what SIGTERM would.

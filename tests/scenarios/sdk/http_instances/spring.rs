@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use orana::Application;
-use orana_tests::dubbo::DubboApplication;
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::interop::dubbo::DubboApplication;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{JavaProgram, TestScenario, run_scenario, tier};
 use tokio::runtime::Runtime;
 

@@ -6,12 +6,12 @@ use std::net::{Ipv4Addr, TcpStream};
 use anyhow::{Context, Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::http;
-use orana_tests::nacos_connection::NacosConnection;
-use orana_tests::protocol_cluster::ProtocolPorts;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::clients::http;
+use orana_tests::clients::nacos_connection::NacosConnection;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::servers::protocol_cluster::ProtocolPorts;
 use orana_wire::zookeeper::request::{AuthRequest, SetAclRequest};
 use orana_wire::zookeeper::{Acl, ClientRequest};
 

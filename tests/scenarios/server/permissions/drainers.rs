@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields, registration_path};
-use orana_tests::nacos_connection::NacosConnection;
-use orana_tests::raw_client::RawClient;
-use orana_tests::registry_client::DubboRegistryClient;
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields, registration_path};
+use orana_tests::clients::http;
+use orana_tests::clients::nacos_connection::NacosConnection;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::registry_client::DubboRegistryClient;
 use orana_tests::scenario::eventually;
-use orana_tests::{http, run_scenario, tier};
+use orana_tests::{run_scenario, tier};
 use orana_wire::dubbo::JavaPackage;
 use orana_wire::nacos::Instance;
 use orana_wire::nacos::naming::{InstanceRequest, NacosServiceKey, RegisterOp};

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 use orana_tests::TestScenario;
-use orana_tests::admin_client::{AdminClient, PASSWORD};
-use orana_tests::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
 use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use serde_json::json;
 
 use super::client::PermissionsClient;

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::registration_path;
-use orana_tests::raw_client::RawClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::admin_client::registration_path;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::{Acl, ClientRequest, OpCode, ServerReply};
 use serde_json::json;

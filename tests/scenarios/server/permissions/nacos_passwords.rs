@@ -4,9 +4,11 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::{AdminClient, PASSWORD, ensure_fields};
-use orana_tests::nacos_connection::NacosConnection;
-use orana_tests::{http, paths, run_scenario, tier};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::clients::http;
+use orana_tests::clients::nacos_connection::NacosConnection;
+use orana_tests::host::paths;
+use orana_tests::{run_scenario, tier};
 use orana_wire::nacos::config::{ConfigPublishRequest, NacosConfigKey};
 use serde_json::json;
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use orana_tests::http;
-use orana_tests::nacos_connection::NacosConnection;
-use orana_tests::raw_client::RawClient;
-use orana_tests::registry_client::DubboRegistryClient;
-use orana_tests::requests::{self, NodeMode};
+use orana_tests::clients::http;
+use orana_tests::clients::nacos_connection::NacosConnection;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::registry_client::DubboRegistryClient;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_wire::dubbo::JavaPackage;
 use orana_wire::nacos::Instance;
 use orana_wire::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigRemoveRequest, NacosConfigKey};

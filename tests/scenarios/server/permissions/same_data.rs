@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::protocol_cluster::ProtocolCluster;
-use orana_tests::raw_client::RawClient;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::host::paths;
 use orana_tests::scenario::eventually;
-use orana_tests::{paths, run_scenario, tier};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::registration_path;
+use orana_tests::clients::admin_client::registration_path;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::json;

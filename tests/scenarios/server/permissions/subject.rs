@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 use orana_core::percent;
-use orana_tests::admin_client::{AdminClient, registration_path};
-use orana_tests::raw_client::RawClient;
+use orana_tests::clients::admin_client::{AdminClient, registration_path};
+use orana_tests::clients::raw_client::RawClient;
 use serde_json::json;
 
 use super::client::{create_node, set_list, stranger_only};

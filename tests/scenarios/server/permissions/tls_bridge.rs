@@ -5,8 +5,8 @@ use std::path::Path;
 
 use anyhow::Result;
 use orana_tests::TestScenario;
-use orana_tests::nacos_server::GRPC_PORT_OFFSET;
-use orana_tests::protocol_cluster::ProtocolPorts;
+use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
+use orana_tests::servers::protocol_cluster::ProtocolPorts;
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};

@@ -9,9 +9,9 @@ use orana_server::{RecoveryError, SurvivingMember, SurvivorReport};
 use serde::Serialize;
 
 use super::super::restore::format_time;
+use crate::args::output_args::OutputArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::output_args::OutputArgs;
-use crate::print;
+use crate::terminal::print;
 
 /// The arguments of `orana cluster recover`.
 #[derive(Args)]

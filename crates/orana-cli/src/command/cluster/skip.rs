@@ -8,8 +8,8 @@ use clap::Args;
 use orana_server::{CommandPosition, SkipError, StoppedMember};
 use serde::Serialize;
 
+use crate::args::output_args::OutputArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::output_args::OutputArgs;
 
 /// The arguments of `orana cluster skip`.
 #[derive(Args)]
@@ -20,7 +20,7 @@ pub(super) struct SkipCommand {
     #[arg(long, value_name = "DIR", env = "ORANA_DATA")]
     data: PathBuf,
     /// Treat a command as hung after this long
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::grammar::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::args::grammar::parse_duration)]
     timeout: Duration,
     /// Skip the command even if it succeeds on this member
     #[arg(long, requires = "position")]

@@ -11,10 +11,10 @@ use super::name::{ConfigScope, NameArgs};
 use super::read::listener_host;
 use super::write::{ChangeArgs, read_text, type_of_data_id};
 use crate::command::change::report;
-use crate::confirmation::warning_risks;
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
-use crate::table_cell::{TableCell, Time};
+use crate::terminal::confirmation::warning_risks;
+use crate::terminal::print;
+use crate::terminal::table_cell::{TableCell, Time};
 
 /// The code of the finding that a write ends a canary release.
 const ENDS_RELEASE: &str = "ends-canary-release";

@@ -14,10 +14,10 @@ use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig}
 use tempfile::NamedTempFile;
 
 use super::transfer::{PolicyArg, SelectionArgs, abort_error, action_of, failure, file_error, print_skipped};
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::operator_args::OperatorArgs;
-use crate::table_cell::row;
-use crate::{print, progress};
+use crate::terminal::table_cell::row;
+use crate::terminal::{print, progress};
 
 #[derive(Args)]
 pub(super) struct ExportArgs {

@@ -4,9 +4,9 @@ use clap::Args;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigName, ConfigPath, ListConfigs};
 
+use crate::args::namespace_args::namespace_id;
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::namespace_id;
-use crate::operator_args::OperatorArgs;
 
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 /// The groups where Dubbo reads rules.

@@ -13,11 +13,11 @@ use serde::Serialize;
 
 use super::name::{ConfigScope, NameArgs, is_rule_key};
 use super::transfer::{failure, print_skipped};
+use crate::args::namespace_args::namespace_id;
+use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::namespace_id;
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::table_cell::row;
+use crate::terminal::print;
+use crate::terminal::table_cell::row;
 
 /// The label of the server of the command itself.
 const HERE: &str = "here";

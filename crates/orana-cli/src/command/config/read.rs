@@ -10,8 +10,8 @@ use super::name::{ConfigScope, NameArgs};
 use super::other_site::OtherSite;
 use super::write::read_text;
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
-use crate::table_cell::{Time, row};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row};
 
 #[derive(Args)]
 pub(in crate::command) struct GetArgs {

@@ -15,13 +15,13 @@ use orana_server::{read_config_directory, read_flat_directory, read_import_file}
 use orana_wire::nacos::archive;
 
 use super::other_site::{check_complete, in_group};
+use crate::args::namespace_args::{PUBLIC, namespace_id};
+use crate::args::operator_args::OperatorArgs;
 use crate::command::change::changed_namespaces;
-use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::{PUBLIC, namespace_id};
-use crate::operator_args::OperatorArgs;
-use crate::table_cell::row;
-use crate::{print, progress};
+use crate::terminal::confirmation::ConfirmationArgs;
+use crate::terminal::table_cell::row;
+use crate::terminal::{print, progress};
 
 #[derive(Args)]
 pub(crate) struct ImportArgs {

@@ -11,9 +11,9 @@ use orana_api::{ContentBytes, TimeSpan};
 
 use super::name::{ConfigScope, NameArgs};
 use crate::command::change::report;
-use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::terminal::confirmation::ConfirmationArgs;
+use crate::terminal::print;
 
 /// The options of each change.
 #[derive(Args)]

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
 use super::DemoAddresses;
-use crate::namespace_args::PUBLIC;
+use crate::args::namespace_args::PUBLIC;
 
 /// No client writes a file, and each is patient with a busy host.
 pub(super) const CLIENT_PARAMETERS: &str = "file-cache=false&timeout=30000";

@@ -15,8 +15,8 @@ use super::configs::{GROUP, PAYMENT};
 use super::dubbo_shop::GATEWAY_HOST;
 use super::environment::{CLIENT_PARAMETERS, Environment};
 use super::{failure, with_restarts};
+use crate::args::server_args::IDLE_TIMEOUT;
 use crate::failure::CommandError;
-use crate::server_args::IDLE_TIMEOUT;
 
 /// The numbers of the hosts, with their zones.
 const SEARCH_HOSTS: [(u8, &str); 3] = [(21, "east"), (22, "east"), (23, "west")];

@@ -3,8 +3,8 @@
 use orana_api::drains::{Drain, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 
-use crate::namespace_args::describe_namespaces;
-use crate::table_cell::{TableCell, Time};
+use crate::args::namespace_args::describe_namespaces;
+use crate::terminal::table_cell::{TableCell, Time};
 
 /// The address, or the site.
 pub(super) fn subject(drain: &Drain) -> String {

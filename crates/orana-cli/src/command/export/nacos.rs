@@ -17,14 +17,14 @@ use orana_core::ServiceUrl;
 
 use self::plan::{DocumentStatus, ExportPlan, PlannedDocument};
 use self::survey::ExportSurvey;
+use crate::args::namespace_args::namespace_id;
+use crate::args::server_args::ServerArgs;
 use crate::command::config::{PolicyArg, abort_error};
-use crate::confirmation::ConfirmationArgs;
+use crate::discovery::registry::block_on;
 use crate::failure::{CommandError, FailureKind};
-use crate::nacos_api::{CONCURRENCY, DocumentId, NacosApi, check_address};
-use crate::namespace_args::namespace_id;
-use crate::print;
-use crate::registry::block_on;
-use crate::server_args::ServerArgs;
+use crate::migration::nacos_api::{CONCURRENCY, DocumentId, NacosApi, check_address};
+use crate::terminal::confirmation::ConfirmationArgs;
+use crate::terminal::print;
 
 const HEADING: &str = "For nacos://HOST";
 

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use orana_server::zookeeper_data::{ExportedKinds, ZooKeeperExport};
 
+use crate::args::server_args::ServerArgs;
+use crate::command;
 use crate::failure::CommandError;
-use crate::server_args::ServerArgs;
-use crate::zookeeper_migration::{describe, failure, usage_error};
-use crate::{command, print};
+use crate::migration::zookeeper_migration::{describe, failure, usage_error};
+use crate::terminal::print;
 
 const HEADING: &str = "For zookeeper-data:DIR";
 

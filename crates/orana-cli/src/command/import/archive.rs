@@ -7,11 +7,11 @@ use clap::Args;
 use orana_api::transfers::SkipReason;
 
 use super::ImportCommand;
+use crate::args::namespace_args::namespace_id;
+use crate::args::operator_args::OperatorArgs;
 use crate::command::config::{ImportArgs, PolicyArg};
-use crate::confirmation::ConfirmationArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::namespace_id;
-use crate::operator_args::OperatorArgs;
+use crate::terminal::confirmation::ConfirmationArgs;
 
 const HEADING: &str = "For FILE.zip";
 

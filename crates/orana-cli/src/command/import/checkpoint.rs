@@ -14,8 +14,8 @@ use orana_api::encode_segment;
 use orana_wire::zookeeper::Stat;
 use serde::{Deserialize, Serialize};
 
+use crate::args::server_args::{CHANGE_TIMEOUT, ServerArgs, unless_silent};
 use crate::failure::{CommandError, FailureKind};
-use crate::server_args::{CHANGE_TIMEOUT, ServerArgs, unless_silent};
 
 /// What is written after the last save is not undone if this process is killed.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);

@@ -8,10 +8,10 @@ use orana_core::ServiceUrl;
 use orana_wire::eureka::decode_applications;
 
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
-use crate::client_failure::foreign_failure;
+use crate::args::server_args::registry_client;
+use crate::discovery::registry::credentials;
+use crate::failure::client_failure::foreign_failure;
 use crate::failure::{CommandError, FailureKind};
-use crate::registry::credentials;
-use crate::server_args::registry_client;
 
 const DEFAULT_PORT: u16 = 8761;
 /// The path of Spring's server.

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use orana_api::imports::{CopyRequest, RegistrationCopy};
 
 use super::report::ImportReport;
+use crate::args::server_args::{CHANGE_TIMEOUT, ServerArgs};
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
-use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
+use crate::terminal::print;
 
 /// Time for which the copies stay after the import has ended, or the other registry is gone.
 pub(super) const COPY_TTL: Duration = Duration::from_secs(120);

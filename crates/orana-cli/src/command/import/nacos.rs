@@ -11,12 +11,12 @@ use orana_wire::nacos::content_md5;
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
 use super::report::ImportAction;
 use super::stat_copier::send_stats;
+use crate::args::namespace_args::PUBLIC;
 use crate::failure::{CommandError, FailureKind};
-use crate::nacos_api::{
+use crate::migration::nacos_api::{
     ApiVersion, CONCURRENCY, ConfigPages, DocumentId, DocumentTimes, ListedConfig, NacosApi, NacosDocument,
     server_address,
 };
-use crate::namespace_args::PUBLIC;
 
 pub(super) struct NacosRegistry {
     name: String,

@@ -11,9 +11,9 @@ use super::live_copies::{COPY_TTL, LiveCopies};
 use super::old_clients::OldClients;
 use super::report::{ImportAction, ImportReport};
 use super::{ImportCommand, stop_signal};
+use crate::args::server_args::ServerArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
-use crate::server_args::ServerArgs;
+use crate::terminal::print;
 
 /// Time between two copies of everything.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
+use crate::args::namespace_args::{PUBLIC, describe_namespaces};
 use crate::failure::{CommandError, FailureKind};
-use crate::namespace_args::{PUBLIC, describe_namespaces};
-use crate::{print, progress};
+use crate::terminal::{print, progress};
 
 /// Maximum number of problems of one kind that are printed. The summary counts all.
 const MAX_PRINTED: usize = 100;

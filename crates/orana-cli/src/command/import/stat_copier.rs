@@ -10,8 +10,8 @@ use orana_zookeeper::ReplyError;
 use super::destination::{BATCH_NODES, DestinationTree, read};
 use super::report::ImportReport;
 use super::zookeeper_session::describe;
+use crate::args::server_args::{CHANGE_TIMEOUT, ServerArgs};
 use crate::failure::CommandError;
-use crate::server_args::{CHANGE_TIMEOUT, ServerArgs};
 
 /// Maximum size of the paths in one request, unless one path has more.
 const MAX_REQUEST_BYTES: usize = 400 << 10;

@@ -25,8 +25,8 @@ use super::report::{ImportAction, ImportReport};
 use super::stat_copier::{CopiedContent, CopiedNode, StatCopier};
 use super::stateful_clients::StatefulClients;
 use super::zookeeper_session::{ImportSession, describe};
+use crate::args::server_args::ServerArgs;
 use crate::failure::CommandError;
-use crate::server_args::ServerArgs;
 
 /// Maximum size of the data that are in memory at once, unless one node has more.
 const MAX_PART_BYTES: usize = 8 << 20;

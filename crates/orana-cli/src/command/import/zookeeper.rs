@@ -20,7 +20,7 @@ use super::tree_copier::{PendingNode, TreeCopier};
 use super::zookeeper_session::{ImportSession, ServerEndpoints};
 use super::{ImportCommand, stop_signal};
 use crate::failure::{CommandError, FailureKind};
-use crate::print;
+use crate::terminal::print;
 
 /// How often sessions and copies are renewed.
 const TICK: Duration = Duration::from_secs(5);

@@ -7,9 +7,10 @@ use clap::Args;
 use orana_server::zookeeper_data::{ZooKeeperDirectories, ZooKeeperImport};
 
 use super::ImportCommand;
+use crate::command;
 use crate::failure::CommandError;
-use crate::zookeeper_migration::{describe, failure, usage_error};
-use crate::{command, print};
+use crate::migration::zookeeper_migration::{describe, failure, usage_error};
+use crate::terminal::print;
 
 const HEADING: &str = "For zookeeper-data:DIR";
 

@@ -11,12 +11,12 @@ use orana_wire::zookeeper::request::PathAndWatch;
 use orana_zookeeper::{ConnectionError, ConnectionOptions, EventWatch, RawReply, ReplyError, ZooKeeperClient};
 use tokio::time::timeout;
 
+use crate::args::server_args::ServerArgs;
+use crate::args::tls_args::client_of_url;
+use crate::connection::server_target::Credentials;
+use crate::discovery::registry::credentials;
+use crate::failure::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 use crate::failure::{CommandError, FailureKind};
-use crate::registry::credentials;
-use crate::server_args::ServerArgs;
-use crate::server_target::Credentials;
-use crate::tls_args::client_of_url;
-use crate::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 
 /// The beginning of the session token that `orana login` saves for a user.
 const SESSION_PREFIX: &str = "session.";

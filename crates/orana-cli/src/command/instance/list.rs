@@ -12,17 +12,17 @@ use orana_core::Category;
 use serde::Serialize;
 
 use super::{InstanceArgs, suspects};
+use crate::args::grammar::parse_address;
+use crate::args::namespace_args::note_if_empty;
+use crate::args::operator_args::OperatorArgs;
+use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
+use crate::args::service_name::ServiceName;
+use crate::discovery::instance::{ServiceInstance, or_dash};
+use crate::discovery::registry::{ListingArgs, Registries, ServiceArgs};
+use crate::discovery::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry, health, service_notes};
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::parse_address;
-use crate::instance::{ServiceInstance, or_dash};
-use crate::namespace_args::note_if_empty;
-use crate::operator_args::OperatorArgs;
-use crate::print;
-use crate::registry::{ListingArgs, Registries, ServiceArgs};
-use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
-use crate::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry, health, service_notes};
-use crate::service_name::ServiceName;
-use crate::table_cell::{Time, row, utc};
+use crate::terminal::print;
+use crate::terminal::table_cell::{Time, row, utc};
 
 const HEADINGS: [&str; 10] = [
     "ADDRESS",

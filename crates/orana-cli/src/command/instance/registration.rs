@@ -10,14 +10,14 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::parse_entry;
+use crate::args::grammar::{parse_address, parse_duration};
+use crate::args::namespace_args::{NamespaceArgs, PUBLIC};
+use crate::args::operator_args::OperatorArgs;
+use crate::args::output_args::OutputArgs;
+use crate::args::server_args::{CHANGE_TIMEOUT, unless_silent};
+use crate::discovery::registry::block_on;
 use crate::failure::{CommandError, FailureKind};
-use crate::grammar::{parse_address, parse_duration};
-use crate::namespace_args::{NamespaceArgs, PUBLIC};
-use crate::operator_args::OperatorArgs;
-use crate::output_args::OutputArgs;
-use crate::print;
-use crate::registry::block_on;
-use crate::server_args::{CHANGE_TIMEOUT, unless_silent};
+use crate::terminal::print;
 
 /// Time to wait after a failed request.
 const RETRY_DELAY: Duration = Duration::from_secs(1);

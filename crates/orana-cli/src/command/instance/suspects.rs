@@ -4,11 +4,11 @@ use clap::Args;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects};
 
+use crate::args::namespace_args::describe_namespaces;
+use crate::args::operator_args::OperatorArgs;
 use crate::command::operations::ScopeArgs;
 use crate::failure::CommandError;
-use crate::namespace_args::describe_namespaces;
-use crate::operator_args::OperatorArgs;
-use crate::table_cell::{Time, row};
+use crate::terminal::table_cell::{Time, row};
 
 #[derive(Args)]
 pub(crate) struct EvictArgs {

@@ -4,8 +4,8 @@ use clap::{ArgGroup, Args};
 use orana_api::services::ChangeInstance;
 
 use super::{InstanceArgs, parse_entry};
+use crate::discovery::server_service::health;
 use crate::failure::CommandError;
-use crate::server_service::health;
 
 #[derive(Args)]
 #[command(group = ArgGroup::new("setting").required(true).multiple(true))]

@@ -7,9 +7,9 @@ use orana_wire::zookeeper::{ClientRequest, ServerReply};
 
 use super::stat::StatDocument;
 use super::zookeeper::ZooKeeperSource;
+use crate::args::operator_args::OperatorArgs;
+use crate::args::source_args::REGISTRY_VARIABLE;
 use crate::failure::{CommandError, FailureKind};
-use crate::operator_args::OperatorArgs;
-use crate::source_args::REGISTRY_VARIABLE;
 
 const SCHEME: &str = "zookeeper://";
 

@@ -4,7 +4,7 @@ use orana_api::tree::NodeStat;
 use orana_wire::zookeeper;
 use serde::Serialize;
 
-use crate::table_cell::utc;
+use crate::terminal::table_cell::utc;
 
 /// The owner of a node that is not ephemeral.
 const NO_OWNER: &str = "0x0";

@@ -6,11 +6,11 @@ use orana_wire::zookeeper::{ClientRequest, ServerReply};
 use orana_zookeeper::{ConnectionOptions, ReplyError, ZooKeeperClient};
 use tokio::time::timeout;
 
+use crate::args::server_args::IDLE_TIMEOUT;
+use crate::args::tls_args::TlsArgs;
+use crate::discovery::registry::block_on;
+use crate::failure::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 use crate::failure::{CommandError, FailureKind};
-use crate::registry::block_on;
-use crate::server_args::IDLE_TIMEOUT;
-use crate::tls_args::TlsArgs;
-use crate::zookeeper_failure::{EXCHANGE_TIMEOUT, MAX_REPLY_BYTES, connection_failure, within};
 
 /// The session of a command that was killed ends after this time.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,11 +5,11 @@ use orana_core::{Category, ServiceUrl};
 
 use super::revisions::RevisionStream;
 use super::{KnownInstances, ListingEvent, WatchCommand};
+use crate::args::namespace_args::describe_namespaces;
+use crate::discovery::instance::ServiceInstance;
+use crate::discovery::server_service::ServerServices;
 use crate::failure::{CommandError, FailureKind};
-use crate::instance::ServiceInstance;
-use crate::namespace_args::describe_namespaces;
-use crate::print;
-use crate::server_service::ServerServices;
+use crate::terminal::print;
 
 impl WatchCommand {
     pub(super) fn poll(&self, namespace: Option<&str>) -> Result<(), CommandError> {

@@ -9,9 +9,9 @@ use orana_api::client::{ApiClient, ResponseBody};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
+use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
+use crate::discovery::registry::start_runtime;
 use crate::failure::CommandError;
-use crate::registry::start_runtime;
-use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 
 const STREAM_PATH: &str = "/v1/events?topics=revision";
 

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::formation::PeerStatus;
 use super::{CALL_TIMEOUT, ClusterMember};
-use crate::forward_permit::ForwardPermit;
-use crate::membership::{ChangeRequest, MemberReport, MemberRole, check_change};
+use crate::cluster::membership::{ChangeRequest, MemberReport, MemberRole, check_change};
 use crate::peer::{ConnectionPurpose, MemberId};
+use crate::proposer::forward_permit::ForwardPermit;
 use crate::raft::{Leadership, method};
 
 /// Maximum time for a quorum to confirm a change.

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::{CALL_TIMEOUT, ClusterMember};
-use crate::forward_permit::ForwardPermit;
-use crate::membership::MemberRole;
+use crate::cluster::membership::MemberRole;
 use crate::peer::{ConnectionEnd, ConnectionPurpose, LinkState, MemberId};
+use crate::proposer::forward_permit::ForwardPermit;
 use crate::raft::{Leadership, method};
 
 /// Time with quorum in which the members have written the commands that waited for it.

@@ -10,11 +10,13 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::{CALL_TIMEOUT, ClusterMember, LEADER_RETRY_DELAY, decode, encode, timeout_of};
+use crate::cluster::membership::{
+    ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, decide_formation,
+};
 use crate::error::StartError;
-use crate::membership::{ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, decide_formation};
 use crate::peer::{CallResult, ClusterId, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::{Leadership, method};
-use crate::restore::StartProgress;
+use crate::recovery::restore::StartProgress;
 use crate::store::{MemberIdentity, StoreError};
 
 /// Interval between two questions to the other members while a cluster forms.
@@ -289,7 +291,7 @@ impl ClusterMember {
             member: self.member.0,
             cluster: Some(cluster.0),
         };
-        crate::blocking::block_in_place(|| self.raft.store()?.save_member(identity))
+        crate::runtime::blocking::block_in_place(|| self.raft.store()?.save_member(identity))
     }
 
     /// Adds a new member to the cluster, or changes the addresses of a member. A new one votes once it has

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use super::{ClusterMember, RESPONSE_TIMEOUT, decode};
-use crate::blocking::block_in_place;
 use crate::error::StartError;
 use crate::peer::{ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::method;
+use crate::runtime::blocking::block_in_place;
 
 /// Interval at which the rejections of other members are counted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);

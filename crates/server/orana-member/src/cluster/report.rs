@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterMember;
-use crate::membership::{MemberAddresses, MemberReport, MemberRole};
+use crate::cluster::membership::{MemberAddresses, MemberReport, MemberRole};
 use crate::peer::{ClusterId, ConnectionPurpose, MemberId};
 use crate::raft::{Leadership, method};
 
@@ -88,7 +88,7 @@ impl ClusterMember {
             .get(topic.trim_end())
             .and_then(std::sync::Weak::upgrade);
         let handler = handler.ok_or("the member is starting")?;
-        let response = crate::blocking::spawn_blocking(move || handler.respond(&query)).await;
+        let response = crate::runtime::blocking::spawn_blocking(move || handler.respond(&query)).await;
         response.map_err(|error| error.to_string())?
     }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use orana_state::{HeartbeatStatus, LeaseId, State};
 
 use super::LeaseHolder;
-use crate::panic_policy::Mutex;
+use crate::runtime::panic_policy::Mutex;
 
 /// The deadline of one lease. Its holder keeps a reference, so a renewal needs no lookup.
 pub struct LeaseDeadline {

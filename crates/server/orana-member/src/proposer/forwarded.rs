@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use super::{MAX_COMMAND_BYTES, Proposer, encoded_bytes};
-use crate::forward_permit::{ForwardPermit, PermitIssuer};
+use crate::proposer::forward_permit::{ForwardPermit, PermitIssuer};
 use crate::raft::{CommandBatch, Leadership};
 
 /// Maximum number of batches of other members that wait for the next entry.

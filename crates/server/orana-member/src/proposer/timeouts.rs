@@ -3,7 +3,7 @@
 //!
 //! - A command that is still queued is rejected, and has no effect.
 //! - A command in a batch may be in a log already, so its outcome is unknown. Its caller is told after all forwarded
-//!   copies have expired (see [`crate::forward_permit`]). The batch is still resent, because the state allows no gap
+//!   copies have expired (see [`crate::proposer::forward_permit`]). The batch is still resent, because the state allows no gap
 //!   between batch numbers, but with a no-op in place of the command.
 //! - Later commands of the same caller fail too, so the writes of a ZooKeeper session have no gap.
 //!
@@ -128,10 +128,10 @@ mod tests {
     use parking_lot::Mutex;
 
     use super::*;
-    use crate::disk_reserve::DiskReserve;
-    use crate::fan_out::FanOutPool;
+    use crate::limits::disk_reserve::DiskReserve;
     use crate::replica::{IgnoreOutcome, Replica};
-    use crate::wakeup::PendingWakeups;
+    use crate::watches::fan_out::FanOutPool;
+    use crate::watches::wakeup::PendingWakeups;
     use crate::watches::{EventWindows, WatchRegistry};
 
     const WRITE: CommandAction = CommandAction::Revoke(LeaseId(1));

@@ -14,11 +14,11 @@ use serde::{Deserialize, Serialize};
 use super::overlay::{Change, Observers, Overlay, Subject, is_ending};
 use super::recent_actions::{ClientAction, RecentActions};
 use super::{TICK, WriteMode};
-use crate::blocking::block_in_place;
-use crate::clock::unix_ms;
 use crate::cluster::MemberQueryHandler;
 use crate::local_member::LocalMember;
 use crate::peer::MemberId;
+use crate::runtime::blocking::block_in_place;
+use crate::runtime::clock::unix_ms;
 
 /// Of the questions between members.
 pub(crate) const TOPIC: &str = "provisional";

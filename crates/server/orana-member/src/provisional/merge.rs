@@ -11,9 +11,9 @@ use super::exchange::{self, ClusterView};
 use super::overlay::{Overlay, Subject};
 use super::plan::{MergeStep, StepKind, repeated_ending, retirement};
 use super::{TICK, WriteMode};
-use crate::blocking::block_in_place;
 use crate::error::MemberError;
 use crate::local_member::LocalMember;
+use crate::runtime::blocking::block_in_place;
 
 /// Each round finds what clients and the leader have done during the previous one.
 const MAX_ROUNDS: usize = 4;

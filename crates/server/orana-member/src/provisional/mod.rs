@@ -29,10 +29,10 @@ use tokio::sync::watch;
 
 use self::liveness::{ReviewContext, suspect_orders};
 use self::overlay::{Observers, Overlay};
-use crate::blocking::block_in_place;
-use crate::clock::unix_ms;
 use crate::local_member::LocalMember;
-use crate::wakeup::PendingWakeups;
+use crate::runtime::blocking::block_in_place;
+use crate::runtime::clock::unix_ms;
+use crate::watches::wakeup::PendingWakeups;
 
 pub(crate) use exchange::{TOPIC, wait_for_merges};
 pub(crate) use recent_actions::RecentActions;

@@ -9,12 +9,12 @@ use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationK
 
 use super::overlay::{Observers, Overlay, Subject, is_ending};
 use super::{ProvisionalStatus, WriteMode};
-use crate::clock::unix_ms;
 use crate::error::MemberError;
 use crate::local_member::LocalMember;
 use crate::member_handle::MemberHandle;
 use crate::replica::{Completion, IgnoreOutcome};
-use crate::wakeup::PendingWakeups;
+use crate::runtime::clock::unix_ms;
+use crate::watches::wakeup::PendingWakeups;
 
 /// The leases that one renewal tries. A new fork and its merge each give a registration another one.
 const MAX_RENEWED_LEASES: usize = 3;

@@ -23,8 +23,8 @@ use super::state_machine::{StateMachine, current_snapshot};
 use super::{BatchOrigin, CommandEntry, TypeConfig};
 use crate::error::StartError;
 use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerLinks};
+use crate::recovery::restore::StartProgress;
 use crate::replica::Replica;
-use crate::restore::StartProgress;
 use crate::store::{DurableContent, MemberStore, StoreError};
 
 /// Delay between two attempts to replace a lost leader. Each is drawn at random.

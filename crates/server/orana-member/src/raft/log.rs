@@ -123,7 +123,7 @@ impl RaftLogView {
             return Ok(recent);
         }
         let (store, end) = (self.shared.store.clone(), older.end);
-        let stored = crate::blocking::spawn_blocking(move || read_from_store(&store, older, max_bytes));
+        let stored = crate::runtime::blocking::spawn_blocking(move || read_from_store(&store, older, max_bytes));
         let mut entries = stored.await??;
         if entries.last().is_none_or(|last| last.log_id.index + 1 == end) {
             entries.extend(recent);

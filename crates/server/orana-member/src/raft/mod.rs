@@ -22,7 +22,7 @@ openraft::declare_raft_types!(
         D = CommandEntry,
         R = (),
         NodeId = u64,
-        Node = crate::membership::MemberAddresses,
+        Node = crate::cluster::membership::MemberAddresses,
 );
 
 type LogId = openraft::alias::LogIdOf<TypeConfig>;

@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 
 use super::state_machine::{StateMachine, current_snapshot};
 use super::{LogId, TypeConfig, Vote};
-use crate::membership::MemberAddresses;
+use crate::cluster::membership::MemberAddresses;
 use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerError, PeerLinks};
 use crate::store::{MemberStore, SnapshotReader, SnapshotWriter};
 
@@ -232,7 +232,7 @@ impl PeerClient {
         connection.call(method::START_SNAPSHOT, body, BLOCK_TIMEOUT).await?;
         loop {
             let start = std::time::Instant::now();
-            let (block, rest) = crate::blocking::spawn_blocking(move || (blocks.next(), blocks))
+            let (block, rest) = crate::runtime::blocking::spawn_blocking(move || (blocks.next(), blocks))
                 .await
                 .map_err(|error| PeerError::Failed(error.to_string()))?;
             blocks = rest;
@@ -350,7 +350,7 @@ fn split_transfer(mut body: Vec<u8>) -> Result<(u64, Vec<u8>), String> {
 async fn blocking<T: Send + 'static, E: std::fmt::Display + Send + 'static>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, String> {
-    let done = crate::blocking::spawn_blocking(work).await;
+    let done = crate::runtime::blocking::spawn_blocking(work).await;
     done.map_err(|error| error.to_string())?
         .map_err(|error| error.to_string())
 }

@@ -11,7 +11,7 @@ use orana_state::State;
 use super::log::read_from_store;
 use super::state_machine::{RaftSnapshotMeta, current_snapshot, ensemble};
 use super::{CommandEntry, LogId, Membership, chunks};
-use crate::membership::MemberAddresses;
+use crate::cluster::membership::MemberAddresses;
 use crate::peer::MemberId;
 use crate::replica::Replica;
 use crate::store::{MemberIdentity, MemberStore, StoreError};

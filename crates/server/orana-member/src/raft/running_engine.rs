@@ -91,7 +91,8 @@ impl EngineContext {
     /// Writes the part of the state in memory that a store has not received before its disk failed.
     pub(super) async fn complete(&self, store: Arc<MemberStore>) -> Result<(), StartError> {
         let (state, applied) = (self.replica.state.read().clone(), self.applied.lock().clone());
-        let completed = crate::blocking::spawn_blocking(move || save_unwritten_entries(&state, &applied, &store));
+        let completed =
+            crate::runtime::blocking::spawn_blocking(move || save_unwritten_entries(&state, &applied, &store));
         completed.await.map_err(start_error)?.map_err(start_error)
     }
 

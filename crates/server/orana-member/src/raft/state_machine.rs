@@ -14,10 +14,10 @@ use tokio::sync::watch;
 
 use super::log::read_from_store;
 use super::{LogId, Membership, TypeConfig, chunks};
-use crate::blocking::block_in_place;
-use crate::membership::MemberAddresses;
+use crate::cluster::membership::MemberAddresses;
+use crate::recovery::restore;
 use crate::replica::{MAX_APPLY_SLICE, Replica};
-use crate::restore;
+use crate::runtime::blocking::block_in_place;
 use crate::store::{MemberStore, SnapshotReader, SnapshotWriter, StoreError};
 
 /// Describes a snapshot: the last log entry that it contains, and the membership at that point.
@@ -89,10 +89,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn install_snapshot(&mut self, meta: &RaftSnapshotMeta, snapshot: SnapshotReader) -> io::Result<()> {
         let progress = watch::Sender::default();
-        let state = crate::blocking::spawn_blocking(move || restore::read_snapshot(snapshot, &progress)).await??;
+        let state =
+            crate::runtime::blocking::spawn_blocking(move || restore::read_snapshot(snapshot, &progress)).await??;
         let previous = block_in_place(|| self.replica.replace_state(state, Instant::now()));
         *self.applied.lock() = meta.clone();
-        crate::blocking::spawn_blocking(move || drop(previous));
+        crate::runtime::blocking::spawn_blocking(move || drop(previous));
         Ok(())
     }
 
@@ -133,7 +134,7 @@ impl RaftSnapshotBuilder<TypeConfig> for ReplicaSnapshotBuilder {
         let last_log_id = self.meta.last_log_id;
         let meta = postcard::to_allocvec(&self.meta).map_err(io::Error::other)?;
         let index = state.index();
-        let written = crate::blocking::spawn_blocking(move || -> Result<_, StoreError> {
+        let written = crate::runtime::blocking::spawn_blocking(move || -> Result<_, StoreError> {
             let (writer, bytes) = write_state(&state, meta, &store)?;
             // This member may have received a newer snapshot in the meantime. The log continues only that
             // one.

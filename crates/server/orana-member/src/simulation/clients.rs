@@ -20,7 +20,7 @@ use super::listings::Listings;
 use super::locks::{self, Ping, SessionConnection};
 use super::system::random;
 use super::watches::WatchingClient;
-use crate::membership::{ChangeRequest, MemberRole};
+use crate::cluster::membership::{ChangeRequest, MemberRole};
 use crate::peer::MemberId;
 use crate::{Completion, LeaseHolder, MemberError, MemberHandle, PendingWakeups};
 

@@ -111,7 +111,7 @@ impl History {
     /// A member has reported that the outcome of the creation is unknown.
     pub(super) fn time_out(&mut self, path: String) {
         self.observe(&path);
-        self.timed_out.insert(path, crate::clock::unix_ms());
+        self.timed_out.insert(path, crate::runtime::clock::unix_ms());
     }
 
     /// A client sends an operation on a shared node. `action` gets a unique value for its write. Returns the

@@ -10,7 +10,7 @@ use super::entries::index_of;
 use super::error::{ErrorContext, StoreError};
 use super::large_files::LargeFiles;
 use super::{free_bytes, journal_reserve};
-use crate::resident_memory;
+use crate::runtime::resident_memory;
 
 /// Appends wait for at most one such batch.
 const MAX_OVERWRITES_PER_BATCH: usize = 256;

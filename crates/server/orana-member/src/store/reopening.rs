@@ -37,7 +37,7 @@ impl MemberStore {
         }
         let content = self.durable_content();
         // The databases wait for their threads, which may wait for the disk.
-        if let Err(error) = crate::blocking::spawn_blocking(move || drop(self)).await {
+        if let Err(error) = crate::runtime::blocking::spawn_blocking(move || drop(self)).await {
             tracing::warn!(%error, "the data directory was not closed cleanly");
         }
         content

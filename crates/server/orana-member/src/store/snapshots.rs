@@ -203,7 +203,7 @@ impl Drop for SnapshotFile {
             return;
         }
         // The last reader can be a task that has sent the snapshot to another member.
-        let deleted = crate::blocking::block_in_place(|| {
+        let deleted = crate::runtime::blocking::block_in_place(|| {
             large_files::truncate_gradually(&OpenOptions::new().write(true).open(&self.path)?)?;
             fs::remove_file(&self.path)
         });

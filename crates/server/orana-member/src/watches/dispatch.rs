@@ -17,7 +17,7 @@ use orana_state::{ChangeKind, TreeChange, path};
 use super::coalescer::EventCoalescer;
 use super::table::WatchTable;
 use super::{WatchEvent, WatchEventKind, WatchKind};
-use crate::wakeup::PendingWakeups;
+use crate::watches::wakeup::PendingWakeups;
 
 /// Notifies all observers of one change.
 pub(super) fn dispatch(

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use ahash::RandomState;
 
 use super::{WatchEvent, WatchKind, WatchObserver, WatchStats};
-use crate::subscription_budget::{ClientShare, Reservation, ShareExceeded};
-use crate::wakeup::PendingWakeups;
+use crate::limits::subscription_budget::{ClientShare, Reservation, ShareExceeded};
+use crate::watches::wakeup::PendingWakeups;
 
 pub(super) const KINDS: [WatchKind; 4] = [
     WatchKind::Data,

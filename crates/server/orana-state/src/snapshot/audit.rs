@@ -1,13 +1,13 @@
 //! Checks the consistency of a decoded state: owner lists, uses of access control lists, counters and
 //! ids. The structure of the tree was checked before, so traversing it always ends.
 
-use crate::acl::AclTable;
 use crate::command::NodeLifetime;
 use crate::id::Zxid;
-use crate::node::{NodeOwner, NodeSlot};
-use crate::owner_list::OwnerList;
 use crate::snapshot::SnapshotError;
 use crate::state::{RESERVED, State};
+use crate::tree::acl::AclTable;
+use crate::tree::node::{NodeOwner, NodeSlot};
+use crate::tree::owner_list::OwnerList;
 use crate::tree::{Inconsistency, SlabEntry};
 
 impl From<Inconsistency> for SnapshotError {
@@ -157,7 +157,7 @@ impl State {
         Ok(())
     }
 
-    fn nodes(&self) -> impl Iterator<Item = (NodeSlot, &crate::node::TreeNode)> {
+    fn nodes(&self) -> impl Iterator<Item = (NodeSlot, &crate::tree::node::TreeNode)> {
         let places = (0..).map(NodeSlot).zip(self.tree.slab_entries());
         places.filter_map(|(slot, place)| match place {
             SlabEntry::Node(node) => Some((slot, node)),

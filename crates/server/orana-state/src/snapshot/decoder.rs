@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::acl::{AclId, AclTable, InternedAcl};
-use crate::heartbeat_status::HeartbeatStatus;
 use crate::id::LeaseId;
-use crate::lease::Lease;
-use crate::lease_table::LeaseTable;
-use crate::members::Members;
-use crate::node::NodeSlot;
+use crate::leases::heartbeat_status::HeartbeatStatus;
+use crate::leases::lease::Lease;
+use crate::leases::lease_table::LeaseTable;
+use crate::leases::members::Members;
+use crate::registry::suspect::{HiddenEntries, Suspicion, SuspicionCause};
 use crate::snapshot::record::{HeaderRecord, SnapshotRecord};
 use crate::snapshot::{FORMAT, MAGIC, SnapshotError};
 use crate::state::{FIRST_LOG_FORMAT, State};
-use crate::suspect::{HiddenEntries, Suspicion, SuspicionCause};
+use crate::tree::acl::{AclId, AclTable, InternedAcl};
+use crate::tree::node::NodeSlot;
 use crate::tree::{RecentData, SlabEntry, TreeBuilder};
 
 /// The highest id of an access control list may exceed the number of slab entries by this value, because

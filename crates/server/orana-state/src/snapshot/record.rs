@@ -5,14 +5,14 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use crate::acl::{AclId, InternedAcl};
-use crate::heartbeat_status::HeartbeatStatus;
 use crate::id::{LeaseId, Zxid};
-use crate::lease::Lease;
-use crate::members::{LeaseAttachment, MemberBatch};
-use crate::node::{ArcBytes, NodeSlot, TreeNode};
-use crate::owner_list::OwnerList;
-use crate::suspect::Suspicion;
+use crate::leases::heartbeat_status::HeartbeatStatus;
+use crate::leases::lease::Lease;
+use crate::leases::members::{LeaseAttachment, MemberBatch};
+use crate::registry::suspect::Suspicion;
+use crate::tree::acl::{AclId, InternedAcl};
+use crate::tree::node::{ArcBytes, NodeSlot, TreeNode};
+use crate::tree::owner_list::OwnerList;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum SnapshotRecord<'a> {

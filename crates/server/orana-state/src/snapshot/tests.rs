@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::command::{Command, CommandAction, NodeLifetime, WriteOp};
 use crate::id::{LeaseId, Zxid};
-use crate::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::state::RESERVED;
+use crate::tree::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::{AclEntry, ClientIdentity, CommandOutcome, RejectionReason};
 
 fn step(state: &mut State, issuer: Option<LeaseId>, action: CommandAction) -> CommandOutcome {

@@ -1,8 +1,8 @@
 //! Tests the rules of the state machine.
 
 use super::*;
-use crate::change::ChangeKind;
 use crate::command::{NodeLifetime, WriteOp};
+use crate::tree::change::ChangeKind;
 
 struct Fixture {
     state: State,

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::node::NodeSlot;
-use crate::system::SYSTEM_PREFIX;
+use crate::records::system::SYSTEM_PREFIX;
 use crate::tree::NodeTree;
+use crate::tree::node::NodeSlot;
 
 /// Builds the paths of many nodes. Caches the path of the last parent, because consecutive nodes of one
 /// owner often have the same parent. Do not use a builder after a node above the requested ones has

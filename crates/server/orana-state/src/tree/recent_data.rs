@@ -3,7 +3,7 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::node::ArcBytes;
+use crate::tree::node::ArcBytes;
 
 /// Limits the memory that the table keeps after its nodes have gone.
 const MAX_DATA_BYTES: usize = 4096;

@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use hashbrown::HashTable;
 use triomphe::Arc;
 
-use crate::node::{NodeSlot, TreeNode};
 use crate::path;
-use crate::registration::instance_name;
+use crate::registry::registration::instance_name;
+use crate::tree::node::{NodeSlot, TreeNode};
 use crate::tree::{CHUNK_NODES, INDEX_SHARDS, NameTemplates, NodeTree, SlabChunk, SlabEntry};
 
 /// A description of the problem, and the slot where it was found.

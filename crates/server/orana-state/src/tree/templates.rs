@@ -9,7 +9,7 @@ use triomphe::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{NodeTree, name_delta};
-use crate::node::{ArcBytes, NodeSlot};
+use crate::tree::node::{ArcBytes, NodeSlot};
 
 const SHARED: u8 = 0xff;
 /// A write while a clone exists copies one of them.

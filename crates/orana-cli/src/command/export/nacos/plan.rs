@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_wire::discovery::ApplicationNames;
 
-use crate::nacos_api::{DocumentId, NacosDocument};
+use crate::migration::nacos_api::{DocumentId, NacosDocument};
 
 /// The group in which Dubbo 3 maps each interface to its applications.
 const MAPPING_GROUP: &str = "mapping";

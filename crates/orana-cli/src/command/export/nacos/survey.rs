@@ -9,10 +9,10 @@ use orana_api::configs::{ConfigSummary, ListConfigs};
 use orana_api::services::Namespace;
 
 use super::plan::Inventory;
+use crate::args::namespace_args::PUBLIC;
+use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 use crate::failure::CommandError;
-use crate::nacos_api::{ApiVersion, CONCURRENCY, ConfigPages, DocumentId, NacosApi, NacosDocument};
-use crate::namespace_args::PUBLIC;
-use crate::server_args::{RESPONSE_TIMEOUT, ServerArgs};
+use crate::migration::nacos_api::{ApiVersion, CONCURRENCY, ConfigPages, DocumentId, NacosApi, NacosDocument};
 
 /// What the servers have in the exported namespaces.
 #[derive(Default)]

@@ -10,8 +10,8 @@ use openraft::raft::AppendEntriesRequest;
 use orana_state::EnsembleMember;
 
 use super::{MAX_QUORUM_SILENCE, RaftEngine, start_error};
+use crate::cluster::membership::{ChangeRequest, MemberAddresses, MemberReport, MemberRole};
 use crate::error::StartError;
-use crate::membership::{ChangeRequest, MemberAddresses, MemberReport, MemberRole};
 use crate::peer::MemberId;
 use crate::raft::new_cluster::FIRST_LEADER;
 use crate::raft::state_machine::ensemble;

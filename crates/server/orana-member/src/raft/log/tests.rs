@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::{MAX_CACHED_BYTES, RETAINED_BYTES, RaftLog, decode, encode};
-use crate::membership::MemberAddresses;
+use crate::cluster::membership::MemberAddresses;
 use crate::raft::state_machine::RaftSnapshotMeta;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry, LogId, Membership, RaftEntry, TypeConfig, Vote};
 use crate::store::{MemberStore, StoreOptions};

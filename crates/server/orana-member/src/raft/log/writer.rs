@@ -100,7 +100,7 @@ impl Drop for LogWriter {
     fn drop(&mut self) {
         self.jobs = None;
         for thread in self.threads.drain(..) {
-            if crate::blocking::block_in_place(|| thread.join()).is_err() {
+            if crate::runtime::blocking::block_in_place(|| thread.join()).is_err() {
                 tracing::error!("a log thread panicked");
             }
         }

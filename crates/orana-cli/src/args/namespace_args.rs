@@ -1,0 +1,201 @@
+//! `-n` and `-A`: selects the namespaces of a command, as in `kubectl`.
+
+use clap::Args;
+use orana_api::services::{ListNamespaces, Namespace};
+
+use crate::args::server_args::ServerArgs;
+use crate::args::service_name::ServiceName;
+use crate::failure::{CommandError, FailureKind};
+use crate::terminal::print;
+
+/// The id of the namespace that always exists.
+pub(crate) const PUBLIC: &str = "public";
+
+/// The option `-n`. Subcommands inherit it.
+#[derive(Args, Default)]
+pub(crate) struct NamespaceArgs {
+    /// Namespace ID or name [default: the context's namespace, or public]
+    #[arg(short = 'n', long, global = true, value_name = "NAMESPACE")]
+    namespace: Option<String>,
+}
+
+/// The `-A` flag of commands that can span namespaces.
+#[derive(Args, Clone, Copy)]
+pub(crate) struct AllNamespacesArgs {
+    /// Include all namespaces; overrides -n
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
+}
+
+/// `-n` and `-A` for commands that cover the whole cluster by default. A default namespace would hide a failed
+/// member or a rejected login, or drain only part of a host.
+#[derive(Args)]
+pub(crate) struct ClusterWideArgs {
+    /// Limit the command to this namespace, by ID or name [default: all namespaces]
+    #[arg(short = 'n', long, value_name = "NAMESPACE")]
+    namespace: Option<String>,
+    #[command(flatten)]
+    all: AllNamespacesArgs,
+}
+
+impl AllNamespacesArgs {
+    /// The namespace filter of a request: `None` with `-A`, otherwise the ID that `selected` returns.
+    pub(crate) fn or(
+        self,
+        selected: impl FnOnce() -> Result<String, CommandError>,
+    ) -> Result<Option<String>, CommandError> {
+        if self.all_namespaces {
+            Ok(None)
+        } else {
+            selected().map(Some)
+        }
+    }
+}
+
+impl ClusterWideArgs {
+    /// Whether the command line has `-n`.
+    pub(crate) fn is_given(&self) -> bool {
+        self.namespace.is_some()
+    }
+
+    /// The ID of the selected namespace, or `None` for all.
+    pub(crate) fn resolve(&self, server: &impl AsRef<ServerArgs>) -> Result<Option<String>, CommandError> {
+        match &self.namespace {
+            Some(name) => self.all.or(|| namespace_id(server, name)),
+            None => Ok(None),
+        }
+    }
+}
+
+impl NamespaceArgs {
+    /// Whether the command line has `-n`.
+    pub(crate) fn is_given(&self) -> bool {
+        self.namespace.is_some()
+    }
+
+    /// The id of the namespace; `None` without `-n`. `server` may be the `OperatorArgs`.
+    pub(crate) fn resolve(&self, server: &impl AsRef<ServerArgs>) -> Result<Option<String>, CommandError> {
+        let name = self.namespace.as_deref();
+        name.map(|name| namespace_id(server, name)).transpose()
+    }
+
+    /// The ID of the namespace from `-n`, or else the default namespace.
+    pub(crate) fn or_default(&self, server: &impl AsRef<ServerArgs>) -> Result<String, CommandError> {
+        match self.resolve(server)? {
+            Some(id) => Ok(id),
+            None => server.as_ref().default_namespace(),
+        }
+    }
+
+    /// Like [`NamespaceArgs::or_default`], but a namespace in the service's ID replaces the default.
+    ///
+    /// # Errors
+    /// If the ID and `-n` name different namespaces.
+    pub(crate) fn of_service(
+        &self,
+        server: &impl AsRef<ServerArgs>,
+        service: &ServiceName,
+    ) -> Result<String, CommandError> {
+        let Some(in_name) = &service.namespace else {
+            return self.or_default(server);
+        };
+        let in_name = namespace_id(server, in_name)?;
+        match self.resolve(server)? {
+            Some(given) if given != in_name => {
+                let message = format!("`-n` selects namespace `{given}`, but the service is in `{in_name}`");
+                Err(CommandError::new(FailureKind::Usage, message))
+            }
+            _ => Ok(in_name),
+        }
+    }
+
+    /// Like [`NamespaceArgs::of_service`], for an optional argument that may be a service ID.
+    pub(crate) fn of_subject(
+        &self,
+        server: &impl AsRef<ServerArgs>,
+        subject: Option<&str>,
+    ) -> Result<String, CommandError> {
+        match subject.and_then(|subject| subject.parse().ok()) {
+            Some(service) => self.of_service(server, &service),
+            None => self.or_default(server),
+        }
+    }
+}
+
+/// Names namespaces in a message, such as "namespace `dev`". No IDs means all namespaces, as in a request's filter.
+pub(crate) fn describe_namespaces(ids: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut ids: Vec<String> = ids.into_iter().map(|id| format!("`{}`", id.as_ref())).collect();
+    ids.sort();
+    ids.dedup();
+    match ids.as_slice() {
+        [] => "all namespaces".to_owned(),
+        [only] => format!("namespace {only}"),
+        _ => format!("namespaces {}", ids.join(", ")),
+    }
+}
+
+/// Explains an empty list, because the usual cause is looking in the wrong namespace.
+pub(crate) fn note_if_empty(count: usize, namespace: Option<&str>) {
+    if let (0, Some(namespace)) = (count, namespace) {
+        print::note(format_args!(
+            "nothing found in namespace `{namespace}`; use -A to include all namespaces"
+        ));
+    }
+}
+
+/// The id of the namespace with this id or name. An unknown one is an error that lists the known ones.
+pub(crate) fn namespace_id(server: &impl AsRef<ServerArgs>, name: &str) -> Result<String, CommandError> {
+    let list = server.as_ref().send(&ListNamespaces { brief: true })?;
+    find_namespace(&list.namespaces, name).map(str::to_owned)
+}
+
+/// An id wins against a name.
+pub(crate) fn find_namespace<'a>(namespaces: &'a [Namespace], name: &str) -> Result<&'a str, CommandError> {
+    if let Some(namespace) = namespaces.iter().find(|namespace| namespace.id == name) {
+        return Ok(&namespace.id);
+    }
+    let mut named = namespaces.iter().filter(|namespace| namespace.name == name);
+    match (named.next(), named.next()) {
+        (Some(only), None) => Ok(&only.id),
+        (Some(first), Some(second)) => {
+            let message = format!("`{name}` is the name of `{}` and `{}`; use an id", first.id, second.id);
+            Err(CommandError::new(FailureKind::Usage, message))
+        }
+        (None, _) => {
+            let known: Vec<_> = namespaces.iter().map(describe).collect();
+            let message = format!("there is no namespace `{name}`; the server has {}", known.join(", "));
+            Err(CommandError::new(FailureKind::NotFound, message))
+        }
+    }
+}
+
+fn describe(Namespace { id, name, .. }: &Namespace) -> String {
+    if name.is_empty() || name == id {
+        id.clone()
+    } else {
+        format!("{id} ({name})")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_namespace_is_found_by_its_id_or_by_a_unique_name() {
+        let names = [("public", "dev"), ("dev", "开发环境"), ("a", "test"), ("b", "test")];
+        let namespaces = names.map(|(id, name)| Namespace {
+            id: id.to_owned(),
+            name: name.to_owned(),
+            ..Namespace::default()
+        });
+        for (name, expected) in [
+            ("dev", Some("dev")),
+            ("开发环境", Some("dev")),
+            ("test", None),
+            ("prod", None),
+        ] {
+            assert_eq!(find_namespace(&namespaces, name).ok(), expected, "{name}");
+        }
+    }
+}

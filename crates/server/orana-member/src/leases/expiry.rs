@@ -1,0 +1,172 @@
+//! The leader's decisions about leases that are not renewed.
+//!
+//! ```text
+//!  expired ─┬─ alone, or enough instances remain ─▶ Expire
+//!           └─ otherwise ─▶ Preserve ─▶ suspect ─┬─ the hold is over, or no list needs it ─▶ Expire
+//!  lost connection ──────────────────────────────┴─ some lists have enough others ─▶ Hide
+//! ```
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RejectionReason, State, SuspicionCause};
+
+use crate::error::MemberError;
+use crate::leases::instance_counter::ServiceLossWindows;
+use crate::leases::mass_expiry::MassExpiryDetector;
+use crate::local_member::{LocalMember, MemberConfig};
+use crate::replica::{Completion, IgnoreOutcome};
+use crate::runtime::blocking::block_in_place;
+use crate::runtime::clock::unix_ms;
+use crate::watches::wakeup::PendingWakeups;
+
+/// The pause after a review of the suspicions is this many times as long as the review.
+const REVIEW_PAUSE_FACTOR: u32 = 9;
+
+/// What the leader remembers between two sweeps.
+pub(crate) struct LeaseExpiry {
+    detector: MassExpiryDetector,
+    loss_windows: ServiceLossWindows,
+    hold: Duration,
+    next_review: Instant,
+}
+
+impl LeaseExpiry {
+    pub(crate) fn new(config: &MemberConfig, now: Instant) -> LeaseExpiry {
+        let mass_expiry = &config.mass_expiry;
+        LeaseExpiry {
+            detector: MassExpiryDetector::new(mass_expiry.clone()),
+            loss_windows: ServiceLossWindows::new(mass_expiry.min_remaining_percent, config.lost_connection_grace),
+            hold: mass_expiry.hold,
+            next_review: now,
+        }
+    }
+
+    /// The next sweep repeats a command that has failed.
+    pub(crate) fn sweep(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
+        self.end_expired(member, term, now);
+        if now >= self.next_review && member.replica.state.read().suspicions().len() > 0 {
+            let started = Instant::now();
+            block_in_place(|| self.review_suspicions(member, term, now));
+            self.next_review = now + started.elapsed() * REVIEW_PAUSE_FACTOR;
+        }
+        // All members show the instances of a silent client as unhealthy, and list those of a returned one.
+        for (lease, has_missed_heartbeats) in member.replica.lease_deadlines.changed_silences(now) {
+            let action = CommandAction::ReportHeartbeatStatus {
+                lease,
+                has_missed_heartbeats,
+                term,
+            };
+            submit(member, action, Arc::new(IgnoreOutcome));
+        }
+    }
+
+    fn end_expired(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
+        let expired = member.replica.lease_deadlines.start_expired_revocations(now);
+        if expired.is_empty() {
+            return;
+        }
+        let held = self.select_held(member, &expired, now);
+        if !held.is_empty() {
+            tracing::warn!(
+                leases = held.len(),
+                hold = ?self.hold,
+                "self-preservation activated: many clients missed heartbeats at the same time, and too few instances \
+                 of their services would remain; check the network between the clients and the registry, and see \
+                 `orana instance list --suspect -A`"
+            );
+        }
+        for lease in expired {
+            tracing::debug!(%lease, "lease expired");
+            let action = if held.contains(&lease) {
+                CommandAction::Preserve { lease, term }
+            } else {
+                CommandAction::Expire { lease, term }
+            };
+            #[cfg(test)]
+            crate::simulation::record_expiry(lease, now);
+            #[cfg(test)]
+            let action = if crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
+                CommandAction::Revoke(lease)
+            } else {
+                action
+            };
+            submit(member, action, RevocationRetry::new(member, lease));
+        }
+    }
+
+    fn select_held(&mut self, member: &LocalMember, expired: &[LeaseId], now: Instant) -> BTreeSet<LeaseId> {
+        let (late, clock_ms) = member.replica.lease_deadlines.late(now);
+        if !self.detector.may_select(&late) {
+            return BTreeSet::new();
+        }
+        block_in_place(|| {
+            let state = member.replica.state.read().clone();
+            let mut held = self.detector.select(&state, expired, &late, clock_ms);
+            let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
+            held.retain(|lease| instance_counter.evaluate(*lease).is_needed);
+            held
+        })
+    }
+
+    fn review_suspicions(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
+        let deadlines = &member.replica.lease_deadlines;
+        let (late, clock_ms) = deadlines.late(now);
+        let state = member.replica.state.read().clone();
+        let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
+        for (lease, suspicion) in state.suspicions() {
+            let decision = instance_counter.evaluate(lease);
+            let hold = if decision.is_needed { self.hold } else { Duration::ZERO };
+            if suspicion.cause == SuspicionCause::MissedHeartbeats
+                && deadlines.start_suspect_revocation(lease, hold, now)
+            {
+                submit(
+                    member,
+                    CommandAction::Expire { lease, term },
+                    RevocationRetry::new(member, lease),
+                );
+            } else if !decision.removable.is_empty() {
+                let directories = decision.removable;
+                submit(
+                    member,
+                    CommandAction::Hide { lease, directories },
+                    Arc::new(IgnoreOutcome),
+                );
+            }
+        }
+    }
+}
+
+fn submit(member: &LocalMember, action: CommandAction, completion: Arc<dyn Completion>) {
+    let command = Command::of_server(action);
+    let bytes = 256 + command.data_len();
+    member.proposer.submit(command, bytes, completion, 0);
+}
+
+/// Completion of a revocation. If the revocation fails, the next sweep proposes it again.
+struct RevocationRetry {
+    member: Weak<LocalMember>,
+    lease: LeaseId,
+}
+
+impl RevocationRetry {
+    fn new(member: &Arc<LocalMember>, lease: LeaseId) -> Arc<RevocationRetry> {
+        let member = Arc::downgrade(member);
+        Arc::new(RevocationRetry { member, lease })
+    }
+}
+
+impl Completion for RevocationRetry {
+    fn applied(&self, tag: u64, _state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups) {
+        if outcome.result == Err(RejectionReason::LeaseRenewed) {
+            self.failed(tag, &MemberError::Stopping, wakeups);
+        }
+    }
+
+    fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
+        if let Some(member) = self.member.upgrade() {
+            member.replica.lease_deadlines.cancel_revocation(self.lease);
+        }
+    }
+}

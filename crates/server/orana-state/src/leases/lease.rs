@@ -1,0 +1,19 @@
+//! Leases, which own ephemeral nodes. A ZooKeeper session is a lease; other protocols keep a lease alive
+//! by a connection, a heartbeat or a renewal. This crate does not measure time: the leader proposes
+//! [`crate::CommandAction::Revoke`] when a lease has expired.
+
+use serde::{Deserialize, Serialize};
+
+use crate::tree::owner_list::OwnerList;
+
+/// A lease. Snapshots contain the fields by position, so any change of them needs a new snapshot format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lease {
+    /// Time without a renewal after which the lease may be revoked, in milliseconds.
+    pub period_ms: u32,
+    /// A client presents this secret to resume the lease.
+    pub secret: [u8; 16],
+    /// Number of nodes owned by the lease.
+    pub owned: u32,
+    pub(crate) owned_nodes: OwnerList,
+}

@@ -1,0 +1,287 @@
+//! The audit log: which client has changed rules, configurations, drains and users, and which requests were
+//! rejected. The command that makes a change also writes its entry, so no change can lack one.
+
+mod areas;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use self::areas::{AREAS, CHANGES, CLIENT_WRITES, area_of};
+use crate::command::{Command, CommandAction, WriteOp};
+use crate::fork::CLIENT_TIME_SCHEME;
+use crate::id::{LeaseId, Zxid};
+use crate::outcome::{CommandEffect, RejectionReason};
+use crate::records::system::{RecordRef, RecordWrite};
+use crate::registry::drain;
+use crate::state::State;
+use crate::tree::acl::ClientIdentity;
+use crate::tree::change::TreeChange;
+
+/// The scheme of the identity that names an authenticated user or token.
+pub const USER_SCHEME: &str = "user";
+
+/// The action of a login.
+pub const LOG_IN: &str = "log in";
+/// The action of a user who changes its own password.
+pub const CHANGE_PASSWORD: &str = "change password";
+/// The action of a ZooKeeper client that changes the ACL of a node.
+///
+/// The value is stored, and decides where an entry is kept and who may see it, so it must not change.
+pub const SET_ACL: &str = "set access list";
+/// The action of a backup.
+pub const BACK_UP: &str = "back up";
+/// The end of the reason of a login whose secret has crossed a network as plain text.
+pub const WITHOUT_TLS: &str = " without TLS";
+
+/// The record with the time of the latest scheduled backup. Entries for these backups would displace those about
+/// users and members.
+const SCHEDULED_BACKUP: [&str; 2] = ["backups", "latest"];
+/// The action of an import that sets counters, versions or times.
+pub const IMPORT_STATS: &str = "import stats";
+
+/// An import has thousands of commands, and can run for days. It gets one entry in this time.
+const IMPORT_ENTRY_INTERVAL_MS: i64 = 3_600_000;
+/// The number of recent entries among which the entry of an import is searched.
+const MAX_SEARCHED_ENTRIES: usize = 100;
+
+/// Clients choose names, and a path can have a megabyte.
+const MAX_SUBJECT_BYTES: usize = 1024;
+const MAX_REASON_BYTES: usize = 2048;
+
+/// Writes that are applied completely or not at all. A part of the log format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AuditedChange {
+    /// The description for the audit log.
+    pub note: AuditNote,
+    /// The change is rejected unless these nodes were last changed by these commands; 0 for a missing node.
+    pub expected: Vec<(Arc<str>, Zxid)>,
+    /// Writes to the tree.
+    pub writes: Vec<WriteOp>,
+    /// Writes to different records of the system part.
+    pub records: Vec<RecordWrite>,
+    /// Where the instances are, if one of the records starts or ends a drain.
+    pub drain_scope: drain::DrainScope,
+}
+
+/// Describes a change or a rejected request. A part of the log format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct AuditNote {
+    /// A verb such as `drain`.
+    pub action: String,
+    /// The address, service, key or user.
+    pub subject: String,
+    /// The reason that the operator has given, or the reason of the rejection.
+    pub reason: String,
+    /// Whether the request was rejected.
+    pub is_rejection: bool,
+}
+
+/// An entry of the audit log. Stored by position.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AuditEntry {
+    /// The command.
+    pub zxid: Zxid,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// The authenticated user or token; empty for an anonymous client.
+    pub user: String,
+    /// The protocol adapter of the client; empty for the server itself.
+    pub protocol: String,
+    /// The IP address of the client.
+    pub address: String,
+    /// The session of a ZooKeeper client.
+    pub session: Option<LeaseId>,
+    /// The description.
+    pub note: AuditNote,
+    /// The paths of the texts of which the command has written a version.
+    pub configs: Vec<Arc<str>>,
+}
+
+/// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
+pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
+    let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
+    let first = identities.first().filter(|first| *first.scheme != *CLIENT_TIME_SCHEME);
+    let (protocol, address) = first.map_or(("", ""), |first| (&first.scheme, &first.id));
+    [
+        user.map_or("", |user| &user.id),
+        if protocol == "ip" { "zookeeper" } else { protocol },
+        address,
+    ]
+}
+
+/// The write that tells [`State::last_backup_at`] of a scheduled backup. `at` is in milliseconds since 1970.
+pub fn scheduled_backup_record(at: i64) -> RecordWrite {
+    RecordWrite::new(&SCHEDULED_BACKUP, Some(at.to_le_bytes().to_vec()))
+}
+
+impl AuditedChange {
+    pub(crate) fn data_len(&self) -> usize {
+        let records = self.records.iter().flat_map(|write| &write.data).map(Vec::len);
+        self.writes.iter().map(WriteOp::data_len).chain(records).sum()
+    }
+}
+
+fn decode(record: RecordRef<'_>) -> Option<AuditEntry> {
+    postcard::from_bytes(record.data).ok()
+}
+
+fn shorten(text: &str, max_bytes: usize) -> String {
+    if text.len() <= max_bytes {
+        return text.to_owned();
+    }
+    format!("{}…", text.split_at(text.floor_char_boundary(max_bytes)).0)
+}
+
+impl State {
+    /// Changes and rejections, the newest one first.
+    pub fn audit_log(&self) -> impl Iterator<Item = AuditEntry> + '_ {
+        let mut areas = AREAS.map(|area| self.newest_records(&[area.name]).peekable());
+        let newest = std::iter::from_fn(move || {
+            let heads = areas.iter_mut().filter_map(|area| Some((area.peek()?.created, area)));
+            heads.max_by_key(|(created, _)| *created)?.1.next()
+        });
+        newest.filter_map(decode)
+    }
+
+    /// The first `limit` entries after the command `after`, the oldest one first.
+    pub fn audit_log_after(&self, after: Zxid, limit: usize) -> Vec<AuditEntry> {
+        let later = AREAS.iter().flat_map(|area| {
+            let records = self.newest_records(&[area.name]);
+            records.take_while(|record| record.created > after)
+        });
+        let mut later: Vec<_> = later.collect();
+        later.sort_by_key(|record| record.created);
+        later.into_iter().filter_map(decode).take(limit).collect()
+    }
+
+    /// When a member last began to send a backup or wrote a scheduled one, in milliseconds since 1970.
+    pub fn last_backup_at(&self) -> Option<i64> {
+        let mut entries = self.newest_records(&[areas::ADMINISTRATION.name]).filter_map(decode);
+        let sent = entries.find(|entry| entry.note.action == BACK_UP).map(|entry| entry.at);
+        let record = self.record(&SCHEDULED_BACKUP);
+        let scheduled = record.and_then(|record| record.data.try_into().ok());
+        sent.max(scheduled.map(i64::from_le_bytes))
+    }
+
+    /// The entry of a change.
+    pub fn audit_entry(&self, zxid: Zxid) -> Option<AuditEntry> {
+        [CHANGES, CLIENT_WRITES]
+            .iter()
+            .find_map(|area| decode(self.record(&[area.name, &zxid.0.to_string()])?))
+    }
+
+    pub(crate) fn apply_audited(
+        &mut self,
+        by: &Command,
+        change: &AuditedChange,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RejectionReason> {
+        let changed = |path| self.tree.find(path).map_or(Zxid(0), |slot| self.tree.node(slot).mzxid);
+        if change
+            .expected
+            .iter()
+            .any(|(path, expected)| changed(path) != *expected)
+        {
+            return Err(RejectionReason::BadVersion);
+        }
+        change
+            .records
+            .iter()
+            .try_for_each(|write| self.check_record(write).map(drop))?;
+        // A ZooKeeper client expects the new stat in its reply.
+        if let ([write @ WriteOp::SetAcl { .. }], []) = (&change.writes[..], &change.records[..]) {
+            return self.write(by, write, changes);
+        }
+        let mut rejections = self
+            .multi(by, &change.writes, changes)
+            .into_iter()
+            .filter_map(Result::err);
+        if let Some(rejection) = rejections.find(|rejection| *rejection != RejectionReason::RolledBack) {
+            return Err(rejection);
+        }
+        for write in &change.records {
+            let drained = drain::target(write);
+            if let Some(target) = drained.filter(|_| write.data.is_some()) {
+                self.touch_listed(target, &change.drain_scope, changes);
+            }
+            self.write_record(write, changes)?;
+            if let Some(target) = drained.filter(|_| write.data.is_none()) {
+                self.touch_listed(target, &change.drain_scope, changes);
+            }
+        }
+        Ok(CommandEffect::RecordWritten)
+    }
+
+    /// Whether a recent entry says that the client of `command` imports from `source`.
+    fn has_import_entry(&self, command: &Command, source: &str) -> bool {
+        let [user, _, address] = describe_client(&command.identities);
+        let records = self.newest_records(&[areas::ADMINISTRATION.name]);
+        let entries = records.take(MAX_SEARCHED_ENTRIES).filter_map(decode);
+        let mut recent = entries.take_while(|entry| self.at - entry.at < IMPORT_ENTRY_INTERVAL_MS);
+        recent.any(|entry| {
+            let is_same_client = entry.user == user && entry.address == address;
+            is_same_client && entry.note.action == IMPORT_STATS && entry.note.subject == source
+        })
+    }
+
+    /// Writes the entry of a command that has succeeded, if it needs one.
+    pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
+        // A multi can write one large text many times. Only its last content becomes a version.
+        let mut paths = BTreeSet::new();
+        let texts: Vec<_> = changes
+            .iter()
+            .filter(|change| changes.len() == 1 || paths.insert(&change.path))
+            .filter_map(|change| self.record_version(change))
+            .collect();
+        let note = match (&command.action, texts.first()) {
+            (CommandAction::Audited(change), _) => change.note.clone(),
+            (CommandAction::SetInstance(write), _) => match &write.note {
+                Some(note) => note.clone(),
+                None => return,
+            },
+            (CommandAction::ImportStats(import), _) if self.has_import_entry(command, &import.source) => return,
+            (CommandAction::ImportStats(import), _) => AuditNote {
+                action: IMPORT_STATS.to_owned(),
+                subject: import.source.clone(),
+                ..AuditNote::default()
+            },
+            (_, None) => return,
+            (_, Some(path)) => AuditNote {
+                action: if self.stored_text(path).is_empty() {
+                    "delete"
+                } else {
+                    "write"
+                }
+                .to_owned(),
+                subject: path.rsplit('/').next().unwrap_or_default().to_owned(),
+                ..AuditNote::default()
+            },
+        };
+        let [user, protocol, address] = describe_client(&command.identities).map(str::to_owned);
+        let is_from_operator = matches!(&*protocol, "" | "http")
+            && matches!(
+                command.action,
+                CommandAction::Audited(_) | CommandAction::SetInstance(_)
+            );
+        let area = area_of(&note, is_from_operator);
+        let note = AuditNote {
+            subject: shorten(&note.subject, MAX_SUBJECT_BYTES),
+            reason: shorten(&note.reason, MAX_REASON_BYTES),
+            ..note
+        };
+        let entry = AuditEntry {
+            zxid: self.zxid,
+            at: self.at,
+            user,
+            protocol,
+            address,
+            session: command.issuer,
+            note,
+            configs: texts,
+        };
+        // Writing to memory cannot fail.
+        self.append_audit_entry(area, &postcard::to_allocvec(&entry).unwrap_or_default());
+    }
+}

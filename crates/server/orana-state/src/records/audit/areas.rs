@@ -1,0 +1,193 @@
+//! The areas of the audit log with their limits. Each kind of entry has its own area, so that a client that can
+//! cause many entries of one kind cannot displace those of another.
+
+use super::{AuditNote, BACK_UP, CHANGE_PASSWORD, IMPORT_STATS, LOG_IN, SET_ACL, decode};
+use crate::state::State;
+use crate::tree::node::{NodeOwner, NodeSlot};
+
+/// A directory of entries in the system part. Its own data are the size of its entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct AuditArea {
+    pub(super) name: &'static str,
+    max_entries: u32,
+    max_bytes: u64,
+}
+
+pub(super) const CHANGES: AuditArea = AuditArea::new("audit", 100_000, 32 << 20);
+pub(super) const CLIENT_WRITES: AuditArea = AuditArea::new("client-writes", 100_000, 32 << 20);
+const REJECTIONS: AuditArea = AuditArea::new("refusals", 10_000, 4 << 20);
+/// Only administrators cause these entries.
+pub(super) const ADMINISTRATION: AuditArea = AuditArea::new("audit-administration", 100_000, 16 << 20);
+const ACLS: AuditArea = AuditArea::new("audit-access-lists", 20_000, 4 << 20);
+const LOGINS: AuditArea = AuditArea::new("audit-logins", 50_000, 8 << 20);
+const FAILED_LOGINS: AuditArea = AuditArea::new("audit-failed-logins", 10_000, 4 << 20);
+
+pub(super) const AREAS: [AuditArea; 7] = [
+    CHANGES,
+    CLIENT_WRITES,
+    REJECTIONS,
+    ADMINISTRATION,
+    ACLS,
+    LOGINS,
+    FAILED_LOGINS,
+];
+
+const RETENTION_MS: i64 = 365 * 86_400_000;
+
+impl AuditArea {
+    const fn new(name: &'static str, max_entries: u32, max_bytes: u64) -> AuditArea {
+        AuditArea {
+            name,
+            max_entries,
+            max_bytes,
+        }
+    }
+}
+
+pub(super) fn area_of(note: &AuditNote, is_from_operator: bool) -> AuditArea {
+    match &*note.action {
+        LOG_IN if note.is_rejection => FAILED_LOGINS,
+        _ if note.is_rejection => REJECTIONS,
+        LOG_IN | CHANGE_PASSWORD => LOGINS,
+        SET_ACL => ACLS,
+        BACK_UP | IMPORT_STATS | "set up" | "add user" | "change user" | "remove user" | "add token"
+        | "remove token" => ADMINISTRATION,
+        _ if is_from_operator => CHANGES,
+        _ => CLIENT_WRITES,
+    }
+}
+
+impl State {
+    /// Adds the entry of the present command, and removes those that are too old or too many.
+    pub(super) fn append_audit_entry(&mut self, area: AuditArea, entry: &[u8]) {
+        let slot = self.create_system_node(&[area.name]);
+        let bytes = self.audit_area_bytes(slot) + entry.len() as u64;
+        let name = self.zxid.0.to_string();
+        self.insert_system_node(slot, &name, entry, NodeOwner::Persistent, &mut Vec::new());
+        self.set_system_data(slot, &bytes.to_le_bytes(), &mut Vec::new());
+        for area in AREAS {
+            self.forget_old_entries(area);
+        }
+    }
+
+    /// The size of all entries with their paths, and `node_bytes` for each.
+    pub(crate) fn audit_log_bytes(&self, node_bytes: u64) -> u64 {
+        let of_area = |slot: NodeSlot| {
+            let area = self.tree.node(slot);
+            let path_bytes = area.last_child.some().map_or(0, |entry| self.tree.path_len(entry));
+            self.audit_area_bytes(slot) + u64::from(area.children) * (node_bytes + path_bytes as u64)
+        };
+        AREAS
+            .iter()
+            .filter_map(|area| self.system_node(&[area.name]))
+            .map(of_area)
+            .sum()
+    }
+
+    fn audit_area_bytes(&self, area: NodeSlot) -> u64 {
+        let stored = self.tree.node(area).data().and_then(|data| data.try_into().ok());
+        // Earlier versions kept no sum.
+        let count = || self.tree.children(area).map(|entry| self.entry_bytes(entry)).sum();
+        stored.map_or_else(count, u64::from_le_bytes)
+    }
+
+    fn entry_bytes(&self, entry: NodeSlot) -> u64 {
+        self.tree.node(entry).data().map_or(0, <[u8]>::len) as u64
+    }
+
+    fn forget_old_entries(&mut self, area: AuditArea) {
+        let Some(slot) = self.system_node(&[area.name]) else {
+            return;
+        };
+        let before = self.audit_area_bytes(slot);
+        let mut bytes = before;
+        while let Some(oldest) = self.tree.node(slot).first_child.some()
+            && (self.tree.node(slot).children > area.max_entries
+                || bytes > area.max_bytes
+                || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
+        {
+            if let Some(entry) = self.record_ref(oldest).and_then(decode) {
+                for path in &entry.configs {
+                    self.forget_versions(path, entry.zxid);
+                }
+            }
+            bytes = bytes.saturating_sub(self.entry_bytes(oldest));
+            self.forget_system_node(oldest);
+        }
+        if bytes != before || self.tree.node(slot).data().is_none() {
+            self.set_system_data(slot, &bytes.to_le_bytes(), &mut Vec::new());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::audit::AuditedChange;
+    use crate::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp, Zxid};
+
+    fn apply(state: &mut State, action: CommandAction) {
+        let outcome = state.apply_command(&Command::of_server(action), &mut Vec::new());
+        outcome.result.expect("the command is accepted");
+    }
+
+    fn record(state: &mut State, action: &str, subject: &str, is_rejection: bool) {
+        let change = AuditedChange {
+            note: AuditNote {
+                action: action.to_owned(),
+                subject: subject.to_owned(),
+                is_rejection,
+                ..AuditNote::default()
+            },
+            ..AuditedChange::default()
+        };
+        apply(state, CommandAction::Audited(change.into()));
+    }
+
+    #[test]
+    fn ordinary_entries_displace_no_security_events() {
+        let mut state = State::new();
+        let events = [LOG_IN, CHANGE_PASSWORD, SET_ACL, BACK_UP, "add user", "set up"];
+        for action in events {
+            record(&mut state, action, "kept", false);
+        }
+        record(&mut state, LOG_IN, "kept", true);
+        for number in 0..112_000 {
+            record(&mut state, "write", "ordinary", number >= 101_000);
+        }
+        let (kept, ordinary): (Vec<_>, Vec<_>) = state.audit_log().partition(|entry| entry.note.subject == "kept");
+        assert_eq!(kept.len(), events.len() + 1);
+        assert_eq!(ordinary.len() as u32, CHANGES.max_entries + REJECTIONS.max_entries);
+    }
+
+    #[test]
+    fn long_names_fill_only_the_bytes_of_their_area() {
+        let mut state = State::new();
+        for number in 0..100 {
+            let path = format!("/dubbo/config/g/{number}{}", "x".repeat(1 << 20));
+            let create = WriteOp::CreateWithParents {
+                path: path.as_str().into(),
+                data: Some(b"text".to_vec()),
+                acl: vec![AclEntry::open()],
+                lifetime: NodeLifetime::Persistent,
+                siblings: Vec::new(),
+            };
+            apply(&mut state, CommandAction::Write(create));
+        }
+        let bytes: usize = state.records(&[CLIENT_WRITES.name]).map(|entry| entry.data.len()).sum();
+        assert!((CLIENT_WRITES.max_bytes / 2..=CLIENT_WRITES.max_bytes).contains(&(bytes as u64)));
+        assert!(state.audit_log().all(|entry| entry.note.subject.len() < 1100));
+    }
+
+    #[test]
+    fn a_reader_continues_after_its_last_entry() {
+        let mut state = State::new();
+        for (action, subject) in [(LOG_IN, "a"), ("write", "b"), (LOG_IN, "c")] {
+            record(&mut state, action, subject, false);
+        }
+        let first = state.audit_log_after(Zxid(0), 2);
+        let rest = state.audit_log_after(first[1].zxid, 2);
+        let subjects = first.iter().chain(&rest).map(|entry| &entry.note.subject);
+        assert!(subjects.eq(["a", "b", "c"]));
+    }
+}

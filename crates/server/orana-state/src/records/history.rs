@@ -1,0 +1,197 @@
+//! Earlier versions of configurations. They are recorded where writes are applied, so they include the writes
+//! of all protocols. The state does not interpret texts, records or attributes.
+
+use std::sync::Arc;
+
+use crate::id::Zxid;
+use crate::outcome::{CommandEffect, RejectionReason};
+use crate::records::system::RecordWrite;
+use crate::state::State;
+use crate::tree::change::{ChangeKind, TreeChange};
+use crate::tree::node::{NodeOwner, NodeSlot};
+
+/// The area of the system part with the configurations of other namespaces than `public`: `NAMESPACE`,
+/// `GROUP`, `KEY`. Each record is a whole version.
+pub const CONFIG_AREA: &str = "nacos-configs";
+/// The beginning of the paths in [`CONFIG_AREA`].
+pub const CONFIG_AREA_PATH: &str = "\0/nacos-configs/";
+/// The area with the attributes of the configurations that are nodes, by the path of the node. They are a part
+/// of each version, and end with the text.
+pub const ATTRIBUTE_AREA: &str = "config-attributes";
+/// The beginning of the paths in [`ATTRIBUTE_AREA`].
+pub const ATTRIBUTE_AREA_PATH: &str = "\0/config-attributes/";
+
+/// The name of the record below a version that has its attributes.
+const VERSION_ATTRIBUTES: &str = "attributes";
+const AREA: &str = "history";
+/// Limits for one text. The two newest versions stay in any case, so that the last change can be undone.
+const MAX_VERSIONS: usize = 100;
+const MAX_BYTES: usize = 8 << 20;
+const RETENTION_MS: i64 = 90 * 86_400_000;
+
+/// One version of a text.
+#[derive(Clone, Copy, Debug)]
+pub struct ConfigVersion<'s> {
+    /// Counts the versions of this text from 1. The content from before the first recorded change has 0.
+    pub number: u64,
+    /// The command that has written it.
+    pub zxid: Zxid,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// Empty if the text was deleted.
+    pub data: &'s [u8],
+    /// The record in [`ATTRIBUTE_AREA`]; empty if there was none.
+    pub attributes: &'s [u8],
+}
+
+/// The write that gives attributes to a version that was recorded without them.
+pub fn attribute_write(path: &str, version: u64, attributes: Vec<u8>) -> RecordWrite {
+    RecordWrite::new(
+        &[AREA, path, &version.to_string(), VERSION_ATTRIBUTES],
+        Some(attributes),
+    )
+}
+
+/// Whether the path is `/dubbo/config/…`, or a configuration of another namespace.
+pub(crate) fn is_text(path: &str) -> bool {
+    path.starts_with("/dubbo/config/")
+        || path
+            .strip_prefix(CONFIG_AREA_PATH)
+            .is_some_and(|rest| !rest.starts_with("public/"))
+}
+
+impl State {
+    /// The versions of the text at `path`, the newest one first.
+    pub fn versions(&self, path: &str) -> impl Iterator<Item = ConfigVersion<'_>> + use<'_> {
+        let versions = self.system_node(&[AREA, path]);
+        let newest = versions.and_then(|versions| self.tree.node(versions).last_child.some());
+        let slots = std::iter::successors(newest, |slot| self.tree.node(*slot).previous.some());
+        slots.map(|slot| {
+            let node = self.tree.node(slot);
+            let attributes = node.first_child.some().and_then(|slot| self.tree.node(slot).data());
+            ConfigVersion {
+                number: node.system_name().parse().unwrap_or_default(),
+                zxid: node.czxid,
+                at: node.mtime,
+                data: node.data().unwrap_or_default(),
+                attributes: attributes.unwrap_or_default(),
+            }
+        })
+    }
+
+    /// Whether a version of the text had an ACL. The node itself may be gone.
+    pub fn has_protected_versions(&self, path: &str) -> bool {
+        self.system_node(&[AREA, path])
+            .is_some_and(|versions| self.tree.node(versions).aversion != 0)
+    }
+
+    /// The paths of the deleted texts that still have versions, with the size of those in bytes.
+    pub fn deleted_configs(&self) -> impl Iterator<Item = (&str, u64)> {
+        let deleted = self.histories().filter(|(path, _)| self.stored_text(path).is_empty());
+        deleted.map(|(path, versions)| (path, self.bytes_below(versions)))
+    }
+
+    /// The path of each text with versions, and the node above those.
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (&str, NodeSlot)> {
+        let slots = self
+            .system_node(&[AREA])
+            .into_iter()
+            .flat_map(|area| self.tree.children(area));
+        slots.map(|slot| (self.tree.node(slot).system_name(), slot))
+    }
+
+    pub(crate) fn forget_deleted_config(&mut self, path: &str) -> Result<CommandEffect, RejectionReason> {
+        if !self.stored_text(path).is_empty() {
+            return Err(RejectionReason::NodeExists);
+        }
+        self.forget_versions(path, self.zxid);
+        Ok(CommandEffect::Deleted)
+    }
+
+    pub(crate) fn stored_text(&self, path: &str) -> &[u8] {
+        let slot = match path.strip_prefix("\0/") {
+            Some(names) => self.system_node(&names.split('/').collect::<Vec<_>>()),
+            None => self.tree.find(path),
+        };
+        slot.and_then(|slot| self.tree.node(slot).data()).unwrap_or_default()
+    }
+
+    /// Returns the path of the text, if the change has made a new version of it.
+    pub(crate) fn record_version(&mut self, change: &TreeChange) -> Option<Arc<str>> {
+        let of_attributes = change.path.strip_prefix(ATTRIBUTE_AREA_PATH);
+        let path = of_attributes.unwrap_or(&change.path);
+        if !is_text(path) {
+            return None;
+        }
+        let text = self.stored_text(path).to_vec();
+        if text.is_empty()
+            && let Some(slot) = self.system_node(&[ATTRIBUTE_AREA, path])
+        {
+            self.forget_system_node(slot);
+        }
+        let attributes = self.record(&[ATTRIBUTE_AREA, path]).map(|record| record.data.to_vec());
+        let newest = self.versions(path).next();
+        let before = match newest {
+            Some(newest) => newest.data,
+            None if of_attributes.is_some() => &text,
+            None if change.kind == ChangeKind::Created => &[],
+            None => change.data(),
+        };
+        let attributes_before = newest.map_or(&[][..], |newest| newest.attributes);
+        if before == text && attributes_before == attributes.as_deref().unwrap_or_default() {
+            return None;
+        }
+        let number = newest.map_or(1, |newest| newest.number + 1);
+        let unrecorded = (newest.is_none() && !before.is_empty()).then(|| before.to_vec());
+        let versions = self.create_system_node(&[AREA, path]);
+        self.tree.node_mut(versions).aversion |= i32::from(change.acl.is_some());
+        if let Some(unrecorded) = unrecorded {
+            self.insert_system_node(versions, "0", &unrecorded, NodeOwner::Persistent, &mut Vec::new());
+        }
+        self.insert_system_node(
+            versions,
+            &number.to_string(),
+            &text,
+            NodeOwner::Persistent,
+            &mut Vec::new(),
+        );
+        if let Some(attributes) = attributes {
+            let version = self.tree.node(versions).last_child;
+            let owner = NodeOwner::Persistent;
+            self.insert_system_node(version, VERSION_ATTRIBUTES, &attributes, owner, &mut Vec::new());
+        }
+        let mut bytes = 0;
+        let excess = self.versions(path).enumerate().find(|(position, version)| {
+            bytes += version.data.len() + version.attributes.len();
+            *position >= 2 && (*position >= MAX_VERSIONS || bytes > MAX_BYTES || self.at - version.at > RETENTION_MS)
+        });
+        let kept = excess.map_or(usize::MAX, |(position, _)| position);
+        while self.tree.node(versions).children as usize > kept {
+            self.forget_version(self.tree.node(versions).first_child);
+        }
+        Some(path.into())
+    }
+
+    fn forget_version(&mut self, version: NodeSlot) {
+        if let Some(attributes) = self.tree.node(version).first_child.some() {
+            self.forget_system_node(attributes);
+        }
+        self.forget_system_node(version);
+    }
+
+    /// Removes the versions that were written up to the command `through`. The last change of a text that
+    /// exists can still be undone.
+    pub(crate) fn forget_versions(&mut self, path: &str, through: Zxid) {
+        let Some(versions) = self.system_node(&[AREA, path]) else {
+            return;
+        };
+        let kept = if self.stored_text(path).is_empty() { 0 } else { 2 };
+        while let Some(oldest) = self.tree.node(versions).first_child.some()
+            && self.tree.node(oldest).czxid <= through
+            && self.tree.node(versions).children > kept
+        {
+            self.forget_version(oldest);
+        }
+        self.forget_system_node(versions);
+    }
+}

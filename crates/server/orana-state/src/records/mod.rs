@@ -1,0 +1,5 @@
+//! Data that no client protocol can read as nodes: system records, the audit log and config history.
+
+pub mod audit;
+pub mod history;
+pub mod system;

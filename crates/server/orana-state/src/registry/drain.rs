@@ -1,0 +1,202 @@
+//! Drains: addresses that all lists leave out while their registrations stay. Deleting the node instead would
+//! not work, because Dubbo does not notice it and never registers again.
+//!
+//! A drain is a record below [`AREA`], named `HOST` or `HOST:PORT` and written by an
+//! [`AuditedChange`](crate::records::audit::AuditedChange). It also hides instances that register later. It holds in all
+//! namespaces, unless its name ends with `@NAMESPACE`. The drain [`WHOLE_SITE`] hides all instances except those of
+//! other sites.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::command::{Command, CommandAction};
+use crate::id::Zxid;
+use crate::path;
+use crate::records::system::{RecordRef, RecordWrite};
+use crate::registry::instance::{InstanceAddress, InstanceRef, has_two_levels};
+use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
+use crate::registry::suspect::ServiceDirectory;
+use crate::state::State;
+use crate::tree::change::{ChangeKind, TreeChange};
+use crate::tree::node::NodeSlot;
+use crate::tree::query::NodeRef;
+
+/// The area of the system part that contains the drains.
+pub const AREA: &str = "drains";
+/// In place of an address: all instances that were registered at this site. Since log format 5.
+pub const WHOLE_SITE: &str = "*";
+
+/// The result of a search for the instances at an address. With it, the command reads only a few directories
+/// while the state is locked. By default, it reads all of them. A part of the log format.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct DrainScope {
+    /// The directories in which the search has found instances.
+    pub directories: BTreeSet<ServiceDirectory>,
+    /// The search has seen all commands up to this one.
+    pub searched: Option<Zxid>,
+}
+
+/// Whether drains hide entries of this directory. Consumers are never hidden.
+pub fn applies_to(directory: &str) -> bool {
+    directory.ends_with("/providers") || has_two_levels(directory)
+}
+
+/// The name of the drain of an address in one namespace, or in all.
+pub fn name(address: &str, namespace: Option<&str>) -> String {
+    match namespace {
+        Some(namespace) => [address, "@", namespace].concat(),
+        None => address.to_owned(),
+    }
+}
+
+/// The address in the name of a drain, and its namespace if it holds in only one.
+pub fn split_name(name: &str) -> (&str, Option<&str>) {
+    match name.split_once('@') {
+        Some((address, namespace)) => (address, Some(namespace)),
+        None => (name, None),
+    }
+}
+
+/// The stored namespace of a directory can have a suffix after `@`, which clients do not know.
+fn client_namespace(stored: &str) -> &str {
+    stored.split_once('@').map_or(stored, |(namespace, _)| namespace)
+}
+
+/// The name of the drain that a write starts or ends.
+pub(crate) fn target(write: &RecordWrite) -> Option<&str> {
+    match &write.names[..] {
+        [area, target] if **area == *AREA => Some(target),
+        _ => None,
+    }
+}
+
+/// Whether a write starts or ends a drain of the whole site.
+pub(crate) fn concerns_whole_site(write: &RecordWrite) -> bool {
+    target(write).is_some_and(|name| split_name(name).0 == WHOLE_SITE)
+}
+
+/// How clients see the instances of a command that starts or ends a drain.
+pub(crate) fn change_for_clients(command: &Command) -> Option<ChangeKind> {
+    let CommandAction::Audited(change) = &command.action else {
+        return None;
+    };
+    let write = change.records.iter().find(|write| target(write).is_some())?;
+    Some(if write.data.is_some() {
+        ChangeKind::Deleted
+    } else {
+        ChangeKind::Created
+    })
+}
+
+impl State {
+    /// Whether any address is drained.
+    pub fn has_drains(&self) -> bool {
+        self.system_node(&[AREA])
+            .is_some_and(|area| self.tree.node(area).children > 0)
+    }
+
+    /// The drain that holds for an entry in the namespace of a directory: that of its host, of its address, or of
+    /// the whole site. `protocol` is that of the entry.
+    pub fn drain_of_entry(
+        &self,
+        namespace: &str,
+        address: &InstanceAddress<'_>,
+        protocol: Option<ClientProtocol>,
+    ) -> Option<RecordRef<'_>> {
+        let area = self
+            .system_node(&[AREA])
+            .filter(|area| self.tree.node(*area).children > 0)?;
+        let find = |address: &str| {
+            let everywhere = self.tree.child(area, address.as_bytes());
+            everywhere.or_else(|| {
+                self.tree
+                    .child(area, name(address, Some(client_namespace(namespace))).as_bytes())
+            })
+        };
+        let of_address = find(&address.host).or_else(|| find(&address.to_string()));
+        if of_address.is_some() || protocol == Some(ClientProtocol::Site) {
+            return self.record_ref(of_address?);
+        }
+        self.record_ref(find(WHOLE_SITE)?)
+    }
+
+    /// Whether lists leave the node out, because it is drained or its setting says so.
+    pub(crate) fn is_node_hidden(&self, directory: &str, node: &NodeRef<'_>) -> bool {
+        let name = node.name();
+        let registration = node.registration();
+        let address = match &registration {
+            Some(registration) => InstanceAddress::of_record(registration.record),
+            None => InstanceAddress::of_node(directory, &name, node.data().unwrap_or_default(), node.is_ephemeral()),
+        };
+        let Some(address) = address else {
+            return false;
+        };
+        let protocol = registration.as_ref().map(|registration| registration.protocol);
+        // A registration with such a setting is no node at all.
+        self.drain_of_entry(PUBLIC_NAMESPACE, &address, protocol).is_some()
+            || (registration.is_none() && self.is_node_disabled(directory, node, &address))
+    }
+
+    /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
+    pub(crate) fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
+        let (target, namespace) = split_name(target);
+        let is_whole_site = target == WHOLE_SITE;
+        let target = InstanceAddress::parse(target);
+        let is_newer = |directory: &ServiceDirectory| {
+            let in_tree = self.tree.find(&directory.path).map(|slot| {
+                // The instances of an application have their addresses in their data.
+                let instances = self.tree.children(slot).take_while(|_| has_two_levels(&directory.path));
+                instances
+                    .map(|child| self.tree.node(child).mzxid)
+                    .fold(self.tree.node(slot).pzxid, Zxid::max)
+            });
+            in_tree.max(self.registrations_changed(&directory.namespace, &directory.path)) > scope.searched
+        };
+        let mut directories = self.service_directories();
+        directories.retain(|one| namespace.is_none_or(|namespace| client_namespace(&one.namespace) == namespace));
+        directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
+        for directory in directories {
+            let is_affected = |entry: &InstanceRef<'_>| {
+                let Some(address) = entry.address(&directory.path) else {
+                    return false;
+                };
+                let is_local = entry.protocol != Some(ClientProtocol::Site);
+                let is_covered = (is_whole_site && is_local) || target.covers(&address);
+                is_covered
+                    && self
+                        .drain_of_entry(&directory.namespace, &address, entry.protocol)
+                        .is_none()
+            };
+            let instances = self.instances(&directory).filter(is_affected);
+            for slot in instances
+                .map(|instance| instance.version.slot)
+                .collect::<Vec<NodeSlot>>()
+            {
+                let parent = self.tree.node_mut(self.tree.node(slot).parent);
+                // Curator's caches read a list again only if its `cversion` has changed.
+                (parent.pzxid, parent.created) = (self.zxid, parent.created.wrapping_add(1));
+                changes.push(self.change_of(slot, ChangeKind::DataSet));
+            }
+        }
+    }
+
+    /// Replaces the changes of a command, from `start` on, by those that clients may see.
+    pub(crate) fn hide_drained(&self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
+        if let Some(kind) = change_for_clients(command) {
+            let of_tree = changes[start..]
+                .iter_mut()
+                .filter(|change| change.path.starts_with('/'));
+            of_tree.for_each(|change| change.kind = kind);
+        } else if self.has_drains() || self.has_settings() {
+            let is_hidden = |change: &mut TreeChange| {
+                let directory = path::parent(&change.path);
+                applies_to(directory)
+                    && self
+                        .node(&change.path)
+                        .is_some_and(|node| self.is_node_hidden(directory, &node))
+            };
+            changes.extract_if(start.., is_hidden).for_each(drop);
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! Finds the instances in the state and their addresses, whichever protocol has registered them.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use orana_core::Category;
+use orana_core::registry::tree;
+
+use crate::id::{LeaseId, Zxid};
+use crate::registry::classify::instance_address;
+use crate::registry::instance_record::InstanceRecord;
+use crate::registry::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, RegistrationName};
+use crate::registry::suspect::ServiceDirectory;
+use crate::state::State;
+use crate::tree::StoredName;
+use crate::tree::acl::Permission;
+use crate::tree::node::{ArcBytes, NodeOwner, NodeSlot};
+use crate::tree::query::NodeRef;
+
+/// The address of an instance, or all addresses of a host.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct InstanceAddress<'a> {
+    /// Name or IP address, without brackets.
+    pub host: Cow<'a, str>,
+    /// 0 for a whole host, and for a consumer.
+    pub port: u16,
+}
+
+/// Read access to a registered provider, consumer or instance of an application.
+#[derive(Clone)]
+pub struct InstanceRef<'s> {
+    /// The name of the node: an encoded URL, or the id of the instance.
+    pub name: Cow<'s, str>,
+    /// The data of the node, or an [`InstanceRecord`] if there is a `protocol`.
+    pub data: &'s [u8],
+    /// `None` for ZooKeeper and `dubbo://`.
+    pub protocol: Option<ClientProtocol>,
+    /// Known if there is a `protocol`.
+    pub kind: Option<InstanceKind>,
+    /// As in [`RegistrationKey::client`](crate::RegistrationKey::client).
+    pub client: Option<LeaseId>,
+    /// `None` if the registration is persistent.
+    pub lease: Option<LeaseId>,
+    /// Milliseconds since 1970.
+    pub registered_at: i64,
+    /// The last change of the data, in milliseconds since 1970.
+    pub changed_at: i64,
+    /// Differs after each change of the name or the data.
+    pub version: EntryVersion,
+    pub(crate) state: &'s State,
+}
+
+/// Identifies the name and the data of an entry, so that a reader can keep what it has derived from them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct EntryVersion {
+    /// The command that has last changed the entry.
+    pub changed: Zxid,
+    pub(crate) slot: NodeSlot,
+}
+
+/// The name and the data of an entry. It shares their memory with the state.
+#[derive(Clone, Debug)]
+pub struct StoredEntry {
+    name: StoredName,
+    data: Option<ArcBytes>,
+    is_registration: bool,
+}
+
+impl StoredEntry {
+    /// As in [`InstanceRef::name`].
+    pub fn name(&self) -> Cow<'_, str> {
+        let name = self.name.expand();
+        if self.is_registration {
+            RegistrationName::parse(name).map_or(Cow::Borrowed(""), |parsed| parsed.name)
+        } else {
+            name
+        }
+    }
+
+    /// As in [`InstanceRef::data`].
+    pub fn data(&self) -> &[u8] {
+        self.data.as_deref().unwrap_or_default()
+    }
+}
+
+impl<'a> InstanceAddress<'a> {
+    /// Reads `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
+    pub fn parse(text: &'a str) -> InstanceAddress<'a> {
+        let parts = text
+            .rsplit_once(':')
+            .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
+        let (host, port) = parts
+            .and_then(|(host, port)| Some((host, port.parse().ok()?)))
+            .unwrap_or((text, 0));
+        InstanceAddress {
+            host: host.trim_matches(['[', ']']).into(),
+            port,
+        }
+    }
+
+    /// Copies the host.
+    pub fn into_owned(self) -> InstanceAddress<'static> {
+        InstanceAddress {
+            host: self.host.into_owned().into(),
+            port: self.port,
+        }
+    }
+
+    /// Whether `other` is this address, or an address of this host.
+    pub fn covers(&self, other: &InstanceAddress<'_>) -> bool {
+        self.host == other.host && (self.port == 0 || self.port == other.port)
+    }
+
+    /// The address in a node of the tree; `None` if the node is no instance.
+    pub(crate) fn of_node(
+        directory: &str,
+        name: &'a str,
+        data: &'a [u8],
+        is_ephemeral: bool,
+    ) -> Option<InstanceAddress<'a>> {
+        let lists_instances = match tree::category_of_directory(directory) {
+            Some(category) => matches!(category, Category::Providers | Category::Consumers),
+            None => has_two_levels(directory),
+        };
+        if !lists_instances {
+            return None;
+        }
+        instance_address(directory, name, data, is_ephemeral)
+    }
+
+    pub(crate) fn of_record(record: &'a [u8]) -> Option<InstanceAddress<'a>> {
+        InstanceRecord::decode_address(record).map(|(host, port)| InstanceAddress {
+            host: host.into(),
+            port,
+        })
+    }
+}
+
+impl fmt::Display for InstanceAddress<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.host, self.port) {
+            (host, 0) => f.write_str(host),
+            (host, port) if host.contains(':') => write!(f, "[{host}]:{port}"),
+            (host, port) => write!(f, "{host}:{port}"),
+        }
+    }
+}
+
+/// Whether the path has the form `/GROUP/APPLICATION`.
+pub(crate) fn has_two_levels(directory: &str) -> bool {
+    directory.bytes().filter(|byte| *byte == b'/').count() == 2
+}
+
+impl InstanceRef<'_> {
+    /// The address; `None` for another node in the `directory` of a service, such as a lock.
+    pub fn address(&self, directory: &str) -> Option<InstanceAddress<'_>> {
+        match self.protocol {
+            Some(_) => InstanceAddress::of_record(self.data),
+            None => InstanceAddress::of_node(directory, &self.name, self.data, self.lease.is_some()),
+        }
+    }
+
+    /// Name and data, for a reader that keeps them.
+    pub fn stored(&self) -> StoredEntry {
+        let tree = &self.state.tree;
+        StoredEntry {
+            name: tree.stored_name(self.version.slot),
+            data: tree.node(self.version.slot).data.clone(),
+            is_registration: self.protocol.is_some(),
+        }
+    }
+
+    /// Whether an ACL hides the data from a client without a password.
+    pub fn is_protected(&self) -> bool {
+        !NodeRef::new(self.state, self.version.slot).permits(Permission::Read, &[])
+    }
+}
+
+impl State {
+    /// The number of [`State::instances`], without reading them.
+    pub fn entry_count(&self, directory: &ServiceDirectory) -> usize {
+        let registered = self.registration_directory(&directory.namespace, &directory.path);
+        let parents = self.directory_in_tree(directory).into_iter().chain(registered);
+        parents.map(|slot| self.tree.node(slot).children as usize).sum()
+    }
+
+    /// The last command that has added or removed an entry of a directory, or has changed a registration in it.
+    /// `None` if the directory does not exist.
+    pub fn directory_changed(&self, directory: &ServiceDirectory) -> Option<Zxid> {
+        let in_tree = self.directory_in_tree(directory).map(|slot| self.tree.node(slot).pzxid);
+        in_tree.max(self.registrations_changed(&directory.namespace, &directory.path))
+    }
+
+    /// All entries of a directory: those of all protocols, and drained ones, too.
+    pub fn instances<'s>(&'s self, directory: &ServiceDirectory) -> impl Iterator<Item = InstanceRef<'s>> + use<'s> {
+        let in_tree = self.directory_in_tree(directory);
+        let registered = self.registration_directory(&directory.namespace, &directory.path);
+        let slots = in_tree
+            .into_iter()
+            .chain(registered)
+            .flat_map(|parent| self.tree.children(parent));
+        slots.map(move |slot| {
+            let node = self.tree.node(slot);
+            let registration = registered
+                .filter(|parent| *parent == node.parent)
+                .and_then(|_| self.registration_ref(slot));
+            InstanceRef {
+                protocol: registration.as_ref().map(|registration| registration.protocol),
+                kind: registration.as_ref().map(|registration| registration.kind),
+                client: registration.as_ref().and_then(|registration| registration.client),
+                name: registration.map_or_else(|| self.tree.name(slot), |registration| registration.name),
+                data: node.data().unwrap_or_default(),
+                lease: match node.owner {
+                    NodeOwner::Lease(lease) => Some(lease),
+                    _ => None,
+                },
+                registered_at: node.ctime,
+                changed_at: node.mtime,
+                version: EntryVersion {
+                    changed: node.mzxid,
+                    slot,
+                },
+                state: self,
+            }
+        })
+    }
+
+    /// The directories of providers, consumers and applications in all namespaces, sorted. Visits all nodes
+    /// outside of them.
+    pub fn service_directories(&self) -> Vec<ServiceDirectory> {
+        let (mut found, mut unvisited) = (Vec::new(), vec![(NodeSlot::ROOT, String::new())]);
+        while let Some((parent, path)) = unvisited.pop() {
+            let is_instance = |slot| self.is_instance_slot(&path, slot);
+            if is_service_directory(&path) || (has_two_levels(&path) && self.tree.children(parent).any(is_instance)) {
+                found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
+                continue;
+            }
+            let children = self.tree.children(parent).map(|slot| (slot, self.tree.node(slot)));
+            let directories = children.filter(|(_, node)| {
+                node.children > 0 || path == "/services" || matches!(node.stored_name(), b"providers" | b"consumers")
+            });
+            unvisited.extend(directories.map(|(slot, _)| (slot, format!("{path}/{}", self.tree.name(slot)))));
+        }
+        for namespace in self.registration_namespaces() {
+            let paths = self.registration_directories(namespace);
+            found.extend(paths.map(|path| ServiceDirectory::new(namespace, &path)));
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+}
+
+/// Whether the path alone says that the directory lists providers, consumers or instances.
+pub fn is_service_directory(path: &str) -> bool {
+    (path.ends_with("/providers") || path.ends_with("/consumers")) && tree::category_of_directory(path).is_some()
+        || tree::is_application_directory(path)
+}

@@ -1,0 +1,216 @@
+//! Tells an observer when and why instances come, change and go.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::command::{Command, CommandAction, WriteOp};
+use crate::id::Zxid;
+use crate::outcome::CommandEffect;
+use crate::path;
+use crate::registry::drain;
+use crate::registry::instance::InstanceAddress;
+use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName, directory_of_change};
+use crate::state::State;
+use crate::tree::acl::ClientIdentity;
+use crate::tree::change::{ChangeKind, TreeChange};
+
+/// The reason of a change. Stored by position: add new variants at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum InstanceEvent {
+    /// A client has registered the instance.
+    Registered,
+    /// A client, an operator or a health check has changed it.
+    Changed,
+    /// A client has removed it.
+    Removed,
+    /// Its session or connection was closed.
+    Closed,
+    /// Its lease has expired.
+    Expired,
+    /// Its lease is overdue, but it stays listed, because many clients missed heartbeats at the same time.
+    SelfPreservation,
+    /// Its client has stopped to send beats.
+    MissedHeartbeats,
+    /// Its client renews the lease again.
+    Renewed,
+    /// An operator has taken it out of the lists.
+    Drained,
+    /// Its drain has ended.
+    Restored,
+    /// Its client has lost its connection, and has not returned.
+    Disconnected,
+    /// It is out of the lists until its client returns.
+    Hidden,
+}
+
+/// Where a change comes from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ChangeOrigin {
+    /// A command of the log, for an instance of this site.
+    #[default]
+    Log,
+    /// A command of a fork. Only this member has seen it, and its zxid is none of the log.
+    Provisional,
+    /// A copy from another site has entered the lists, has changed, or has left them.
+    OtherSite,
+}
+
+/// One change of one instance.
+pub struct InstanceChange<'a> {
+    /// The command.
+    pub zxid: Zxid,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// The namespace of the service.
+    pub namespace: &'a str,
+    /// The directory of the service.
+    pub directory: &'a str,
+    /// The address of the instance.
+    pub address: InstanceAddress<'a>,
+    /// The reason.
+    pub event: InstanceEvent,
+    /// Where it comes from.
+    pub origin: ChangeOrigin,
+    /// The client that has sent the command.
+    pub identities: &'a [ClientIdentity],
+}
+
+/// Follows the instances. It is called while the state is locked, so it must be fast and must not block.
+pub trait InstanceObserver: Send + Sync {
+    /// An instance has changed.
+    fn instance_changed(&self, change: &InstanceChange<'_>);
+    /// A node or record that is no instance has changed, or the ACL of any node.
+    fn path_changed(&self, _path: &str) {}
+    /// A snapshot has replaced the whole state.
+    fn state_replaced(&self) {}
+    /// The member has made its fork again, or has dropped it. Any list can differ from the reported changes.
+    fn fork_replaced(&self) {}
+}
+
+impl State {
+    pub(crate) fn report_instances(
+        &self,
+        command: &Command,
+        effect: &CommandEffect,
+        changes: &[TreeChange],
+        observers: &[Arc<dyn InstanceObserver>],
+    ) {
+        let report = |namespace: &str, directory: &str, address: InstanceAddress<'_>, event, origin| {
+            let change = InstanceChange {
+                zxid: self.zxid,
+                at: self.at,
+                namespace,
+                directory,
+                address,
+                event,
+                origin: if self.is_fork() {
+                    ChangeOrigin::Provisional
+                } else {
+                    origin
+                },
+                identities: &command.identities,
+            };
+            observers.iter().for_each(|observer| observer.instance_changed(&change));
+        };
+        let report_path = |path: &str| observers.iter().for_each(|observer| observer.path_changed(path));
+        let touched: Vec<TreeChange>;
+        // These commands leave the nodes of ZooKeeper clients as they are.
+        let changes = match (&command.action, effect) {
+            (_, CommandEffect::SelfPreservation(lease) | CommandEffect::Disconnected(lease))
+            | (CommandAction::ReportHeartbeatStatus { lease, .. }, _) => {
+                touched = self
+                    .owned_slots(*lease)
+                    .map(|slot| self.change_of(slot, ChangeKind::DataSet))
+                    .collect();
+                &touched
+            }
+            (CommandAction::Write(WriteOp::SetAcl { path, .. }), _) => return report_path(path),
+            (CommandAction::Audited(change), CommandEffect::AclSet(_)) => {
+                if let [WriteOp::SetAcl { path, .. }] = &change.writes[..] {
+                    report_path(path);
+                }
+                return;
+            }
+            (CommandAction::SetInstance(write), _) => {
+                // The removal of a setting that has outlived its instance changes nothing.
+                if self.has_instance(&write.directory, &write.instance) {
+                    let directory = &write.directory;
+                    let address = write.instance.address();
+                    report(
+                        &directory.namespace,
+                        &directory.path,
+                        address,
+                        InstanceEvent::Changed,
+                        ChangeOrigin::Log,
+                    );
+                }
+                return;
+            }
+            _ => changes,
+        };
+        for change in changes {
+            match locate(change) {
+                Some((namespace, directory, address)) => {
+                    report(
+                        namespace,
+                        directory,
+                        address,
+                        event_of(command, change.kind),
+                        origin_of(change),
+                    );
+                }
+                None => report_path(&change.path),
+            }
+        }
+    }
+}
+
+/// Namespace, directory and address of a changed instance.
+pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress<'_>)> {
+    let (parent, name) = path::split(&change.path)?;
+    if parent.starts_with('/') {
+        return Some((
+            PUBLIC_NAMESPACE,
+            parent,
+            InstanceAddress::of_node(parent, name, change.data(), change.is_ephemeral)?,
+        ));
+    }
+    let (namespace, directory) = directory_of_change(parent)?;
+    Some((namespace, directory, InstanceAddress::of_record(change.data())?))
+}
+
+fn origin_of(change: &TreeChange) -> ChangeOrigin {
+    let node = path::split(&change.path).filter(|(parent, _)| !parent.starts_with('/'));
+    let name = node.and_then(|(_, name)| RegistrationName::parse(name.into()));
+    if name.is_some_and(|name| name.protocol == ClientProtocol::Site) {
+        ChangeOrigin::OtherSite
+    } else {
+        ChangeOrigin::Log
+    }
+}
+
+fn event_of(command: &Command, kind: ChangeKind) -> InstanceEvent {
+    match (&command.action, drain::change_for_clients(command), kind) {
+        (_, Some(ChangeKind::Deleted), _) => InstanceEvent::Drained,
+        (_, Some(_), _) => InstanceEvent::Restored,
+        (CommandAction::Expire { .. }, ..) => InstanceEvent::Expired,
+        (CommandAction::Revoke(_), ..) => InstanceEvent::Closed,
+        (CommandAction::Preserve { .. }, _, ChangeKind::Deleted) => InstanceEvent::Expired,
+        (CommandAction::Preserve { .. }, ..) => InstanceEvent::SelfPreservation,
+        (CommandAction::ReportDisconnection, ..) => InstanceEvent::Disconnected,
+        (CommandAction::Hide { .. }, ..) => InstanceEvent::Hidden,
+        (
+            CommandAction::ReportHeartbeatStatus {
+                has_missed_heartbeats: true,
+                ..
+            },
+            ..,
+        ) => InstanceEvent::MissedHeartbeats,
+        (CommandAction::ReportHeartbeatStatus { .. }, ..) => InstanceEvent::Renewed,
+        (.., ChangeKind::Created) => InstanceEvent::Registered,
+        (.., ChangeKind::DataSet) => InstanceEvent::Changed,
+        (.., ChangeKind::Deleted) => InstanceEvent::Removed,
+    }
+}

@@ -1,0 +1,263 @@
+//! Applies the commands that register, change and remove instances of other protocols than ZooKeeper's.
+
+use super::{
+    AREA, ClientProtocol, DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, Registration, RegistrationKey,
+    RegistrationName, RegistrationOwner, RegistrationRef, system_tree_node,
+};
+use crate::command::Command;
+use crate::id::{LeaseId, Zxid};
+use crate::outcome::{CommandEffect, RejectionReason};
+use crate::path;
+use crate::registry::instance_record::InstanceRecord;
+use crate::state::State;
+use crate::tree::acl::{AclEntry, Permission};
+use crate::tree::change::{ChangeKind, TreeChange};
+use crate::tree::node::{ArcBytes, NodeOwner, NodeSlot};
+
+impl State {
+    pub(crate) fn register(
+        &mut self,
+        by: &Command,
+        registration: &Registration,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RejectionReason> {
+        let Registration { key, kind, record, .. } = registration;
+        let is_directory = path::is_valid(&key.directory) && key.directory.len() > 1;
+        if !is_directory || !path::is_valid_name(&key.name) || !path::is_valid_name(&key.namespace) {
+            return Err(RejectionReason::BadArguments);
+        }
+        if let RegistrationOwner::Lease(lease) = registration.owner
+            && !self.leases.contains_key(&lease)
+        {
+            return Err(RejectionReason::LeaseGone);
+        }
+        if key.protocol == ClientProtocol::Import && self.is_registered_by_client(key) {
+            return Err(RejectionReason::NodeExists);
+        }
+        if *key.namespace == *PUBLIC_NAMESPACE {
+            match self.tree.find(&key.directory) {
+                // Otherwise another protocol would be a way around the ACL.
+                Some(directory) => self.check_permission(directory, Permission::Create, &by.identities)?,
+                None => self.create_parents(
+                    by,
+                    &format!("{}/{}", key.directory, key.name),
+                    &[AclEntry::open()],
+                    changes,
+                )?,
+            }
+        }
+        let directory = self.create_registration_directory(&key.namespace, &key.directory);
+        let found = self.find_registration(directory, key);
+        let previous = found.map(|slot| self.tree.node(slot).owner);
+        let owner = match (registration.owner.own_lease(), &registration.owner) {
+            (None, RegistrationOwner::Lease(lease)) => NodeOwner::Lease(*lease),
+            (None, _) => NodeOwner::Persistent,
+            (Some((period_ms, secret, unhealthy_after_ms)), _) => {
+                let lease = match previous {
+                    Some(NodeOwner::Lease(lease)) if self.lease(lease).is_some_and(|lease| lease.owned == 1) => {
+                        self.set_period(lease, period_ms);
+                        lease
+                    }
+                    _ => {
+                        let lease = LeaseId(self.zxid.0);
+                        self.grant(lease, period_ms, secret);
+                        lease
+                    }
+                };
+                self.expect_renewals(lease, unhealthy_after_ms, changes);
+                NodeOwner::Lease(lease)
+            }
+        };
+        let name = RegistrationName::encode(key, *kind);
+        let same_kind = found.filter(|slot| self.tree.name(*slot) == name);
+        match (found, same_kind) {
+            (_, Some(slot)) => {
+                self.change_owner(slot, owner);
+                self.update_record(slot, record, changes);
+                if matches!(previous, Some(NodeOwner::Lease(lease)) if self.is_suspect(lease)) {
+                    self.touch_registration(slot, changes);
+                }
+            }
+            (found, None) => {
+                if let Some(slot) = found {
+                    self.remove_system_node(slot, changes);
+                }
+                self.insert_registration(directory, &name, record, owner, changes);
+            }
+        }
+        if !key.protocol.is_copy() {
+            self.remove_copy(directory, &key.name, changes);
+        }
+        Ok(CommandEffect::Registered {
+            lease: match owner {
+                NodeOwner::Lease(lease) => Some(lease),
+                _ => None,
+            },
+            is_new: found.is_none(),
+        })
+    }
+
+    /// The URLs of providers are long and alike, so their nodes share a template. Registrations of the first
+    /// format never did, and their commands must have the same result whenever they are applied.
+    fn insert_registration(
+        &mut self,
+        directory: NodeSlot,
+        name: &str,
+        record: &[u8],
+        owner: NodeOwner,
+        changes: &mut Vec<TreeChange>,
+    ) {
+        let mut node = system_tree_node(name, record, owner, self.zxid, self.at);
+        if InstanceRecord::has_present_format(record) {
+            node.name = (*self.tree.share_name(directory, name.as_bytes())).into();
+        }
+        self.attach_system_node(directory, name, node, changes);
+    }
+
+    /// Whether the client of an instance has registered it here, through any protocol.
+    fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
+        let is_public = *key.namespace == *PUBLIC_NAMESPACE;
+        let directory = self.registration_directory(&key.namespace, &key.directory);
+        let is_own = |found: &RegistrationRef<'_>, _| !found.protocol.is_copy();
+        (is_public && self.tree_child(&key.directory, &key.name).is_some())
+            || directory.is_some_and(|slot| self.first_registration(slot, &key.name, is_own).is_some())
+    }
+
+    /// Removes the copy of an instance that its client has registered now.
+    pub(super) fn remove_copy(&mut self, directory: NodeSlot, name: &str, changes: &mut Vec<TreeChange>) {
+        let copy = self.first_registration(directory, name, |found, _| found.protocol == ClientProtocol::Import);
+        if let Some(slot) = copy {
+            self.remove_system_node(slot, changes);
+        }
+    }
+
+    /// Replaces a record that has not changed since `expected`.
+    pub(crate) fn update_registration(
+        &mut self,
+        key: &RegistrationKey,
+        record: &[u8],
+        expected: Zxid,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RejectionReason> {
+        let directory = self.registration_directory(&key.namespace, &key.directory);
+        let slot = directory.and_then(|directory| self.find_registration(directory, key));
+        let slot = slot.ok_or(RejectionReason::NoNode)?;
+        if self.tree.node(slot).mzxid != expected {
+            return Err(RejectionReason::BadVersion);
+        }
+        self.update_record(slot, record, changes);
+        Ok(CommandEffect::RecordWritten)
+    }
+
+    /// Removes a registration. A lease that owned nothing else ends, if it was granted for this registration.
+    pub(crate) fn deregister(
+        &mut self,
+        key: &RegistrationKey,
+        ends_lease: bool,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RejectionReason> {
+        let directory = self.registration_directory(&key.namespace, &key.directory);
+        let slot = directory.and_then(|directory| self.find_registration(directory, key));
+        let slot = slot.ok_or(RejectionReason::NoNode)?;
+        let owner = self.tree.node(slot).owner;
+        self.remove_system_node(slot, changes);
+        let ended = match owner {
+            NodeOwner::Lease(lease) if ends_lease && self.lease(lease).is_some_and(|lease| lease.owned == 0) => {
+                self.revoke(lease, changes)?;
+                Some(lease)
+            }
+            _ => None,
+        };
+        Ok(CommandEffect::Deregistered { ended })
+    }
+
+    pub(crate) fn create_registration_directory(&mut self, namespace: &str, directory: &str) -> NodeSlot {
+        let name = directory.trim_start_matches('/');
+        if let Some(slot) = self.system_node(&[AREA, namespace, name]) {
+            return slot;
+        }
+        let slot = self.create_system_node(&[AREA, namespace, name]);
+        let summary = DirectorySummary {
+            tree_kinds: if namespace == PUBLIC_NAMESPACE {
+                self.tree_kinds(directory)
+            } else {
+                KindSet::default()
+            },
+            dubbo_applications: 0,
+        };
+        self.set_summary(slot, summary);
+        slot
+    }
+
+    /// Called before an empty container is reaped. If it is the directory of a service, as Curator creates
+    /// them, the service stays known and keeps its `revision`.
+    pub(crate) fn keep_revision(&mut self, directory: &str, revision: Zxid) {
+        let known = self.registrations_changed(PUBLIC_NAMESPACE, directory);
+        if known.is_some() || path::parent(directory) == "/services" {
+            let (slot, zxid) = (
+                self.create_registration_directory(PUBLIC_NAMESPACE, directory),
+                self.zxid,
+            );
+            let node = self.tree.node_mut(slot);
+            (node.pzxid, node.mzxid) = (known.map_or(revision, |known| known.max(revision)), zxid);
+        }
+    }
+
+    /// The kinds of the instances that ZooKeeper clients have created in a directory.
+    pub(super) fn tree_kinds(&self, path: &str) -> KindSet {
+        let Some(directory) = self.tree.find(path) else {
+            return KindSet::default();
+        };
+        let children = self.tree.children(directory);
+        // Providers of an interface are the only kind in their directory, and there may be many.
+        if matches!(self.tree.node(directory).stored_name(), b"providers" | b"consumers") {
+            return KindSet::default();
+        }
+        let mut kinds = KindSet::default();
+        for slot in children {
+            let kind = InstanceKind::of_curator_data(self.tree.node(slot).data());
+            if !kinds.contains(kind) && self.is_instance_slot(path, slot) {
+                kinds.insert(kind);
+            }
+        }
+        kinds
+    }
+
+    pub(super) fn set_summary(&mut self, directory: NodeSlot, summary: DirectorySummary) {
+        let node = self.tree.node_mut(directory);
+        let previous = node.data.replace(ArcBytes::from(&summary.encode()[..]));
+        self.bytes = self.bytes + 5 - previous.map_or(0, |data| data.len() as u64);
+    }
+
+    fn update_record(&mut self, slot: NodeSlot, record: &[u8], changes: &mut Vec<TreeChange>) {
+        if self.tree.node(slot).data() == Some(record) {
+            return;
+        }
+        let was_serving = self.is_registration_serving(slot);
+        self.set_system_data(slot, record, changes);
+        if was_serving != self.is_registration_serving(slot) {
+            // A registration has no children. Its `pzxid` says when it has last entered or left the list.
+            self.tree.node_mut(slot).pzxid = self.zxid;
+        }
+        let directory = self.tree.node(slot).parent;
+        self.tree.node_mut(directory).pzxid = self.zxid;
+    }
+
+    /// Clients read the registration again, because its lease is silent or no longer so.
+    pub(crate) fn touch_registration(&mut self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
+        let (zxid, parent) = (self.zxid, self.tree.node(slot).parent);
+        self.tree.node_mut(slot).mzxid = zxid;
+        self.tree.node_mut(parent).pzxid = zxid;
+        changes.push(self.change_of(slot, ChangeKind::DataSet));
+    }
+
+    pub(crate) fn change_owner(&mut self, slot: NodeSlot, owner: NodeOwner) {
+        if self.tree.node(slot).owner == owner {
+            return;
+        }
+        self.remove_from_owner(slot);
+        let node = self.tree.node_mut(slot);
+        (node.owner, node.previous_owned, node.next_owned) = (owner, NodeSlot::NONE, NodeSlot::NONE);
+        self.add_to_owner(slot);
+    }
+}

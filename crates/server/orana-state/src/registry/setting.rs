@@ -1,0 +1,317 @@
+//! What operators and health checks lay over an instance. A setting belongs to one address of one service,
+//! whichever clients have registered it. The state applies it to the lists of ZooKeeper clients, and the catalog
+//! to all others, with the same functions.
+//!
+//! ```text
+//!  system part: instance-settings / NAMESPACE / "services/shop" / "10.0.0.1:8080"
+//! ```
+
+mod write;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use orana_core::ServiceUrl;
+use orana_core::registry::tree;
+use serde::{Deserialize, Serialize};
+
+use crate::id::Zxid;
+use crate::records::audit::AuditNote;
+use crate::registry::instance::InstanceAddress;
+use crate::registry::instance_record::{InstanceRecord, ReportedStatus};
+use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
+use crate::registry::suspect::ServiceDirectory;
+use crate::state::State;
+use crate::tree::node::{NodeOwner, NodeSlot};
+use crate::tree::query::NodeRef;
+
+const AREA: &str = "instance-settings";
+/// The first byte of an encoded setting.
+const FORMAT: u8 = 1;
+
+/// How long a setting outlives its instance, in milliseconds. A client that only reconnects keeps it, and a
+/// later process at the same address does not inherit it. Nacos has the same time.
+pub const SETTING_RETENTION_MS: i64 = 60_000;
+
+/// Identifies an instance in its directory: `HOST:PORT`, followed by version and group for a provider of an
+/// interface.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct InstanceKey(String);
+
+/// The setting of one instance. Stored by position.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct InstanceSetting {
+    /// Decides whether the instance gets calls.
+    pub status_override: Option<StatusOverride>,
+    /// Replaces [`InstanceRecord::weight`].
+    pub weight: Option<f64>,
+    /// Added to the metadata of the instance, or replacing single entries.
+    pub metadata: BTreeMap<String, String>,
+    /// How the instance is checked, if it is persistent.
+    pub check: Option<HealthCheck>,
+    /// Replaces [`InstanceRecord::healthy`] of a persistent instance.
+    pub checked: Option<CheckOutcome>,
+    /// The end of the last registration, in milliseconds since 1970. The state sets it.
+    pub vacant_since: Option<i64>,
+}
+
+/// An operator's decision whether an instance gets calls. Stored by position.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StatusOverride {
+    /// Only [`ServingStatus::Up`] gets calls.
+    pub status: ServingStatus,
+    /// The user, or the address of an anonymous client.
+    pub by: String,
+    /// Milliseconds since 1970.
+    pub at: i64,
+    /// The ids of Eureka registrations. If there are any, the switch ends with the last of them, and does not
+    /// apply to Eureka registrations with other ids: those are other processes.
+    pub holders: BTreeSet<String>,
+}
+
+/// The status that an operator can set. Stored by position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "Eureka defines these statuses")]
+pub enum ServingStatus {
+    Up,
+    OutOfService,
+    Down,
+    Starting,
+    Unknown,
+}
+
+/// How the server checks a persistent instance. Stored by position.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HealthCheck {
+    /// What the server does.
+    pub method: CheckMethod,
+    /// `None` for the port of the instance.
+    pub port: Option<u16>,
+}
+
+/// What a health check does. Stored by position.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckMethod {
+    /// Nothing: an operator sets the health.
+    Manual,
+    /// Connects.
+    Tcp,
+    /// Sends `GET` and expects status 200.
+    Http {
+        /// The path of the request.
+        path: String,
+        /// Names and values.
+        headers: Vec<(String, String)>,
+    },
+}
+
+/// The last certain result of a health check. Stored by position.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckOutcome {
+    /// Whether the instance has passed.
+    pub is_healthy: bool,
+    /// Names the check, such as `TCP connection to port 8080`.
+    pub check: String,
+}
+
+/// Writes or removes a setting. A part of the log format.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SettingWrite {
+    /// The directory of the service.
+    pub directory: ServiceDirectory,
+    /// The instance. It need not be registered.
+    pub instance: InstanceKey,
+    /// An empty setting removes the record.
+    pub setting: InstanceSetting,
+    /// The write is rejected unless the setting was last changed by this command; 0 if there must be none.
+    pub expected: Zxid,
+    /// The entry in the audit log; `None` for writes of the server itself.
+    pub note: Option<AuditNote>,
+}
+
+/// A setting in the state.
+#[derive(Clone, Debug)]
+pub struct StoredSetting {
+    /// The instance.
+    pub instance: InstanceKey,
+    /// `None` if the record is corrupted, or if a newer version has written it.
+    pub setting: Option<InstanceSetting>,
+    /// The command that has last changed it.
+    pub changed: Zxid,
+}
+
+impl InstanceKey {
+    /// The instance of an application.
+    pub fn of_address(address: &InstanceAddress<'_>) -> InstanceKey {
+        InstanceKey(address.to_string())
+    }
+
+    /// The provider of one version and group of an interface. Both can be empty.
+    pub fn of_provider(address: &InstanceAddress<'_>, version: &str, group: &str) -> InstanceKey {
+        InstanceKey(format!("{address} {version}:{group}"))
+    }
+
+    /// The instance of an entry of `directory` with this name and address.
+    pub fn of_entry(directory: &str, name: &str, address: &InstanceAddress<'_>) -> InstanceKey {
+        if tree::category_of_directory(directory).is_none() {
+            return InstanceKey::of_address(address);
+        }
+        match ServiceUrl::service_key_of_node(name) {
+            Ok(Some(service)) => {
+                let version = service.version().unwrap_or_default();
+                InstanceKey::of_provider(address, version, service.group().unwrap_or_default())
+            }
+            _ => InstanceKey::of_provider(address, "", ""),
+        }
+    }
+
+    /// The address of the instance.
+    pub fn address(&self) -> InstanceAddress<'_> {
+        InstanceAddress::parse(self.0.split(' ').next().unwrap_or_default())
+    }
+}
+
+impl InstanceSetting {
+    /// Whether the setting changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.status_override.is_none()
+            && self.weight.is_none()
+            && self.metadata.is_empty()
+            && self.check.is_none()
+            && self.checked.is_none()
+    }
+
+    /// Whether the setting has outlived its instance for too long. `now` is in milliseconds since 1970.
+    pub fn is_expired(&self, now: i64) -> bool {
+        self.vacant_since
+            .is_some_and(|since| now.saturating_sub(since) >= SETTING_RETENTION_MS)
+    }
+
+    /// The switch, if it applies to the registration with this protocol and name.
+    pub fn override_for(&self, protocol: Option<ClientProtocol>, name: &str) -> Option<&StatusOverride> {
+        let status_override = self.status_override.as_ref()?;
+        let is_other_process = protocol == Some(ClientProtocol::Eureka)
+            && !status_override.holders.is_empty()
+            && !status_override.holders.contains(name);
+        (!is_other_process).then_some(status_override)
+    }
+
+    /// Whether a registration is enabled, if its client reports `is_enabled`.
+    pub fn is_enabled(&self, protocol: Option<ClientProtocol>, name: &str, is_enabled: bool) -> bool {
+        self.override_for(protocol, name).map_or(is_enabled, |status_override| {
+            status_override.status == ServingStatus::Up
+        })
+    }
+
+    /// Whether a registration is healthy, if its client reports `is_healthy`.
+    pub fn is_healthy(&self, is_persistent: bool, is_healthy: bool) -> bool {
+        match &self.checked {
+            Some(outcome) if is_persistent => outcome.is_healthy,
+            _ => is_healthy,
+        }
+    }
+
+    /// Lays weight and metadata over a record.
+    pub fn apply_to(&self, record: &mut InstanceRecord) {
+        record.weight = self.weight.unwrap_or(record.weight);
+        record.metadata.extend(self.metadata.clone());
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        // Writing to memory cannot fail, and all fields have a known length.
+        postcard::to_allocvec(&(FORMAT, self)).unwrap_or_default()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<InstanceSetting> {
+        postcard::from_bytes(bytes.strip_prefix(&[FORMAT])?).ok()
+    }
+}
+
+impl State {
+    /// The settings of the instances in a directory.
+    pub fn settings(&self, directory: &ServiceDirectory) -> impl Iterator<Item = StoredSetting> + use<'_> {
+        let settings = self.settings_directory(&directory.namespace, &directory.path);
+        let slots = settings.into_iter().flat_map(|slot| self.tree.children(slot));
+        slots.map(|slot| self.stored_setting(slot))
+    }
+
+    /// The setting of one instance.
+    pub fn setting(&self, directory: &ServiceDirectory, instance: &InstanceKey) -> Option<StoredSetting> {
+        let settings = self.settings_directory(&directory.namespace, &directory.path)?;
+        let slot = self.tree.child(settings, instance.0.as_bytes())?;
+        Some(self.stored_setting(slot))
+    }
+
+    /// The directories that have settings.
+    pub fn directories_with_settings(&self) -> Vec<ServiceDirectory> {
+        let mut directories = Vec::new();
+        for namespace in self.record_names(&[AREA]) {
+            for path in self.record_names(&[AREA, namespace]) {
+                directories.push(ServiceDirectory::new(namespace, &format!("/{path}")));
+            }
+        }
+        directories
+    }
+
+    pub(crate) fn has_settings(&self) -> bool {
+        self.system_node(&[AREA]).is_some()
+    }
+
+    pub(crate) fn settings_directory(&self, namespace: &str, directory: &str) -> Option<NodeSlot> {
+        self.system_node(&[AREA, namespace, directory.strip_prefix('/')?])
+    }
+
+    fn stored_setting(&self, slot: NodeSlot) -> StoredSetting {
+        let node = self.tree.node(slot);
+        StoredSetting {
+            instance: InstanceKey(node.system_name().to_owned()),
+            setting: node.data().and_then(InstanceSetting::decode),
+            changed: node.mzxid,
+        }
+    }
+
+    /// The setting of the instance to which an entry belongs.
+    fn setting_of_entry(
+        &self,
+        namespace: &str,
+        directory: &str,
+        name: &str,
+        address: &InstanceAddress<'_>,
+    ) -> Option<InstanceSetting> {
+        let settings = self.settings_directory(namespace, directory)?;
+        let instance = InstanceKey::of_entry(directory, name, address);
+        let slot = self.tree.child(settings, instance.0.as_bytes())?;
+        InstanceSetting::decode(self.tree.node(slot).data()?)
+    }
+
+    /// Whether the registration in `slot` is enabled and healthy.
+    pub(crate) fn is_serving_with_setting(&self, slot: NodeSlot, reported: ReportedStatus) -> bool {
+        let with_setting = || {
+            let directory = self.tree.node(self.tree.node(slot).parent);
+            let namespace = self.tree.node(directory.parent).system_name();
+            self.system_node(&[AREA, namespace, directory.system_name()])?;
+            let registration = self.registration_ref(slot)?;
+            let address = InstanceAddress::of_record(registration.record)?;
+            let path = format!("/{}", directory.system_name());
+            let setting = self.setting_of_entry(namespace, &path, &registration.name, &address)?;
+            let is_persistent = self.tree.node(slot).owner == NodeOwner::Persistent;
+            Some(
+                setting.is_enabled(Some(registration.protocol), &registration.name, reported.enabled)
+                    && setting.is_healthy(is_persistent, reported.healthy),
+            )
+        };
+        with_setting().unwrap_or(reported.enabled && reported.healthy)
+    }
+
+    /// Whether a setting takes the node of a ZooKeeper client out of the lists.
+    pub(crate) fn is_node_disabled(&self, directory: &str, node: &NodeRef<'_>, address: &InstanceAddress<'_>) -> bool {
+        let name = node.name();
+        let Some(setting) = self.setting_of_entry(PUBLIC_NAMESPACE, directory, &name, address) else {
+            return false;
+        };
+        let is_persistent = node.stat().ephemeral_owner == 0;
+        !setting.is_enabled(None, &name, true) || !setting.is_healthy(is_persistent, true)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,273 @@
+//! Decides after each command whether the services that it has touched show their copies. The same command changes
+//! the lists, so no client reads an empty one in between.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceUrl};
+use serde::Deserialize;
+
+use super::write::server_command;
+use super::{COPY_AREA, PARTLY_SHOWN, POLICY_AREA, SHOWN, SitePolicy, WAITING, group_of, stored_path};
+use crate::command::{Command, CommandAction};
+use crate::outcome::{CommandEffect, RejectionReason};
+use crate::path;
+use crate::registry::instance::{InstanceAddress, InstanceRef};
+use crate::registry::instance_change::InstanceObserver;
+use crate::registry::instance_record::InstanceRecord;
+use crate::registry::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, directory_of_change};
+use crate::registry::setting::InstanceKey;
+use crate::registry::suspect::ServiceDirectory;
+use crate::state::State;
+use crate::tree::change::TreeChange;
+use crate::tree::node::NodeSlot;
+
+/// The namespace and the directory of a changed entry or copy.
+fn place_of(change: &TreeChange) -> Option<(&str, &str)> {
+    let (parent, _) = path::split(&change.path)?;
+    if parent.starts_with('/') {
+        return Some((PUBLIC_NAMESPACE, parent));
+    }
+    let Some(group) = parent.strip_prefix("\0/site-copies/") else {
+        return directory_of_change(parent);
+    };
+    let (place, _) = path::split(group)?;
+    Some(place.split_at(place.find('/')?))
+}
+
+impl State {
+    /// The directories with copies whose instances or policies a command may have changed.
+    pub(crate) fn touched_copy_directories(
+        &self,
+        command: &Command,
+        result: &Result<CommandEffect, RejectionReason>,
+        changes: &[TreeChange],
+    ) -> BTreeSet<ServiceDirectory> {
+        let mut touched = BTreeSet::new();
+        if result.is_err() || self.system_node(&[COPY_AREA]).is_none() {
+            return touched;
+        }
+        for (namespace, path) in changes.iter().filter_map(place_of) {
+            if self
+                .system_node(&[COPY_AREA, namespace, path.trim_start_matches('/')])
+                .is_some()
+            {
+                touched.insert(ServiceDirectory::new(namespace, path));
+            }
+        }
+        match (&command.action, result) {
+            (_, Ok(CommandEffect::Disconnected(lease))) | (CommandAction::ReportHeartbeatStatus { lease, .. }, _) => {
+                touched.extend(self.registered_services(*lease));
+            }
+            (CommandAction::WriteSiteCopies(write), _) => _ = touched.insert(write.directory.clone()),
+            (CommandAction::SetInstance(write), _) => _ = touched.insert(write.directory.clone()),
+            (CommandAction::Audited(change), _) => {
+                for write in &change.records {
+                    if let [area, namespace, path, _] = &write.names[..]
+                        && **area == *POLICY_AREA
+                    {
+                        touched.insert(ServiceDirectory::new(namespace, &format!("/{path}")));
+                    }
+                }
+            }
+            _ => {}
+        }
+        touched
+    }
+
+    /// Shows and withdraws copies. The changes of the command begin at `start`.
+    pub(crate) fn align_site_copies(
+        &mut self,
+        directories: &BTreeSet<ServiceDirectory>,
+        changes: &mut Vec<TreeChange>,
+        start: usize,
+        observers: &[Arc<dyn InstanceObserver>],
+    ) {
+        let mut arrivals = Vec::new();
+        let mut departures = Vec::new();
+        for directory in directories {
+            self.forget_empty_groups(directory);
+            for (group, is_shown) in self.wanted_visibility(directory) {
+                let mut doubles = BTreeSet::new();
+                let mut wanted = WAITING;
+                if is_shown {
+                    doubles = self.copies_at_local_addresses(directory, group);
+                    wanted = if doubles.is_empty() { SHOWN } else { PARTLY_SHOWN };
+                }
+                if self.tree.node(group).data() != Some(&wanted[..]) {
+                    self.set_system_data(group, &wanted, &mut Vec::new());
+                } else if doubles.is_empty() {
+                    continue;
+                }
+                for copy in self.tree.children(group).collect::<Vec<_>>() {
+                    if is_shown && !doubles.contains(&copy) {
+                        self.show_copy(directory, copy, &mut arrivals);
+                    } else {
+                        self.withdraw_copy(directory, copy, &mut departures);
+                    }
+                }
+            }
+        }
+        self.publish_copies(&mut arrivals, observers);
+        self.publish_copies(&mut departures, observers);
+        // A cache that follows the events gets the new instances before it loses the old ones.
+        changes.splice(start..start, arrivals);
+        changes.append(&mut departures);
+    }
+
+    /// Replaces the changes of registrations by those that clients see.
+    fn publish_copies(&mut self, changes: &mut Vec<TreeChange>, observers: &[Arc<dyn InstanceObserver>]) {
+        if changes.is_empty() {
+            return;
+        }
+        let command = server_command();
+        self.report_instances(&command, &CommandEffect::RecordWritten, changes, observers);
+        self.publish_registrations(changes, 0);
+        self.hide_drained(&command, changes, 0);
+    }
+
+    fn forget_empty_groups(&mut self, directory: &ServiceDirectory) {
+        let Some(slot) = self.copy_directory(directory) else {
+            return;
+        };
+        for group in self.tree.children(slot).collect::<Vec<_>>() {
+            self.forget_system_node(group);
+        }
+        let names = [COPY_AREA, &directory.namespace, stored_path(directory)];
+        for depth in (1..=names.len()).rev() {
+            if let Some(slot) = self.system_node(&names[..depth]) {
+                self.forget_system_node(slot);
+            }
+        }
+    }
+
+    /// Each group of a directory, and whether clients shall see it.
+    fn wanted_visibility(&self, directory: &ServiceDirectory) -> Vec<(NodeSlot, bool)> {
+        let parent = self.copy_directory(directory).into_iter();
+        let groups: Vec<NodeSlot> = parent.flat_map(|slot| self.tree.children(slot)).collect();
+        let name = |group: NodeSlot| self.tree.node(group).system_name();
+        let policy = |group: NodeSlot| self.policy_of_group(directory, name(group));
+        let with_fallback = groups.iter().filter(|group| policy(**group) == SitePolicy::Fallback);
+        let unserved = self.unserved_groups(directory, with_fallback.map(|group| name(*group)).collect());
+        let decide = |group: NodeSlot| match policy(group) {
+            SitePolicy::Fallback => (group, unserved.contains(name(group))),
+            SitePolicy::Both => (group, true),
+            SitePolicy::Local => (group, false),
+        };
+        groups.iter().copied().map(decide).collect()
+    }
+
+    /// Those of `groups` in which no local instance is serving. Usually the first entry ends the search.
+    fn unserved_groups<'g>(&self, directory: &ServiceDirectory, mut groups: BTreeSet<&'g str>) -> BTreeSet<&'g str> {
+        for (entry, kind) in self.local_entries(directory) {
+            if groups.is_empty() {
+                break;
+            }
+            let group = group_of(kind, &entry.name);
+            if groups.contains(&*group) && self.is_serving(directory, &entry, kind) {
+                groups.remove(&*group);
+            }
+        }
+        groups
+    }
+
+    /// The entries that were registered at this site, each with its kind.
+    fn local_entries(&self, directory: &ServiceDirectory) -> impl Iterator<Item = (InstanceRef<'_>, InstanceKind)> {
+        let is_interface = tree::category_of_directory(&directory.path).is_some();
+        self.instances(directory).filter_map(move |entry| {
+            let kind = match entry.kind {
+                _ if entry.protocol == Some(ClientProtocol::Site) => return None,
+                _ if is_interface => InstanceKind::DubboProvider,
+                Some(kind) => kind,
+                None => InstanceKind::of_curator_data(Some(entry.data)),
+            };
+            Some((entry, kind))
+        })
+    }
+
+    /// The copies of a group whose address is a local instance of it, too. That is one instance, and its local
+    /// registration says whether it is serving.
+    fn copies_at_local_addresses(&self, directory: &ServiceDirectory, group: NodeSlot) -> BTreeSet<NodeSlot> {
+        let name = self.tree.node(group).system_name();
+        let mut local: Vec<_> = self.local_entries(directory).collect();
+        local.retain(|(entry, kind)| group_of(*kind, &entry.name) == name);
+        let addresses: BTreeSet<_> = local
+            .iter()
+            .filter_map(|(entry, _)| entry.address(&directory.path))
+            .collect();
+        if addresses.is_empty() {
+            return BTreeSet::new();
+        }
+        let is_double = |copy: &NodeSlot| {
+            let address = InstanceAddress::of_record(self.tree.node(*copy).data().unwrap_or_default());
+            address.is_some_and(|address| addresses.contains(&address))
+        };
+        self.tree.children(group).filter(is_double).collect()
+    }
+
+    /// Whether an instance of an application has a weight. Nacos clients drop one with the weight 0.
+    fn has_weight(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
+        let key = entry
+            .address(&directory.path)
+            .map(|address| InstanceKey::of_address(&address));
+        let setting = key.and_then(|key| self.setting(directory, &key)?.setting);
+        let registered = || entry.protocol.and_then(|_| InstanceRecord::decode(entry.data));
+        let weight = setting.and_then(|setting| setting.weight);
+        weight
+            .or_else(|| registered().map(|record| record.weight))
+            .is_none_or(|weight| weight > 0.0)
+    }
+
+    /// Whether an entry is serving, has a weight and is known to live. `Instance::serves_locally` of the catalog
+    /// judges the same.
+    fn is_serving(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>, kind: InstanceKind) -> bool {
+        let is_unconfirmed = entry.lease.is_some_and(|lease| {
+            let has_missed_heartbeats = self
+                .heartbeat_status(lease)
+                .is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
+            has_missed_heartbeats || (self.suspicion(lease).is_some() && !self.suspects_may_live())
+        });
+        let is_enabled = match kind {
+            InstanceKind::DubboProvider => is_enabled_provider(&entry.name),
+            InstanceKind::Plain if entry.protocol.is_none() && !is_spring_node_up(entry.data) => false,
+            _ => self.has_weight(directory, entry),
+        };
+        is_enabled && !is_unconfirmed && !entry.is_hidden() && self.is_counted(directory, entry)
+    }
+}
+
+/// As `RegistryDirectory.toInvokers` and the load balancers decide.
+fn is_enabled_provider(name: &str) -> bool {
+    let Ok(url) = ServiceUrl::from_node_name(name) else {
+        return false;
+    };
+    let is_rule = url.has_rule_protocol() || url.protocol() == Some("consumer");
+    let has_no_weight = url.number::<f64>("weight").is_some_and(|weight| weight <= 0.0);
+    let is_disabled = match url.parameter("disabled") {
+        Some(_) => url.flag_or("disabled", false),
+        None => !url.flag_or("enabled", true),
+    };
+    url.category() == Some(Category::Providers) && !is_rule && !is_disabled && !has_no_weight
+}
+
+/// Spring Cloud Zookeeper keeps the status of an instance in its node.
+fn is_spring_node_up(data: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Node {
+        payload: Payload,
+    }
+    #[derive(Deserialize)]
+    struct Payload {
+        metadata: Metadata,
+    }
+    #[derive(Deserialize)]
+    struct Metadata {
+        instance_status: String,
+    }
+    let Ok(node) = serde_json::from_slice::<Node>(data) else {
+        return true;
+    };
+    let status = node.payload.metadata.instance_status;
+    status.trim().is_empty() || status.eq_ignore_ascii_case("UP")
+}

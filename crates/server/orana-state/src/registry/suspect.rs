@@ -1,0 +1,246 @@
+//! Leases whose clients may have ended. The leader decides which ones they are, and from which lists their
+//! registrations go.
+//!
+//! ```text
+//!  Preserve ────────────▶ Silence        ─┐  Hide ─▶ out of some lists; the nodes stay
+//!  ReportDisconnection ─▶ LostConnection ─┴─ ReportHeartbeatStatus (not silent) ─▶ listed again
+//! ```
+
+mod hidden;
+mod providers;
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::id::LeaseId;
+use crate::outcome::{CommandEffect, RejectionReason};
+use crate::registry::classify::is_registration_node;
+use crate::registry::registration::{self, PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
+use crate::state::State;
+use crate::tree::PathBuilder;
+use crate::tree::acl::AclTable;
+use crate::tree::change::{ChangeKind, TreeChange};
+use crate::tree::node::{NodeOwner, NodeSlot};
+
+pub(crate) use hidden::HiddenEntries;
+pub use providers::ProviderEntry;
+
+/// Why the client of a lease may have ended. Snapshots contain the fields by position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspicion {
+    /// What the server has seen.
+    pub cause: SuspicionCause,
+    /// The time of the command that has reported it, in milliseconds since 1970.
+    pub since: i64,
+}
+
+/// What the server has seen of a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SuspicionCause {
+    /// Nothing for the whole period of its lease. The expiry is held back: the lease is a *suspect*.
+    MissedHeartbeats,
+    /// The end of its connection. The lease expires on time.
+    LostConnection,
+}
+
+/// The directory of a service.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ServiceDirectory {
+    /// [`PUBLIC_NAMESPACE`], or the id of another namespace.
+    pub namespace: Arc<str>,
+    /// The path, such as `/services/shop`.
+    pub path: Arc<str>,
+}
+
+impl ServiceDirectory {
+    /// The directory at `path` in a namespace.
+    pub fn new(namespace: &str, path: &str) -> ServiceDirectory {
+        ServiceDirectory {
+            namespace: namespace.into(),
+            path: path.into(),
+        }
+    }
+}
+
+impl State {
+    /// Whether the expiry of the lease is held back.
+    pub fn is_suspect(&self, lease: LeaseId) -> bool {
+        self.suspicion(lease)
+            .is_some_and(|suspicion| suspicion.cause == SuspicionCause::MissedHeartbeats)
+    }
+
+    /// The leases whose expiry is held back.
+    pub fn suspects(&self) -> impl Iterator<Item = LeaseId> + '_ {
+        self.suspicions.keys().copied().filter(|lease| self.is_suspect(*lease))
+    }
+
+    /// `None` if the client of the lease counts as alive.
+    pub fn suspicion(&self, lease: LeaseId) -> Option<Suspicion> {
+        self.suspicions.get(&lease).copied()
+    }
+
+    /// The leases whose clients may have ended.
+    pub fn suspicions(&self) -> impl ExactSizeIterator<Item = (LeaseId, Suspicion)> + '_ {
+        self.suspicions.iter().map(|(lease, suspicion)| (*lease, *suspicion))
+    }
+
+    /// The service of each registration that a lease owns. Locks and copies are no registrations.
+    pub fn registered_services(&self, lease: LeaseId) -> impl Iterator<Item = ServiceDirectory> + '_ {
+        self.owned_slots(lease).filter_map(|slot| self.service_of(slot))
+    }
+
+    /// The registrations that a lease owns, apart from nodes of the tree; only those in `within` if it is given.
+    pub fn registration_keys(&self, lease: LeaseId, within: Option<&ServiceDirectory>) -> Vec<RegistrationKey> {
+        let wanted = within.map(|directory| self.registration_directory(&directory.namespace, &directory.path));
+        let key = |slot: NodeSlot| {
+            let directory = self.tree.node(slot).parent;
+            if wanted.is_some_and(|wanted| wanted != Some(directory)) {
+                return None;
+            }
+            let namespace = self.namespace_of(slot)?;
+            let registration = self.registration_ref(slot)?;
+            Some(RegistrationKey {
+                namespace: namespace.into(),
+                directory: format!("/{}", self.tree.node(directory).system_name()).into(),
+                name: registration.name.into(),
+                protocol: registration.protocol,
+                client: registration.client,
+            })
+        };
+        self.owned_slots(lease).filter_map(key).collect()
+    }
+
+    /// Whether a lease owns an ephemeral node of the tree that is no registration. Such a node can be a lock or
+    /// the seat of a leader, and its client relies on being the only owner.
+    pub fn may_hold_lock(&self, lease: LeaseId) -> bool {
+        self.owned_slots(lease)
+            .any(|slot| self.namespace_of(slot).is_none() && self.service_of(slot).is_none())
+    }
+
+    /// The registration of a lease that owns nothing else, unless a ZooKeeper client has written it.
+    pub fn sole_registration(&self, lease: LeaseId) -> Option<RegistrationRef<'_>> {
+        let slot = self.lease(lease).filter(|lease| lease.owned == 1)?.owned_nodes.first;
+        self.namespace_of(slot).and_then(|_| self.registration_ref(slot))
+    }
+
+    /// Keeps the registrations of an expired lease.
+    ///
+    /// A session with other nodes must end, so that its client learns that it has lost its locks. A new lease
+    /// without a client then owns the registrations.
+    pub(crate) fn preserve(
+        &mut self,
+        id: LeaseId,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RejectionReason> {
+        let lease = *self.lease(id).ok_or(RejectionReason::LeaseGone)?;
+        if self
+            .suspicion(id)
+            .is_some_and(|known| known.cause == SuspicionCause::LostConnection)
+        {
+            return self.revoke(id, changes);
+        }
+        let registrations: Vec<_> = self
+            .owned_slots(id)
+            .filter(|slot| self.service_of(*slot).is_some())
+            .collect();
+        let mut suspect = id;
+        if registrations.len() < lease.owned as usize {
+            suspect = LeaseId(self.zxid.0);
+            self.grant(suspect, lease.period_ms, lease.secret);
+            for slot in registrations {
+                self.change_owner(slot, NodeOwner::Lease(suspect));
+            }
+            self.revoke(id, changes)?;
+        }
+        self.suspect(suspect, SuspicionCause::MissedHeartbeats);
+        self.touch_registrations(suspect, changes);
+        Ok(CommandEffect::SelfPreservation(suspect))
+    }
+
+    pub(crate) fn report_disconnection(&mut self, issuer: Option<LeaseId>) -> Result<CommandEffect, RejectionReason> {
+        let lease = issuer.ok_or(RejectionReason::LeaseGone)?;
+        self.suspect(lease, SuspicionCause::LostConnection);
+        Ok(CommandEffect::Disconnected(lease))
+    }
+
+    /// An earlier suspicion stays.
+    fn suspect(&mut self, lease: LeaseId, cause: SuspicionCause) {
+        let suspicion = Suspicion { cause, since: self.at };
+        Arc::make_mut(&mut self.suspicions).entry(lease).or_insert(suspicion);
+    }
+
+    /// Lists the registrations of the lease again. Returns the cause, if there was a suspicion.
+    pub(crate) fn end_suspicion(&mut self, lease: LeaseId, changes: &mut Vec<TreeChange>) -> Option<SuspicionCause> {
+        let suspicion = self.suspicion(lease)?;
+        Arc::make_mut(&mut self.suspicions).remove(&lease);
+        self.show(lease, changes);
+        Some(suspicion.cause)
+    }
+
+    /// Whether the node at `path` is a registration that a new session of its client may replace.
+    pub(crate) fn is_replaceable(&self, path: &str, by: Option<LeaseId>) -> bool {
+        if self.suspicions.is_empty() {
+            return false;
+        }
+        let Some(slot) = self.tree.find(path) else {
+            return false;
+        };
+        let NodeOwner::Lease(owner) = self.tree.node(slot).owner else {
+            return false;
+        };
+        let may_be_gone = match self.suspicion(owner).map(|suspicion| suspicion.cause) {
+            Some(SuspicionCause::MissedHeartbeats) => true,
+            Some(SuspicionCause::LostConnection) => by != Some(owner),
+            None => false,
+        };
+        // Even a suspect can hold a lock: its client may return and take one before the leader ends the suspicion.
+        may_be_gone && self.service_of(slot).is_some()
+    }
+
+    /// Clients read the services of a lease again, because the health of its registrations has changed.
+    pub(crate) fn touch_registrations(&mut self, lease: LeaseId, changes: &mut Vec<TreeChange>) {
+        for slot in self.owned_slots(lease).collect::<Vec<_>>() {
+            if self.namespace_of(slot).is_some() {
+                self.touch_registration(slot, changes);
+            } else if let Some(service) = self.service_of(slot) {
+                // ZooKeeper clients see no difference, so the node itself stays as it is.
+                let directory = self.create_registration_directory(PUBLIC_NAMESPACE, &service.path);
+                self.tree.node_mut(directory).pzxid = self.zxid;
+                let path = registration::change_directory(PUBLIC_NAMESPACE, &service.path) + "/-";
+                changes.push(self.change(ChangeKind::DataSet, path.into(), AclTable::OPEN, directory));
+            }
+        }
+    }
+
+    pub(crate) fn owned_slots(&self, lease: LeaseId) -> impl Iterator<Item = NodeSlot> + '_ {
+        self.owned_from(
+            self.lease(lease)
+                .map_or(NodeSlot::NONE, |lease| lease.owned_nodes.first),
+        )
+    }
+
+    /// The namespace of a registration in the system part; `None` for a node of the tree.
+    fn namespace_of(&self, slot: NodeSlot) -> Option<&str> {
+        let mut above = std::iter::successors(Some(slot), |slot| self.tree.node(*slot).parent.some());
+        let (namespace, root) = (above.nth(2)?, above.nth(1)?);
+        (root == self.system_root).then(|| self.tree.node(namespace).system_name())
+    }
+
+    /// The service of an ephemeral node, if the node is a registration.
+    fn service_of(&self, slot: NodeSlot) -> Option<ServiceDirectory> {
+        let node = self.tree.node(slot);
+        if let Some(namespace) = self.namespace_of(slot) {
+            return (!self.registration_ref(slot)?.protocol.is_copy()).then(|| ServiceDirectory {
+                namespace: namespace.into(),
+                path: format!("/{}", self.tree.node(node.parent).system_name()).into(),
+            });
+        }
+        let path = PathBuilder::new().of(&self.tree, slot);
+        let (directory, name) = crate::path::split(&path)?;
+        is_registration_node(directory, name, node.data().unwrap_or_default()).then(|| ServiceDirectory {
+            namespace: PUBLIC_NAMESPACE.into(),
+            path: directory.into(),
+        })
+    }
+}

@@ -1,0 +1,86 @@
+//! What the leader needs to count the instances of a service before it removes some on suspicion.
+
+use std::collections::BTreeSet;
+
+use orana_core::registry::tree;
+use orana_core::{Category, ServiceUrl};
+
+use super::ServiceDirectory;
+use crate::id::LeaseId;
+use crate::registry::instance::InstanceRef;
+use crate::state::State;
+use crate::tree::node::NodeSlot;
+use crate::tree::query::NodeRef;
+
+/// One registration of an instance that is serving.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProviderEntry {
+    /// `GROUP/INTERFACE:VERSION`; empty for an application.
+    pub service: String,
+    /// Equal for all registrations of one instance: its address, or else its name.
+    pub instance: String,
+    /// `None` if the registration is persistent.
+    pub lease: Option<LeaseId>,
+    /// Milliseconds since 1970.
+    pub registered_at: i64,
+}
+
+fn has_providers(directory: &ServiceDirectory) -> bool {
+    tree::category_of_directory(&directory.path).is_none_or(|category| category == Category::Providers)
+}
+
+impl State {
+    /// The directories whose lists contain a provider of this lease.
+    pub fn listed_directories(&self, lease: LeaseId) -> BTreeSet<ServiceDirectory> {
+        self.owned_slots(lease)
+            .filter_map(|slot| self.listed_directory(slot))
+            .collect()
+    }
+
+    /// Whether [`State::listed_directories`] has any.
+    pub fn has_listed_providers(&self, lease: LeaseId) -> bool {
+        self.owned_slots(lease)
+            .any(|slot| self.listed_directory(slot).is_some())
+    }
+
+    fn listed_directory(&self, slot: NodeSlot) -> Option<ServiceDirectory> {
+        self.service_of(slot)
+            .filter(|directory| has_providers(directory) && !self.is_entry_hidden(slot))
+    }
+
+    /// The providers in a directory, also hidden ones. Those that are drained or disabled are left out.
+    pub fn provider_entries(&self, directory: &ServiceDirectory) -> Vec<ProviderEntry> {
+        let is_interface = tree::category_of_directory(&directory.path).is_some();
+        let providers = self
+            .instances(directory)
+            .filter(|entry| self.is_counted(directory, entry));
+        let describe = |entry: InstanceRef<'_>| {
+            let address = entry.address(&directory.path);
+            let service = is_interface.then(|| ServiceUrl::service_key_of_node(&entry.name));
+            ProviderEntry {
+                service: service
+                    .and_then(Result::ok)
+                    .flatten()
+                    .map(|key| key.to_string())
+                    .unwrap_or_default(),
+                instance: address.map_or_else(|| entry.name.to_string(), |address| address.to_string()),
+                lease: entry.lease,
+                registered_at: entry.registered_at,
+            }
+        };
+        providers.map(describe).collect()
+    }
+
+    pub(crate) fn is_counted(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
+        let slot = entry.version.slot;
+        if entry.protocol.is_none() {
+            return self.service_of(slot).is_some() && !self.is_node_hidden(&directory.path, &NodeRef::new(self, slot));
+        }
+        let address = entry.address(&directory.path);
+        self.is_in_service(slot)
+            && address.is_none_or(|address| {
+                self.drain_of_entry(&directory.namespace, &address, entry.protocol)
+                    .is_none()
+            })
+    }
+}

@@ -1,0 +1,211 @@
+//! Read access to the state. Results borrow from the state, so nothing is copied before a protocol adapter
+//! encodes it.
+
+use std::borrow::Cow;
+
+use crate::id::Zxid;
+use crate::registry::registration::PUBLIC_NAMESPACE;
+use crate::state::State;
+use crate::tree::PathBuilder;
+use crate::tree::acl::{self, AclEntry, ClientIdentity, Permission, SharedAcl};
+use crate::tree::node::{NodeOwner, NodeSlot};
+use crate::tree::stat::NodeStat;
+
+/// Counters of the state. They are updated with each change, so reading them is cheap.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StateStats {
+    /// Nodes, including the root and the reserved ones.
+    pub nodes: usize,
+    /// Ephemeral nodes.
+    pub ephemerals: usize,
+    /// Leases.
+    pub leases: usize,
+    /// Total size of paths and data.
+    pub bytes: u64,
+    /// The id of the latest command.
+    pub zxid: Zxid,
+    /// The index of the latest log entry.
+    pub index: u64,
+}
+
+/// Read access to one node.
+#[derive(Clone, Copy)]
+pub struct NodeRef<'s> {
+    state: &'s State,
+    slot: NodeSlot,
+    /// Whether the node stands for a registration of another protocol.
+    is_registration: bool,
+}
+
+/// Identifies a version of a node and its list of children. Two equal revisions of the same path have the
+/// same content, so encoded responses can be cached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeRevision {
+    czxid: Zxid,
+    mzxid: Zxid,
+    pzxid: Zxid,
+    aversion: i32,
+    // An import sets these without a new zxid.
+    created: i32,
+    ctime: i64,
+    mtime: i64,
+}
+
+impl<'s> NodeRef<'s> {
+    pub(crate) fn new(state: &'s State, slot: NodeSlot) -> NodeRef<'s> {
+        NodeRef {
+            state,
+            slot,
+            is_registration: false,
+        }
+    }
+
+    pub(crate) fn of_registration(state: &'s State, slot: NodeSlot) -> NodeRef<'s> {
+        NodeRef {
+            is_registration: true,
+            ..NodeRef::new(state, slot)
+        }
+    }
+
+    pub(crate) fn registration_slot(&self) -> Option<(&'s State, NodeSlot)> {
+        self.is_registration.then_some((self.state, self.slot))
+    }
+
+    /// The registrations of other protocols in this directory: their node in the system part.
+    fn registrations(&self) -> Option<NodeSlot> {
+        // Building the path would take a fifth of the time of a read.
+        if self.is_registration || !self.state.has_public_registrations() {
+            return None;
+        }
+        // Ephemeral nodes have no children.
+        if matches!(self.state.tree.node(self.slot).owner, NodeOwner::Lease(_)) {
+            return None;
+        }
+        let path = PathBuilder::new().of(&self.state.tree, self.slot);
+        self.state.registration_directory(PUBLIC_NAMESPACE, &path)
+    }
+
+    /// The metadata of the node.
+    pub fn stat(&self) -> NodeStat {
+        let mut stat = self.state.tree.node(self.slot).stat();
+        if let Some(directory) = self.registrations() {
+            let registered = self.state.tree.node(directory);
+            stat.pzxid = stat.pzxid.max(registered.pzxid);
+            stat.num_children += self.state.visible_registrations(directory, self.slot).count() as i32;
+        }
+        if stat.num_children > 0 && (self.drainable_path().is_some() || self.state.hidden.has_directory(self.slot)) {
+            stat.num_children = self.children().count() as i32;
+        }
+        stat
+    }
+
+    pub(crate) fn is_ephemeral(&self) -> bool {
+        self.state.tree.node(self.slot).stat().ephemeral_owner != 0
+    }
+
+    /// The current revision of the node.
+    pub fn revision(&self) -> NodeRevision {
+        let node = self.state.tree.node(self.slot);
+        let registrations = self.registrations().map(|slot| self.state.tree.node(slot).pzxid);
+        NodeRevision {
+            czxid: node.czxid,
+            mzxid: node.mzxid,
+            pzxid: registrations.map_or(node.pzxid, |registered| registered.max(node.pzxid)),
+            aversion: node.aversion,
+            created: node.created,
+            ctime: node.ctime,
+            mtime: node.mtime,
+        }
+    }
+
+    /// The data. `None` (null) and empty data is different. For a [`NodeRef::registration`], this is the
+    /// record of its protocol.
+    pub fn data(&self) -> Option<&'s [u8]> {
+        self.state.tree.node(self.slot).data()
+    }
+
+    /// Number of direct children. Registrations that ZooKeeper clients do not see count, too.
+    pub fn child_count(&self) -> usize {
+        let children = |slot| self.state.tree.node(slot).children as usize;
+        children(self.slot) + self.registrations().map_or(0, children)
+    }
+
+    /// The direct children in the order of creation, without instances that are drained, disabled or hidden.
+    pub fn children(&self) -> impl Iterator<Item = NodeRef<'s>> + use<'s> {
+        let (state, tree) = (self.state, self.slot);
+        let registrations = self.registrations().into_iter();
+        let registrations = registrations.flat_map(move |directory| state.visible_registrations(directory, tree));
+        let may_hide = state.hidden.has_directory(tree);
+        let children = state
+            .tree
+            .children(tree)
+            .filter(move |slot| !may_hide || !state.is_entry_hidden(*slot));
+        let children = children.map(move |slot| NodeRef::new(state, slot));
+        let children = children.chain(registrations.map(move |slot| NodeRef::of_registration(state, slot)));
+        let directory = self.drainable_path();
+        children.filter(move |child| {
+            directory
+                .as_ref()
+                .is_none_or(|directory| !state.is_node_hidden(directory, child))
+        })
+    }
+
+    /// The path of this node, if a drain or a setting could hide some of its children.
+    fn drainable_path(&self) -> Option<std::sync::Arc<str>> {
+        let has_drains = self.state.has_drains();
+        if !has_drains && !self.state.has_settings() {
+            return None;
+        }
+        let path = PathBuilder::new().of(&self.state.tree, self.slot);
+        let may_hide = has_drains || self.state.settings_directory(PUBLIC_NAMESPACE, &path).is_some();
+        (may_hide && crate::registry::drain::applies_to(&path)).then_some(path)
+    }
+
+    /// The last component of the path; empty for the root.
+    pub fn name(&self) -> Cow<'s, str> {
+        match self.registration() {
+            Some(registration) => registration.name,
+            None => self.state.tree.name(self.slot),
+        }
+    }
+
+    /// The name for a response.
+    pub fn name_bytes(&self) -> Cow<'s, [u8]> {
+        match self.name() {
+            Cow::Borrowed(name) => name.as_bytes().into(),
+            Cow::Owned(name) => name.into_bytes().into(),
+        }
+    }
+
+    /// Number of direct and indirect children.
+    pub fn descendants(&self) -> usize {
+        self.state.tree.descendants(self.slot).count()
+    }
+
+    /// The access control list.
+    pub fn acl(&self) -> &'s [AclEntry] {
+        self.state.acls.get(self.state.tree.node(self.slot).acl)
+    }
+
+    /// A shared copy of the access control list; `None` if it is [`AclEntry::open`].
+    pub fn shared_acl(&self) -> Option<SharedAcl> {
+        self.state.acls.shared(self.state.tree.node(self.slot).acl)
+    }
+
+    /// Like [`NodeRef::permits`], for a request with many parts.
+    pub fn permits_again(
+        &self,
+        decisions: &mut acl::AclDecisions,
+        wanted: Permission,
+        identities: &[ClientIdentity],
+    ) -> bool {
+        let acl = self.state.tree.node(self.slot).acl;
+        decisions.permits(&self.state.acls, acl, wanted, identities)
+    }
+
+    /// Returns true if the access control list grants the permission to one of the identities.
+    pub fn permits(&self, wanted: Permission, identities: &[ClientIdentity]) -> bool {
+        let acl = self.state.tree.node(self.slot).acl;
+        acl == acl::AclTable::OPEN || acl::permits(self.state.acls.get(acl), wanted, identities)
+    }
+}
