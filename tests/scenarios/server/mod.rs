@@ -26,4 +26,3 @@ mod real_proxies;
 mod simple_registry_clients;
 mod slow_clients;
 mod trusted_lists;
-mod upgrade;

@@ -76,14 +76,12 @@ pub struct Account {
     /// The rights.
     pub role: Role,
     /// The places where the rights apply.
-    #[serde(rename = "patterns")]
     pub scopes: AccessScopes,
     /// Milliseconds since 1970.
     pub expires_at: Option<i64>,
     /// The last use of a token, to within an hour, in milliseconds since 1970.
     pub used_at: Option<i64>,
     /// Whether a client certificate with the name of this user logs in as this user.
-    #[serde(default)]
     pub by_certificate: bool,
     salt: String,
     cost: (u32, u32),
@@ -91,9 +89,7 @@ pub struct Account {
     pub(crate) hash: String,
     /// The secret of SASL DIGEST-MD5, which is as good as the password.
     pub(crate) digest_md5: Option<[u8; 16]>,
-    /// The public half of the [`SessionKey`]. An account of an earlier version gets it at its next login.
-    #[serde(default)]
-    #[serde(rename = "ticket_key")]
+    /// The public half of the [`SessionKey`]. `None` until the account has a password or a token.
     pub(crate) session_key: Option<String>,
     /// The command that has last changed the record; 0 for a new account.
     #[serde(skip)]

@@ -20,8 +20,6 @@ const TOKEN_USE_PRECISION_MS: i64 = 3_600_000;
 /// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 const MAX_VERIFIED_SESSION_TOKENS: usize = 50_000;
-/// Other logins of the same account can change its record at the same time.
-const MAX_KEY_WRITES: usize = 4;
 
 /// The proof that a client has sent.
 pub enum Credentials {
@@ -76,7 +74,7 @@ impl AccessControl {
     /// [ignored](AccessControl::ignores).
     ///
     /// # Errors
-    /// Also if this is the first session of an account of an earlier version, and the member cannot write.
+    /// If the credentials are rejected, or the session key cannot be derived.
     pub async fn log_in(
         self: &Arc<Self>,
         origin: ClientOrigin,
@@ -94,9 +92,6 @@ impl AccessControl {
             AccountKind::User => self.session_key(account, password).await,
         };
         let key = key.map_err(unavailable)?;
-        if account.session_key.is_none() {
-            Box::pin(self.store_session_key(account, &key)).await?;
-        }
         let session_token = key.issue(account, unix_ms());
         Ok((caller, Some(session_token)))
     }
@@ -317,24 +312,6 @@ impl AccessControl {
             Ok(key)
         };
         turn.run(job).await?
-    }
-
-    /// Gives an account of an earlier version the public half of its key.
-    async fn store_session_key(&self, account: &Account, key: &SessionKey) -> Result<(), AccessDenied> {
-        for _ in 0..MAX_KEY_WRITES {
-            let stored = self
-                .member
-                .read(|state| Account::read(state, account.kind, &account.name));
-            let stored = stored.filter(|stored| stored.hash == account.hash);
-            let mut stored = stored.ok_or(AccessDenied::WrongCredentials)?;
-            if stored.session_key.is_some() {
-                return Ok(());
-            }
-            stored.session_key = Some(key.public_half());
-            let save = Command::of_server(CommandAction::WriteRecord(stored.save()));
-            self.member.propose(save).await.map_err(unavailable)?;
-        }
-        Err(unavailable("other clients keep changing the account"))
     }
 }
 

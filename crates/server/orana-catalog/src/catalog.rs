@@ -125,7 +125,6 @@ impl Catalog {
             () = self.update_index() => {}
             () = self.check_instances() => {}
             () = self.maintain() => {}
-            () = self.upgrade_when_leading() => {}
             _ = stopping.wait_for(|stopping| *stopping) => {}
         }
     }

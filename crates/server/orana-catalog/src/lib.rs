@@ -28,7 +28,6 @@ mod service;
 mod site_copy;
 mod site_link;
 mod subscriber;
-mod upgrade;
 
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{

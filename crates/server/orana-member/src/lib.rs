@@ -12,6 +12,7 @@ mod limits;
 mod local_member;
 mod maintenance;
 mod member_handle;
+mod obsolete_format;
 pub mod peer;
 mod proposer;
 mod provisional;

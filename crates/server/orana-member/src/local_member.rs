@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::Command;
 use orana_state::growth::MAX_CREATED_DEPTH;
+use orana_state::{Command, log_format};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -160,18 +160,6 @@ pub(crate) struct LocalMember {
     _peer_tasks: JoinSet<()>,
 }
 
-/// The newest format of log entries that this version can read.
-const LOG_FORMAT: u32 = 5;
-/// The oldest format that this version can write. A member that cannot read it is rejected from the start.
-pub(crate) const MIN_LOG_FORMAT: u32 = 3;
-/// Only imports and sites need these formats, so their first use chooses them. Until then, members can
-/// return to a version that cannot read them.
-pub(crate) const ON_DEMAND_LOG_FORMATS: [u32; 2] =
-    [orana_state::stat_import::LOG_FORMAT, orana_state::site::LOG_FORMAT];
-
-/// Id of a member whose data directory is older than random ids.
-const FIRST_MEMBER: MemberId = MemberId(1);
-
 impl LocalMember {
     /// Starts a member and returns once it can serve requests. Without `cluster` it is a cluster of one.
     ///
@@ -195,8 +183,8 @@ impl LocalMember {
         let claimed_log_format = cluster.as_ref().and_then(|cluster| cluster.claimed_log_format);
         let hello = PeerHello {
             protocol: PROTOCOL_VERSION,
-            log_format: claimed_log_format.unwrap_or(LOG_FORMAT),
-            used_log_format: replica.state.read().log_format().max(MIN_LOG_FORMAT),
+            log_format: claimed_log_format.unwrap_or(log_format::LATEST),
+            used_log_format: replica.state.read().log_format(),
             cluster: identity.cluster.filter(|_| has_log).map(ClusterId),
             member,
             incarnation: replica.incarnation(),
@@ -341,10 +329,9 @@ impl LocalMember {
         if self.cluster.has_lost_quorum() && lease_in_use(&command.action).is_none() {
             return Err(self.explain_missing_quorum());
         }
-        if let Some(format) = command.needed_log_format()
-            && self.replica.state.read_recursive().log_format() < format
-        {
-            return Err(MemberError::OldLogFormat(format));
+        let needed = command.needed_log_format();
+        if !log_format::is_usable(needed, || self.replica.state.read_recursive().log_format()) {
+            return Err(MemberError::OldLogFormat(needed));
         }
         let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
         self.admit_size(command, used)
@@ -446,10 +433,6 @@ fn open_state(
     }
     let identity = match store.member()? {
         Some(identity) => identity,
-        None if store.vote()?.is_some() => MemberIdentity {
-            member: FIRST_MEMBER.0,
-            cluster: None,
-        },
         None => {
             let identity = MemberIdentity {
                 member: random()?,

@@ -8,7 +8,7 @@ use orana_state::{Command, CommandAction};
 
 use crate::leases::expiry::LeaseExpiry;
 use crate::leases::lock_fence;
-use crate::local_member::{LocalMember, MemberConfig, ON_DEMAND_LOG_FORMATS};
+use crate::local_member::{LocalMember, MemberConfig};
 use crate::raft::Leadership;
 use crate::recovery::restore;
 use crate::replica::{Completion, IgnoreOutcome};
@@ -65,7 +65,6 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         fail_late_commands(&member, config.write_timeout, now);
         member.state_guard.review(&member, Instant::now());
         let next_log_format = member.cluster.next_log_format();
-        let next_log_format = next_log_format.filter(|format| !ON_DEMAND_LOG_FORMATS.contains(format));
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_quorum()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");
             submit(&member, CommandAction::UseLogFormat(format), Arc::new(IgnoreOutcome));

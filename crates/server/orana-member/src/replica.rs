@@ -488,7 +488,7 @@ impl EntryApplier<'_> {
                 incarnation: origin.incarnation,
                 number: origin.number,
             };
-            if origin.is_counted() && !state.start_batch(origin.member_id, order) {
+            if !state.start_batch(origin.member_id, order) {
                 // A batch that was sent twice is no reason to send others twice.
                 if is_own && state.is_batch_missing(origin.member_id, order) {
                     applied.send_modify(|applied| applied.skipped += 1);

@@ -1,22 +1,21 @@
-//! The commands of the state machine. These types are written to the log: add new variants and fields
-//! only at the end, and never reorder them. The golden-file tests detect violations.
+//! The commands of the state machine. These types are written to the log and encoded by position, so changing
+//! them changes the [log format](crate::log_format). A golden-file test detects accidental changes.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::{LeaseId, Zxid};
+use crate::id::LeaseId;
 use crate::outcome::RejectionReason;
 use crate::records::audit::AuditedChange;
 use crate::records::system::RecordWrite;
-use crate::registry::drain;
 use crate::registry::registration::{Registration, RegistrationKey};
 use crate::registry::setting::SettingWrite;
-use crate::registry::site::{self, CopyWrite};
+use crate::registry::site::CopyWrite;
 use crate::registry::suspect::ServiceDirectory;
 use crate::shared_text;
 use crate::tree::acl::{AclEntry, ClientIdentities};
-use crate::tree::stat_import::{self, StatImport};
+use crate::tree::stat_import::StatImport;
 
 /// An entry of the replicated log: a batch of commands with one timestamp.
 #[derive(Clone, Debug)]
@@ -53,26 +52,12 @@ impl Command {
         }
     }
 
-    /// The log format that a cluster must have chosen before the command is proposed. `None` if each member
-    /// that can join a cluster reads the command.
-    pub fn needed_log_format(&self) -> Option<u32> {
-        match &self.action {
-            CommandAction::ImportStats(_) => Some(stat_import::LOG_FORMAT),
-            CommandAction::WriteSiteCopies(_) => Some(site::LOG_FORMAT),
-            CommandAction::Audited(change) if change.records.iter().any(drain::concerns_whole_site) => {
-                Some(site::LOG_FORMAT)
-            }
-            _ => None,
-        }
-    }
-
     /// The size of the names and data that the command writes.
     pub fn data_len(&self) -> usize {
         match &self.action {
             CommandAction::Write(op) => op.data_len(),
             CommandAction::Multi(ops) => ops.iter().map(WriteOp::data_len).sum(),
             CommandAction::Register(registration) => registration.key.name.len() + registration.record.len(),
-            CommandAction::UpdateRegistration { record, .. } => record.len(),
             CommandAction::WriteRecord(write) => write.data.as_ref().map_or(0, Vec::len),
             CommandAction::Audited(change) => change.data_len(),
             CommandAction::Hide { directories, .. } => directories.iter().map(|directory| directory.path.len()).sum(),
@@ -160,16 +145,6 @@ pub enum CommandAction {
         /// Term of the leader.
         term: u64,
     },
-    /// Replaces the record of a registration and keeps its owner. Only logs of format 1 contain it.
-    UpdateRegistration {
-        /// Which one.
-        key: RegistrationKey,
-        /// As in [`Registration::record`].
-        #[serde(with = "serde_bytes")]
-        record: Vec<u8>,
-        /// The update is rejected unless the record was last changed by this command.
-        expected: Zxid,
-    },
     /// Instead of [`CommandAction::Expire`]: the lease becomes a suspect and keeps its registrations.
     Preserve {
         /// The lease.
@@ -179,25 +154,25 @@ pub enum CommandAction {
     },
     /// Several writes, together with their entry in the audit log.
     Audited(Box<AuditedChange>),
-    /// Writes the setting of an instance. Since log format 2.
+    /// Writes the setting of an instance.
     SetInstance(Box<SettingWrite>),
-    /// Removes the directory of a service without instances. Since log format 2.
+    /// Removes the directory of a service without instances.
     RemoveDirectory(ServiceDirectory),
-    /// The client of the issuer has lost its connection, and has not returned. Since log format 3.
+    /// The client of the issuer has lost its connection, and has not returned.
     ReportDisconnection,
     /// Takes the registrations of a lease out of some lists until its client returns. It has no effect unless the
-    /// lease is under [`Suspicion`](crate::Suspicion). Since log format 3.
+    /// lease is under [`Suspicion`](crate::Suspicion).
     Hide {
         /// The lease.
         lease: LeaseId,
         /// The lists.
         directories: Vec<ServiceDirectory>,
     },
-    /// Removes the versions of the deleted text with this path, to free memory. Since log format 3.
+    /// Removes the versions of the deleted text with this path, to free memory.
     ForgetDeletedConfig(Arc<str>),
-    /// Gives copied nodes the counters, versions and times of their originals. Since log format 4.
+    /// Gives copied nodes the counters, versions and times of their originals.
     ImportStats(Box<StatImport>),
-    /// Writes copies of the instances of another site. Since log format 5.
+    /// Writes copies of the instances of another site.
     WriteSiteCopies(Box<CopyWrite>),
 }
 

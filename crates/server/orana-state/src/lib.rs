@@ -15,6 +15,7 @@ mod fork;
 pub mod growth;
 pub mod id;
 mod leases;
+pub mod log_format;
 pub mod outcome;
 pub mod path;
 mod records;

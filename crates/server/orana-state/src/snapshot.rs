@@ -16,7 +16,7 @@ use std::borrow::Cow;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::state::{FIRST_LOG_FORMAT, State};
+use crate::state::State;
 use crate::tree::node::TreeNode;
 use crate::tree::{RecentData, SlabEntry};
 
@@ -26,10 +26,8 @@ mod record;
 
 use record::{HeaderRecord, SnapshotRecord};
 
-/// Increment this when older versions cannot read the new format. Format 1 has no members, format 2 no system
-/// part, format 3 no shared names and data, format 4 no causes of suspicions.
-const FORMAT: u32 = 5;
-const FORMAT_WITH_SHARED_DATA: u32 = 4;
+/// The only snapshot format that this version reads and writes.
+const FORMAT: u32 = 6;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
 const MAGIC: [u8; 8] = *b"OranaSt\n";
@@ -48,6 +46,12 @@ pub enum SnapshotError {
         block: usize,
         /// Description of the problem.
         what: String,
+    },
+    /// The snapshot has a format that this version no longer reads.
+    #[error("snapshot format {found} is older than the supported format ({FORMAT}); use the version that wrote it")]
+    TooOld {
+        /// The format of the snapshot.
+        found: u32,
     },
     /// The snapshot was written by a newer version.
     #[error(
@@ -77,30 +81,21 @@ impl State {
     /// Encodes the state into blocks of about 256 KiB. Call it on a clone, which shares memory with the
     /// original and is not affected by later writes.
     pub fn encode(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
-        let format = match (self.system_root.some(), self.members.batches.is_empty()) {
-            _ if !self.suspicions.is_empty() => FORMAT,
-            _ if self.tree.templates.texts().next().is_some() => FORMAT_WITH_SHARED_DATA,
-            (Some(_), _) => 3,
-            (None, false) => 2,
-            (None, true) => 1,
-        };
         let mut recent = RecentData::default();
         let share_data = move |record| match record {
-            SnapshotRecord::Node(node) if format >= FORMAT_WITH_SHARED_DATA => {
-                match recent.share(&mut node.data.clone()) {
-                    Some(position) => SnapshotRecord::NodeWithRecentData(
-                        TreeNode {
-                            data: None,
-                            ..node.into_owned()
-                        },
-                        position,
-                    ),
-                    None => SnapshotRecord::Node(node),
-                }
-            }
+            SnapshotRecord::Node(node) => match recent.share(&mut node.data.clone()) {
+                Some(position) => SnapshotRecord::NodeWithRecentData(
+                    TreeNode {
+                        data: None,
+                        ..node.into_owned()
+                    },
+                    position,
+                ),
+                None => SnapshotRecord::Node(node),
+            },
             other => other,
         };
-        encode_blocks(format, self.snapshot_records().map(share_data))
+        encode_blocks(self.snapshot_records().map(share_data))
     }
 
     fn snapshot_records(&self) -> impl Iterator<Item = SnapshotRecord<'_>> {
@@ -112,6 +107,7 @@ impl State {
             ephemerals: self.ephemerals,
             bytes: self.bytes,
             reapable_nodes: self.reapable_nodes,
+            log_format: self.log_format,
         });
         let leases = self.leases.iter();
         let leases = leases.map(|(id, lease)| SnapshotRecord::Lease(*id, *lease));
@@ -123,7 +119,6 @@ impl State {
         let attachments = self.members.attachments.iter();
         let attachments = attachments.map(|(lease, attachment)| SnapshotRecord::Attachment(*lease, *attachment));
         let members = batches.chain(attachments);
-        let log_format = (self.log_format > FIRST_LOG_FORMAT).then_some(SnapshotRecord::LogFormat(self.log_format));
         let system_root = self.system_root.some().map(SnapshotRecord::SystemRoot);
         let lists = self.acls.iter();
         let lists = lists.map(|(id, interned)| SnapshotRecord::Acl(id, interned.clone()));
@@ -132,7 +127,6 @@ impl State {
             SlabEntry::Node(node) => SnapshotRecord::Node(Cow::Borrowed(node)),
         });
         std::iter::once(header)
-            .chain(log_format)
             .chain(system_root)
             .chain(leases)
             .chain(silences)
@@ -154,7 +148,7 @@ impl State {
     /// Decodes a snapshot.
     ///
     /// # Errors
-    /// [`SnapshotError`] if a block is invalid, missing, corrupted or written by a newer version.
+    /// [`SnapshotError`] if a block is invalid, missing, corrupted or written in another format.
     pub fn decode<B: AsRef<[u8]>>(blocks: impl IntoIterator<Item = B>) -> Result<State, SnapshotError> {
         let mut reader = decoder::SnapshotDecoder::default();
         for (number, block) in blocks.into_iter().enumerate() {
@@ -175,10 +169,7 @@ impl State {
 }
 
 /// Encodes records into blocks, including magic number and end record.
-fn encode_blocks<'r>(
-    format: u32,
-    mut records: impl Iterator<Item = SnapshotRecord<'r>>,
-) -> impl Iterator<Item = Vec<u8>> {
+fn encode_blocks<'r>(mut records: impl Iterator<Item = SnapshotRecord<'r>>) -> impl Iterator<Item = Vec<u8>> {
     let mut hasher = Xxh3::new();
     let mut written = 0u64;
     let mut ended = false;
@@ -189,7 +180,7 @@ fn encode_blocks<'r>(
         let mut block = Vec::with_capacity(BLOCK_BYTES + BLOCK_BYTES / 8);
         if written == 0 {
             block.extend_from_slice(&MAGIC);
-            block.extend_from_slice(&format.to_le_bytes());
+            block.extend_from_slice(&FORMAT.to_le_bytes());
         }
         while block.len() < BLOCK_BYTES {
             let Some(record) = records.next() else {

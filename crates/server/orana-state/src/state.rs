@@ -51,9 +51,6 @@ pub struct State {
     pub(crate) fork: Option<Fork>,
 }
 
-/// The format of the first version, which never had to be chosen.
-pub(crate) const FIRST_LOG_FORMAT: u32 = 1;
-
 /// Paths that always exist and cannot be deleted.
 pub(crate) const RESERVED: [&str; 4] = ["/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"];
 
@@ -103,7 +100,7 @@ impl State {
             ephemerals: 0,
             bytes: RESERVED.iter().map(|path| path.len() as u64).sum(),
             reapable_nodes: OwnerList::NONE,
-            log_format: FIRST_LOG_FORMAT,
+            log_format: crate::log_format::BASE,
             system_root: NodeSlot::NONE,
             fork: None,
         }
@@ -238,9 +235,6 @@ impl State {
             CommandAction::WriteSiteCopies(write) => self.write_site_copies(write, changes),
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
             CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
-            CommandAction::UpdateRegistration { key, record, expected } => {
-                self.update_registration(key, record, *expected, changes)
-            }
         }
     }
 

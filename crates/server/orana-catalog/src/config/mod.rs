@@ -30,7 +30,6 @@ pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_
 pub use id::ConfigId;
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_permissions};
 pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
-pub(crate) use stored::VersionRecord;
 pub use stored::{CanaryRelease, Config, Release, StoredVersion};
 pub use watches::ConfigSubscription;
 pub(crate) use watches::ConfigWatches;

@@ -247,7 +247,7 @@ impl Registration {
     pub fn record(&self, address: &InstanceAddress<'_>) -> InstanceRecord {
         let data = self.entry.data();
         let record = match self.protocol {
-            Some(protocol) => decode_record(protocol, &self.id(), data),
+            Some(_) => decode_record(&self.id(), data),
             None if self.kind == InstanceKind::DubboProvider => self.url().as_ref().and_then(record_of_url),
             None => read_tree_node("", "", Some(data)).map(|(_, record)| record),
         };

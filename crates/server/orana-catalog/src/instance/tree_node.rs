@@ -32,12 +32,6 @@ struct CopiedNode {
     node: String,
 }
 
-/// [`InstanceRecord::details`] that Nacos clients had before records had a zone.
-#[derive(Deserialize)]
-struct LegacyDetails {
-    cluster: String,
-}
-
 /// [`InstanceRecord::details`] of a copy from another ZooKeeper. Its clients see the `data` of the original
 /// node.
 pub fn copied_node_details(data: &str) -> String {
@@ -196,11 +190,11 @@ pub(crate) fn omit_url_metadata(name: &str, record: &mut InstanceRecord) {
 
 /// The record of a registration with all its metadata; `None` if it cannot be read.
 pub fn full_record(registration: &RegistrationRef<'_>) -> Option<InstanceRecord> {
-    decode_record(registration.protocol, &registration.name, registration.record)
+    decode_record(&registration.name, registration.record)
 }
 
 /// The record of the registration with this name, with all its metadata.
-pub(super) fn decode_record(protocol: ClientProtocol, name: &str, data: &[u8]) -> Option<InstanceRecord> {
+pub(super) fn decode_record(name: &str, data: &[u8]) -> Option<InstanceRecord> {
     let mut record = InstanceRecord::decode(data)?;
     if record.has_url_metadata {
         let url = ServiceUrl::from_node_name(name).ok()?;
@@ -210,12 +204,6 @@ pub(super) fn decode_record(protocol: ClientProtocol, name: &str, data: &[u8]) -
         if record.weight == DEFAULT_WEIGHT {
             record.weight = weight_of_url(&url);
         }
-    }
-    if protocol == ClientProtocol::Nacos
-        && let Some(details) = record.details.take()
-    {
-        let previous = serde_json::from_str::<LegacyDetails>(&details);
-        record.zone = previous.ok().map(|previous| previous.cluster);
     }
     Some(record)
 }
@@ -290,7 +278,7 @@ mod tests {
         let mut stored = registered.clone();
         omit_url_metadata(&url.to_node_name(), &mut stored);
         assert_eq!(stored.metadata.len(), 1);
-        let read = decode_record(ClientProtocol::Nacos, &url.to_node_name(), &stored.encode());
+        let read = decode_record(&url.to_node_name(), &stored.encode());
         assert_eq!(read, Some(registered));
     }
 }

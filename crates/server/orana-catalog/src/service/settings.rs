@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceId;
 use crate::catalog::MAX_ATTEMPTS;
-use crate::upgrade::LegacyInstanceSetting;
 use crate::{Author, Catalog, CatalogError, CorruptRecord, record};
 
 /// The records are `NAMESPACE` / `GROUP@@NAME`.
@@ -31,9 +30,6 @@ pub struct ServiceSettings {
     /// By the name of the cluster.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub clusters: BTreeMap<String, ClusterSettings>,
-    /// Empty once `upgrade.rs` has moved them to the instances.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) instances: BTreeMap<String, LegacyInstanceSetting>,
 }
 
 /// The metadata of a service.

@@ -5,9 +5,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Version of the peer protocol. Members of different versions reject each other, except for the versions
-/// that a release names as compatible.
-pub const PROTOCOL_VERSION: u16 = 5;
+use crate::obsolete_format::EXPORT_AND_IMPORT;
+
+/// Version of the peer protocol. Members of different versions reject each other, so changing it rules out a rolling
+/// upgrade. Keep the layouts of [`PeerHello`] and [`HandshakeRejection::Protocol`], so that both sides can report why.
+pub const PROTOCOL_VERSION: u16 = 6;
 
 /// Identifies a member. Random, on its disk, and never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -54,7 +56,10 @@ pub struct PeerHello {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum HandshakeRejection {
     /// The protocol versions differ.
-    #[error("peer protocol {theirs} is not compatible with {ours}; upgrade the older member")]
+    #[error(
+        "peer protocol {theirs} is not compatible with {ours}, so a rolling upgrade is not possible; export the data \
+         and import it into a new cluster. {EXPORT_AND_IMPORT}"
+    )]
     Protocol {
         /// Version of the rejecting member.
         ours: u16,

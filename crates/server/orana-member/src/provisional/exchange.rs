@@ -232,7 +232,7 @@ impl LocalMember {
         lives_in_fork == Some(true) || last.is_some_and(|last| now - last.at < period_ms)
     }
 
-    /// `None` if the member does not answer, or has a version without provisional registrations.
+    /// `None` if the member does not answer.
     async fn ask<A: DeserializeOwned>(&self, other: MemberId, query: &Query) -> Option<A> {
         let query = postcard::to_allocvec(query).ok()?;
         let response = self.cluster.query(other, TOPIC, &query).await.ok()?;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Orana backup                  the first lines are text: `head -10 FILE` shows what the file contains
-//! format = 1
+//! format = 2
 //! …
 //! (an empty line)
 //! block*                        of the state, each after its length (4 bytes, little-endian)
@@ -27,13 +27,14 @@ use xxhash_rust::xxh3::Xxh3;
 pub use checker::BackupChecker;
 pub use restoration::{create_data_directory, read_backup, restore_backup};
 
+use crate::obsolete_format::EXPORT_AND_IMPORT;
 use crate::peer::ClusterId;
 use crate::runtime::clock::unix_ms;
 use crate::store::StoreError;
 
 const FIRST_LINE: &str = "Orana backup";
 /// Increment this when older versions cannot read the new format. They ignore lines that they do not know.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 
 /// A copy of the state at one moment. It shares memory with the state of the member, and later writes do not
 /// change it.
@@ -75,6 +76,15 @@ pub enum BackupError {
     /// The file is something else.
     #[error("this is not a backup that `orana backup create` has written")]
     Foreign,
+    /// The file has a format that this version no longer reads.
+    #[error(
+        "the backup has format {found}, which this version no longer reads. Run `orana backup restore` with the \
+         version that wrote it, start that version, then export and import the data. {EXPORT_AND_IMPORT}"
+    )]
+    TooOld {
+        /// The format of the backup.
+        found: u32,
+    },
     /// The file was written by a newer version.
     #[error(
         "the backup has format {found}, and this version supports only formats up to {FORMAT}; use a newer version"
@@ -163,7 +173,8 @@ impl FromStr for BackupHeader {
         let values: Vec<(&str, &str)> = lines.filter_map(|line| line.split_once(" = ")).collect();
         let find = |key: &str| values.iter().find(|(name, _)| *name == key).map(|(_, value)| *value);
         match number(find("format"), "format")? {
-            1..=FORMAT => {}
+            FORMAT => {}
+            found @ 1..FORMAT => return Err(BackupError::TooOld { found }),
             found if found > FORMAT => return Err(BackupError::TooNew { found }),
             found => return Err(BackupError::Corrupt(format!("it has the unknown format {found}"))),
         }
@@ -215,6 +226,19 @@ mod tests {
     }
 
     #[test]
+    fn an_older_backup_is_rejected_with_advice_to_export_it() {
+        let parent = tempfile::tempdir().expect("a directory");
+        let directory = parent.path().join("data");
+        let mut older = io::Cursor::new("Orana backup\nformat = 1\n\nblocks in another layout");
+
+        let error = restore_backup(&mut older, &directory).expect_err("an older format");
+
+        assert!(matches!(error, BackupError::TooOld { found: 1 }), "{error}");
+        assert!(error.to_string().ends_with(EXPORT_AND_IMPORT), "{error}");
+        assert!(!directory.exists());
+    }
+
+    #[test]
     fn the_first_lines_describe_the_backup() {
         let bytes = backup();
         let end = bytes
@@ -222,7 +246,7 @@ mod tests {
             .position(|pair| pair == b"\n\n")
             .expect("an empty line");
         let text = std::str::from_utf8(&bytes[..end]).expect("text");
-        assert!(text.starts_with("Orana backup\nformat = 1\nversion = "), "{text}");
+        assert!(text.starts_with("Orana backup\nformat = 2\nversion = "), "{text}");
         assert!(
             text.contains("\ncluster = 00000000000000a7\nindex = 7\nzxid = "),
             "{text}"
@@ -231,10 +255,10 @@ mod tests {
         assert_eq!((header.cluster, header.index), (Some(ClusterId(0xa7)), 7));
         assert_eq!(header.to_string(), format!("{text}\n\n"));
 
-        let later = text.replace("format = 1", "format = 2");
+        let later = text.replace("format = 2", "format = 3");
         let rejected = later.parse::<BackupHeader>().expect_err("a newer format").to_string();
         assert!(
-            rejected.contains("format 2") && rejected.ends_with("use a newer version"),
+            rejected.contains("format 3") && rejected.ends_with("use a newer version"),
             "{rejected}"
         );
         assert!(matches!(

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn large_entries_are_compressed_and_earlier_ones_are_readable() {
+    fn large_entries_are_compressed_and_uncompressed_ones_are_readable() {
         let entry = b"/dubbo/com.shop.Cart/providers/".repeat(100);
         let stored = encode(7, 42, &entry);
         assert!(stored.len() < entry.len() / 10);
@@ -68,9 +68,9 @@ mod tests {
         assert_eq!(uncompressed_bytes(&stored), (HEADER_BYTES + entry.len()) as u64);
         assert_eq!(decode(7, 43, &stored), Err(FrameCorruption::Number(42)));
         assert_eq!(decode(8, 42, &stored), Err(FrameCorruption::Checksum));
-        for earlier in [&entry[..], b"small"] {
-            let stored = frame::encode(7, 42, earlier);
-            assert_eq!(decode(7, 42, &stored).expect("the entry"), earlier);
+        for plain in [&entry[..], b"small"] {
+            let stored = frame::encode(7, 42, plain);
+            assert_eq!(decode(7, 42, &stored).expect("the entry"), plain);
             assert_eq!(uncompressed_bytes(&stored), stored.len() as u64);
         }
         let random: Vec<u8> = (0..5000_u32)

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::obsolete_format::EXPORT_AND_IMPORT;
+
 /// Advice for a corrupted data directory.
 const REMEDY: &str = "restore the data directory from a backup, or move it away to start empty (a member of a cluster then \
      fetches all data from the others)";
@@ -45,6 +47,15 @@ pub enum StoreError {
         expected: String,
         /// The actual content.
         found: String,
+    },
+    /// The data directory has a format that this version no longer reads. Nothing in it was changed.
+    #[error("data directory `{directory}` has format {found}, which this version no longer reads; it was left \
+             unchanged. To keep its data, export and import it. {EXPORT_AND_IMPORT}", directory = directory.display())]
+    ObsoleteFormat {
+        /// The data directory.
+        directory: PathBuf,
+        /// The format of the data directory.
+        found: u32,
     },
     /// The data directory was written by a newer version.
     #[error("`{path}` has format {found}, but this version supports only formats up to {known}; use the version that wrote it or a newer one", path = path.display())]
@@ -91,7 +102,11 @@ impl StoreError {
     pub fn needs_operator(&self) -> bool {
         matches!(
             self,
-            Self::Corrupt { .. } | Self::HalfRestored { .. } | Self::UnknownFormat { .. } | Self::Locked { .. }
+            Self::Corrupt { .. }
+                | Self::ObsoleteFormat { .. }
+                | Self::HalfRestored { .. }
+                | Self::UnknownFormat { .. }
+                | Self::Locked { .. }
         )
     }
 

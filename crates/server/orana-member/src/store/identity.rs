@@ -7,9 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::error::{ErrorContext, StoreError};
 
-/// The format written by this version, and the newest one it can read. Format 1 had the blocks of the
-/// snapshot in a database.
-pub(super) const FORMAT: u32 = 2;
+/// The only directory format that this version reads and writes.
+pub(super) const FORMAT: u32 = 3;
 const FIRST_LINE: &str = "Orana data directory";
 
 /// Identifies one data directory.
@@ -17,8 +16,6 @@ const FIRST_LINE: &str = "Orana data directory";
 pub(super) struct DirectoryIdentity {
     /// Random number, part of every checksum, so that files copied from another directory are detected.
     pub(super) number: u64,
-    /// Format of the directory.
-    pub(super) format: u32,
 }
 
 impl DirectoryIdentity {
@@ -26,7 +23,7 @@ impl DirectoryIdentity {
         directory.join("identity")
     }
 
-    /// Reads the identity file. `None` if there is none.
+    /// Reads the identity file. `None` if there is none. Fails if the directory has another format.
     pub(super) fn read(directory: &Path) -> Result<Option<Self>, StoreError> {
         let path = Self::path(directory);
         let text = match fs::read_to_string(&path) {
@@ -43,7 +40,7 @@ impl DirectoryIdentity {
                 .map(str::trim)
         };
         let format = field("format").and_then(|format| format.parse::<u32>().ok());
-        let format = match format {
+        match format {
             Some(format) if format > FORMAT => {
                 return Err(StoreError::UnknownFormat {
                     path,
@@ -51,7 +48,13 @@ impl DirectoryIdentity {
                     known: FORMAT,
                 });
             }
-            Some(format) if text.lines().next() == Some(FIRST_LINE) => format,
+            Some(found @ 1..FORMAT) => {
+                return Err(StoreError::ObsoleteFormat {
+                    directory: directory.to_owned(),
+                    found,
+                });
+            }
+            Some(FORMAT) if text.lines().next() == Some(FIRST_LINE) => {}
             _ => {
                 return Err(StoreError::corrupt(
                     &path,
@@ -59,7 +62,7 @@ impl DirectoryIdentity {
                     excerpt(&text),
                 ));
             }
-        };
+        }
         let (Some(number), Some(check)) = (field("number"), field("check")) else {
             return Err(StoreError::corrupt(
                 &path,
@@ -70,9 +73,7 @@ impl DirectoryIdentity {
         let parsed = u64::from_str_radix(number, 16).ok();
         let checked = u32::from_str_radix(check, 16).ok();
         match parsed {
-            Some(value) if checked == Some(crc32fast::hash(number.as_bytes())) => {
-                Ok(Some(Self { number: value, format }))
-            }
+            Some(value) if checked == Some(crc32fast::hash(number.as_bytes())) => Ok(Some(Self { number: value })),
             _ => Err(StoreError::corrupt(
                 &path,
                 "a number that matches its checksum",
@@ -89,7 +90,6 @@ impl DirectoryIdentity {
             .context("generate a random number for", Path::new("identity"))?;
         Ok(Self {
             number: u64::from_le_bytes(bytes),
-            format: FORMAT,
         })
     }
 

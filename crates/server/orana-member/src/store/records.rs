@@ -91,22 +91,12 @@ impl RecordStore {
         marker.write()
     }
 
-    /// Deletes the files of removed snapshots.
-    pub(super) fn delete_dropped_files(&self) -> Result<(), StoreError> {
-        self.database.delete_dropped_files(&self.keyspace)
-    }
-
     /// Folds over the items of a journal and returns the number of the latest record.
     pub(super) fn newest_number_after(newest: Option<u64>, _key: &[u8], op: JournalOp<'_>) -> Option<u64> {
         match op {
             JournalOp::Put(value) => frame::stored_number(value).max(newest),
             JournalOp::Remove => newest,
         }
-    }
-
-    #[cfg(test)]
-    pub(super) fn database(&self) -> &SmallDatabase {
-        &self.database
     }
 
     pub(super) fn path(&self) -> &Path {

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::database::SmallDatabase;
 use super::entries::{LogCorruption, LogEntries};
 use super::error::{ErrorContext, StoreError};
-use super::identity::{DirectoryIdentity, FORMAT, sync_directory};
+use super::identity::{DirectoryIdentity, sync_directory};
 use super::journal::{self, JournalOp};
 use super::lock::{DirectoryLock, LOCK_TIMEOUT};
 use super::manifest;
@@ -16,7 +16,7 @@ use super::marker::{MarkerContent, MarkerFile};
 use super::purge::PurgePoint;
 use super::records::RecordStore;
 use super::reopening::{self, DurableContent};
-use super::snapshots::{self, SnapshotHeader, SnapshotStore};
+use super::snapshots::{SnapshotHeader, SnapshotStore};
 use super::temp_files;
 use super::{MemberStore, StoreOptions};
 
@@ -73,7 +73,11 @@ pub(super) fn open(
     durable: Option<&DurableContent>,
 ) -> Result<(MemberStore, RecoveryReport), StoreError> {
     match durable {
-        None => fs::create_dir_all(directory).context("create the data directory", directory)?,
+        None => {
+            fs::create_dir_all(directory).context("create the data directory", directory)?;
+            // Taking the lock writes a file, and a directory in another format must stay untouched.
+            DirectoryIdentity::read(directory)?;
+        }
         // Before anything is created: this may be the directory where the disk is mounted otherwise.
         Some(durable) => _ = reopening::check_identity(directory, durable)?,
     }
@@ -126,12 +130,7 @@ pub(super) fn open(
 
     let marker = Arc::new(Mutex::new(marker));
     let keep = SmallDatabase::open(&directory.join(KEEP), options)?;
-    let records = Arc::new(RecordStore::open(
-        keep.clone(),
-        identity.number,
-        marker.clone(),
-        options,
-    )?);
+    let records = Arc::new(RecordStore::open(keep, identity.number, marker.clone(), options)?);
     if records.newest() < marked.records {
         return Err(StoreError::corrupt(
             records.path(),
@@ -140,10 +139,6 @@ pub(super) fn open(
         ));
     }
     let snapshots = SnapshotStore::open(directory, records.clone(), identity.number)?;
-    if identity.format < FORMAT {
-        snapshots::migrate(&keep, &snapshots, options)?;
-        identity.write(directory)?;
-    }
     let snapshot = snapshots.current();
     let purge = PurgePoint::read(&records)?;
     if let Some(purge) = &purge {

@@ -5,7 +5,6 @@
 //! DIR/snapshots/7     blocks of snapshot 7, each with its length, its number and a checksum
 //! record `Snapshot`   headers of the kept snapshots, newest first
 //! ```
-mod migration;
 mod reader;
 mod writer;
 
@@ -21,7 +20,6 @@ use super::error::{ErrorContext, StoreError};
 use super::large_files;
 use super::records::{RecordKind, RecordStore};
 
-pub(super) use migration::migrate;
 pub(crate) use reader::SnapshotReader;
 pub(crate) use writer::{BLOCK_BYTES, SnapshotWriter};
 
@@ -70,7 +68,7 @@ impl SnapshotStore {
         fs::create_dir_all(&directory).context("create", &directory)?;
         let headers = match records.get(RecordKind::Snapshot)? {
             None => Vec::new(),
-            Some(bytes) => decode_headers(&bytes)
+            Some(bytes) => postcard::from_bytes::<Vec<SnapshotHeader>>(&bytes)
                 .map_err(|error| StoreError::corrupt(records.path(), "valid snapshot metadata", error.to_string()))?,
         };
         let kept = headers.into_iter().map(|header| {
@@ -116,7 +114,7 @@ impl SnapshotStore {
     }
 
     /// Seed for the checksums of blocks, so that a block of another snapshot is detected.
-    pub(super) fn seed_of(&self, snapshot: u64) -> u64 {
+    fn seed_of(&self, snapshot: u64) -> u64 {
         self.directory_number ^ snapshot.rotate_left(32)
     }
 
@@ -160,12 +158,10 @@ impl SnapshotStore {
     }
 
     fn write_record(&self, kept: &[(SnapshotHeader, Arc<SnapshotFile>)]) -> Result<(), StoreError> {
-        let mut described = Vec::new();
-        for (header, _) in kept {
-            described = postcard::to_extend(header, described)
-                .map_err(std::io::Error::other)
-                .context("encode the snapshot metadata in", &self.directory)?;
-        }
+        let headers: Vec<&SnapshotHeader> = kept.iter().map(|(header, _)| header).collect();
+        let described = postcard::to_allocvec(&headers)
+            .map_err(std::io::Error::other)
+            .context("encode the snapshot metadata in", &self.directory)?;
         self.records.put(RecordKind::Snapshot, &described)
     }
 }
@@ -175,17 +171,6 @@ fn release(snapshots: Vec<(SnapshotHeader, Arc<SnapshotFile>)>) {
     for (_, file) in snapshots {
         file.is_kept.store(false, Ordering::Release);
     }
-}
-
-/// Decodes one header after the other. Format 1 had only one.
-fn decode_headers(mut bytes: &[u8]) -> Result<Vec<SnapshotHeader>, postcard::Error> {
-    let mut headers = Vec::new();
-    while !bytes.is_empty() {
-        let (header, rest) = postcard::take_from_bytes(bytes)?;
-        headers.push(header);
-        bytes = rest;
-    }
-    Ok(headers)
 }
 
 impl SnapshotFile {

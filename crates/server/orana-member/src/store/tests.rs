@@ -1,5 +1,6 @@
 //! Tests the public interface of the store. Tests with corrupted files are in `corruption.rs`.
 mod corruption;
+mod format;
 mod reopening;
 mod snapshot;
 

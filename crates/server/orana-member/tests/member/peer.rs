@@ -265,3 +265,19 @@ async fn late_calls_of_a_process_are_not_executed_after_its_successor_has_connec
         assert_eq!(response, position.to_be_bytes());
     }
 }
+
+#[tokio::test]
+async fn an_older_peer_is_rejected_with_advice_to_export_its_data() {
+    let older = PeerHello {
+        protocol: PROTOCOL_VERSION - 1,
+        ..hello(1, Some(7))
+    };
+    let current = hello(2, Some(7));
+    for (server, client) in [(&older, &current), (&current, &older)] {
+        let peer = start(server.clone()).await;
+        let error = connect(&peer, client).await.map(drop).unwrap_err().to_string();
+        for expected in ["is not compatible", "`orana export ", "`orana import "] {
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -31,7 +31,7 @@ use orana_catalog::Snapshot;
 use orana_member::unix_ms;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::DrainScope;
-use orana_state::{InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain, site};
+use orana_state::{InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::{audit_note, record_change};
@@ -130,9 +130,6 @@ impl Operations {
             let sequence = self.member.read(drain_sequence);
             let snapshot = self.catalog.snapshot().await?;
             let record = self.decide_drain(&snapshot, caller, target, request).await?;
-            if target.is_whole_site() {
-                self.member.use_log_format(site::LOG_FORMAT).await?;
-            }
             let next = RecordWrite::new(&SEQUENCE, Some(Vec::new())).expecting(sequence);
             let change = drain_change(&snapshot, &address, vec![record.save()?, next]);
             drop(snapshot);

@@ -13,7 +13,6 @@ use crate::{OperationError, OperationResult};
 
 /// Stored as JSON. Times are milliseconds since 1970.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
 pub(crate) struct DrainRecord {
     pub(crate) address: String,
     /// The only namespace in which it holds. It is a part of the name of the record.

@@ -38,7 +38,7 @@ fn describe_event(event: InstanceEvent) -> EventKind {
 
 pub(crate) fn describe(entry: &StoredEvent<String>) -> EventEntry {
     let name = entry.service_name();
-    let (origin, author) = match entry.origin() {
+    let (origin, author) = match entry.origin {
         ChangeOrigin::Log => (EventOrigin::Cluster, entry.client.clone()),
         ChangeOrigin::Provisional => (EventOrigin::Provisional, entry.client.clone()),
         ChangeOrigin::OtherSite => (EventOrigin::OtherSite, Default::default()),

@@ -15,7 +15,7 @@ const SAME_EVENT_MS: i64 = 1000;
 pub(super) fn join_entries(entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent<String>> {
     let (provisional, mut logged): (Vec<_>, Vec<_>) = entries
         .into_iter()
-        .partition(|entry| entry.origin() == ChangeOrigin::Provisional);
+        .partition(|entry| entry.origin == ChangeOrigin::Provisional);
     logged.sort_unstable_by(|one, other| other.cmp(one));
     logged.dedup();
     let mut provisional = without_repetitions(provisional).into_iter().peekable();
@@ -71,6 +71,10 @@ mod tests {
             host: "h".to_owned(),
             port,
             client: Default::default(),
+            origin: match revision {
+                0 => ChangeOrigin::Provisional,
+                _ => ChangeOrigin::Log,
+            },
         });
         let joined = join_entries(entries.collect()).into_iter();
         joined

@@ -25,8 +25,6 @@ const MAX_PENDING_BYTES: usize = 16 << 20;
 
 /// Stands for the revision of a provisional change, which belongs to no log.
 const NO_REVISION: i64 = 0;
-/// Stands for the client of a copy from another site. No protocol adapter has this name.
-const OTHER_SITE: [&str; 3] = ["", "site", ""];
 
 /// One entry. Stored by position. `T` is `&str` in files and `String` between members.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -40,6 +38,7 @@ pub(crate) struct StoredEvent<T> {
     pub(crate) port: u16,
     /// User, protocol adapter and address.
     pub(super) client: [T; 3],
+    pub(super) origin: ChangeOrigin,
 }
 
 /// Selects the newest entries.
@@ -82,11 +81,10 @@ struct EventWriter {
 
 impl InstanceObserver for EventLog {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
-        // The origin has no field of its own, because earlier versions read the same files and answers.
         let (revision, client) = match change.origin {
             ChangeOrigin::Log => (change.zxid.0, describe_client(change.identities)),
             ChangeOrigin::Provisional => (NO_REVISION, describe_client(change.identities)),
-            ChangeOrigin::OtherSite => (change.zxid.0, OTHER_SITE),
+            ChangeOrigin::OtherSite => (change.zxid.0, [""; 3]),
         };
         let entry = StoredEvent {
             revision,
@@ -97,6 +95,7 @@ impl InstanceObserver for EventLog {
             host: &*change.address.host,
             port: change.address.port,
             client,
+            origin: change.origin,
         };
         let mut pending = self.pending.lock();
         if pending.encoded.is_empty() {
@@ -235,16 +234,6 @@ pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)>
 }
 
 impl<T: AsRef<str>> StoredEvent<T> {
-    pub(crate) fn origin(&self) -> ChangeOrigin {
-        if self.revision == NO_REVISION {
-            ChangeOrigin::Provisional
-        } else if self.client.iter().map(AsRef::<str>::as_ref).eq(OTHER_SITE) {
-            ChangeOrigin::OtherSite
-        } else {
-            ChangeOrigin::Log
-        }
-    }
-
     pub(super) fn address(&self) -> InstanceAddress<'_> {
         InstanceAddress {
             host: self.host.as_ref().into(),
@@ -270,6 +259,7 @@ impl<T: AsRef<str>> StoredEvent<T> {
             directory: own(&self.directory),
             host: own(&self.host),
             client: self.client.each_ref().map(own),
+            origin: self.origin,
         }
     }
 
@@ -291,7 +281,7 @@ impl<T: AsRef<str>> StoredEvent<T> {
 
     /// A copy from another site enters and leaves the lists although its process neither starts nor ends.
     pub(crate) fn is_local_provider(&self) -> bool {
-        !self.is_consumer() && self.origin() != ChangeOrigin::OtherSite
+        !self.is_consumer() && self.origin != ChangeOrigin::OtherSite
     }
 }
 
@@ -331,7 +321,7 @@ mod tests {
         let entries = open().search(&query);
         let found = entries
             .iter()
-            .map(|entry| (entry.origin(), entry.revision, entry.is_local_provider()));
+            .map(|entry| (entry.origin, entry.revision, entry.is_local_provider()));
         let expected = [
             (ChangeOrigin::OtherSite, 8, false),
             (ChangeOrigin::Provisional, 0, true),

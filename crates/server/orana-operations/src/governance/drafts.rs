@@ -29,7 +29,6 @@ static SAVES: Semaphore = Semaphore::const_new(1);
 /// Stored as JSON.
 #[derive(Serialize, Deserialize)]
 struct DraftRecord {
-    #[serde(rename = "text")]
     content: String,
     based_on: Option<String>,
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_core::ServiceUrl;
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
@@ -26,7 +25,7 @@ const OTHERS: &str = "others";
 const MAX_NAME_BYTES: usize = 200;
 const RETAINED_HOURS: u32 = 30 * 24;
 const RECENT_FILE: &str = "recent";
-/// Begins each file. Those of earlier versions lack it, and their keys have no namespace.
+/// Begins each file. A file in another format is ignored.
 const FORMAT: &[u8] = b"orana-series-2";
 
 /// The minutes per cell of data with this age in minutes.
@@ -60,27 +59,10 @@ pub(crate) struct SeriesStore {
 
 /// The series in a file; none if it is missing or corrupted.
 fn read_file<T: DeserializeOwned>(path: &Path) -> Vec<(SeriesKey, T)> {
-    type EarlierKey = (bool, String, String, String, String);
     let bytes = fs::read(path).unwrap_or_default();
-    if let Some(rows) = bytes.strip_prefix(FORMAT) {
-        return postcard::from_bytes(rows).unwrap_or_default();
-    }
-    let convert = |((is_consumer, application, service, method, host), value): (EarlierKey, T)| {
-        let namespace = DEFAULT_NAMESPACE.to_owned();
-        (
-            SeriesKey {
-                is_consumer,
-                application,
-                service,
-                method,
-                host,
-                namespace,
-            },
-            value,
-        )
-    };
-    let rows: Vec<(EarlierKey, T)> = postcard::from_bytes(&bytes).unwrap_or_default();
-    rows.into_iter().map(convert).collect()
+    let rows = bytes.strip_prefix(FORMAT);
+    rows.and_then(|rows| postcard::from_bytes(rows).ok())
+        .unwrap_or_default()
 }
 
 impl SeriesKey {
@@ -333,6 +315,8 @@ impl SeriesStore {
 
 #[cfg(test)]
 mod tests {
+    use orana_api::services::DEFAULT_NAMESPACE;
+
     use super::*;
 
     const START: u32 = 30_000_000;
@@ -383,15 +367,6 @@ mod tests {
             ),
             3 * 192
         );
-    }
-
-    #[test]
-    fn the_series_of_an_earlier_version_belong_to_the_default_namespace() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let rows = vec![((false, "shop", "a.B::", "m", ""), CallTotals::default())];
-        fs::write(file.path(), postcard::to_allocvec(&rows).unwrap()).unwrap();
-        let (key, _) = read_file::<CallTotals>(file.path()).pop().unwrap();
-        assert_eq!([key.namespace, key.service], ["public", "a.B::"]);
     }
 
     #[test]

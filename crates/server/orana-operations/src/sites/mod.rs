@@ -26,7 +26,7 @@ use orana_api::sites::{AddSite, AddedSite, LinkState, ListSites, RemoveSite, Sit
 use orana_api::{ProblemCode, TimeSpan};
 use orana_catalog::LinkRecord;
 use orana_member::unix_ms;
-use orana_state::{ServiceDirectory, State, site};
+use orana_state::{ServiceDirectory, State};
 
 use self::connection::SiteConnection;
 pub(crate) use self::connection::printable;
@@ -172,7 +172,7 @@ impl Operations {
     /// Makes this site follow another one, or changes the link.
     ///
     /// # Errors
-    /// If the link does not work, or a member has an older version.
+    /// If the link does not work.
     pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> OperationResult<AddedSite> {
         caller.check_path("*", "/")?;
         let link = settings::check_link(self.catalog.site(), &request)?;
@@ -183,7 +183,6 @@ impl Operations {
             return Err(OperationError::conflict(detail));
         }
         let warnings = Box::pin(try_link(self.catalog.site().unwrap_or_default(), &link)).await?;
-        self.member.use_log_format(site::LOG_FORMAT).await?;
         let action = if replaced { "change site" } else { "add site" };
         let note = audit_note(action, &link.name, request.reason.as_deref());
         self.commit(caller, note, record_change([link.save()])).await??;

@@ -64,11 +64,6 @@ impl Adapters {
     ) -> Adapters {
         let access = AccessControl::new(member.clone(), config.access_policy());
         let catalog = Catalog::new(member.clone(), config.catalog());
-        if !member.has_other_members()
-            && let Err(error) = catalog.upgrade().await
-        {
-            tracing::warn!(%error, "cannot move the records of an earlier version yet");
-        }
         tasks.spawn(catalog.clone().run(stopping.clone()));
 
         let zookeeper = ZooKeeperAdapter::new(member.clone(), config.clone(), access.clone());

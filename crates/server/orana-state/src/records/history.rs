@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
-use crate::records::system::RecordWrite;
 use crate::state::State;
 use crate::tree::change::{ChangeKind, TreeChange};
 use crate::tree::node::{NodeOwner, NodeSlot};
@@ -42,14 +41,6 @@ pub struct ConfigVersion<'s> {
     pub data: &'s [u8],
     /// The record in [`ATTRIBUTE_AREA`]; empty if there was none.
     pub attributes: &'s [u8],
-}
-
-/// The write that gives attributes to a version that was recorded without them.
-pub fn attribute_write(path: &str, version: u64, attributes: Vec<u8>) -> RecordWrite {
-    RecordWrite::new(
-        &[AREA, path, &version.to_string(), VERSION_ATTRIBUTES],
-        Some(attributes),
-    )
 }
 
 /// Whether the path is `/dubbo/config/…`, or a configuration of another namespace.

@@ -24,7 +24,7 @@ use crate::tree::query::NodeRef;
 
 /// The area of the system part that contains the drains.
 pub const AREA: &str = "drains";
-/// In place of an address: all instances that were registered at this site. Since log format 5.
+/// In place of an address: all instances that were registered at this site.
 pub const WHOLE_SITE: &str = "*";
 
 /// The result of a search for the instances at an address. With it, the command reads only a few directories
@@ -69,11 +69,6 @@ pub(crate) fn target(write: &RecordWrite) -> Option<&str> {
         [area, target] if **area == *AREA => Some(target),
         _ => None,
     }
-}
-
-/// Whether a write starts or ends a drain of the whole site.
-pub(crate) fn concerns_whole_site(write: &RecordWrite) -> bool {
-    target(write).is_some_and(|name| split_name(name).0 == WHOLE_SITE)
 }
 
 /// How clients see the instances of a command that starts or ends a drain.

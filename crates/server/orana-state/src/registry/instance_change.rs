@@ -46,7 +46,7 @@ pub enum InstanceEvent {
 }
 
 /// Where a change comes from.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ChangeOrigin {
     /// A command of the log, for an instance of this site.
     #[default]

@@ -53,8 +53,6 @@ pub fn kind_of_metadata(metadata: &BTreeMap<String, String>) -> InstanceKind {
 
 /// The first byte of an encoded record.
 const FORMAT: u8 = 2;
-/// Ends after `details`.
-const FIRST_FORMAT: u8 = 1;
 /// Host, port and status, and then the fields of [`FORMAT`], compressed with LZ4.
 const COMPRESSED_FORMAT: u8 = 3;
 /// Smaller records save too little. Larger ones have long lists of similar names, such as methods.
@@ -63,8 +61,6 @@ const MIN_COMPRESSED_BYTES: usize = 512;
 const MAX_STORED_RATIO: usize = 8;
 /// LZ4 cannot shrink data further, so a record that claims a larger size is corrupted.
 const MAX_COMPRESSION_RATIO: usize = 255;
-/// The encoded defaults of the fields that the first format lacks.
-const ADDED_FIELDS: [u8; 4] = [0; 4];
 
 /// What a client says about its instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,15 +128,9 @@ impl InstanceRecord {
     pub fn decode(bytes: &[u8]) -> Option<InstanceRecord> {
         match bytes.split_first()? {
             (&FORMAT, fields) => postcard::from_bytes(fields).ok(),
-            (&FIRST_FORMAT, fields) => postcard::from_bytes(&[fields, &ADDED_FIELDS].concat()).ok(),
             (&COMPRESSED_FORMAT, rest) => postcard::from_bytes(&decompress_fields(rest)?).ok(),
             _ => None,
         }
-    }
-
-    /// Whether an encoded record has another format than the first one.
-    pub(crate) fn has_present_format(bytes: &[u8]) -> bool {
-        matches!(bytes.first(), Some(&(FORMAT | COMPRESSED_FORMAT)))
     }
 
     /// False if an encoded record certainly lacks the text that `finder` looks for. Much faster than decoding it.
@@ -181,7 +171,7 @@ impl InstanceRecord {
 /// The fields of a record whose format is known. All formats begin with host and port.
 fn fields_of(record: &[u8]) -> Option<&[u8]> {
     let (format, fields) = record.split_first()?;
-    (FIRST_FORMAT..=COMPRESSED_FORMAT).contains(format).then_some(fields)
+    (FORMAT..=COMPRESSED_FORMAT).contains(format).then_some(fields)
 }
 
 fn decompress_fields(record: &[u8]) -> Option<Vec<u8>> {
@@ -218,12 +208,12 @@ mod tests {
     }
 
     #[test]
-    fn the_first_format_is_read_and_an_unknown_one_is_not() {
-        let mut first = record().encode();
-        first.truncate(first.len() - ADDED_FIELDS.len());
-        first[0] = FIRST_FORMAT;
-        assert_eq!(InstanceRecord::decode(&first), Some(record()));
-        assert_eq!(InstanceRecord::decode(&[COMPRESSED_FORMAT + 1, 0]), None);
+    fn an_unknown_format_is_not_read() {
+        for format in [FORMAT - 1, COMPRESSED_FORMAT + 1] {
+            let mut bytes = record().encode();
+            bytes[0] = format;
+            assert_eq!(InstanceRecord::decode(&bytes), None);
+        }
         assert_eq!(InstanceRecord::decode(&[]), None);
     }
 

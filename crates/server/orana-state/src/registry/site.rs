@@ -27,8 +27,6 @@ use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
 use crate::tree::node::NodeSlot;
 
-/// The first format of the log that can contain a [`CopyWrite`], or a drain of the whole site.
-pub const LOG_FORMAT: u32 = 5;
 /// The metadata, or the parameter of a URL, in which a copy names its site.
 pub const SITE_KEY: &str = "orana.site";
 

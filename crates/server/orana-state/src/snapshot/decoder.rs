@@ -10,10 +10,10 @@ use crate::leases::heartbeat_status::HeartbeatStatus;
 use crate::leases::lease::Lease;
 use crate::leases::lease_table::LeaseTable;
 use crate::leases::members::Members;
-use crate::registry::suspect::{HiddenEntries, Suspicion, SuspicionCause};
+use crate::registry::suspect::{HiddenEntries, Suspicion};
 use crate::snapshot::record::{HeaderRecord, SnapshotRecord};
 use crate::snapshot::{FORMAT, MAGIC, SnapshotError};
-use crate::state::{FIRST_LOG_FORMAT, State};
+use crate::state::State;
 use crate::tree::acl::{AclId, AclTable, InternedAcl};
 use crate::tree::node::NodeSlot;
 use crate::tree::{RecentData, SlabEntry, TreeBuilder};
@@ -31,7 +31,6 @@ pub(super) struct SnapshotDecoder {
     suspicions: BTreeMap<LeaseId, Suspicion>,
     hidden: HiddenEntries,
     members: Members,
-    log_format: Option<u32>,
     system_root: Option<NodeSlot>,
     lists: Vec<(AclId, InternedAcl)>,
     places: TreeBuilder,
@@ -89,16 +88,8 @@ impl SnapshotDecoder {
                 Arc::make_mut(&mut self.members.attachments).insert(lease, attachment);
             }
             SnapshotRecord::MissedHeartbeats(lease, heartbeat_status) => self.silences.insert(lease, heartbeat_status),
-            SnapshotRecord::Suspect(lease) => {
-                let suspicion = Suspicion {
-                    cause: SuspicionCause::MissedHeartbeats,
-                    since: self.header.as_ref().map_or(0, |header| header.at),
-                };
-                self.suspicions.insert(lease, suspicion);
-            }
             SnapshotRecord::Suspicion(lease, suspicion) => _ = self.suspicions.insert(lease, suspicion),
             SnapshotRecord::Hidden(lease, directory) => self.hidden.insert(lease, directory),
-            SnapshotRecord::LogFormat(format) => self.log_format = Some(format),
             SnapshotRecord::SystemRoot(slot) => self.system_root = Some(slot),
             SnapshotRecord::Acl(id, list) => self.lists.push((id, list)),
             SnapshotRecord::NameTemplate(text) => self.places.templates.add(text),
@@ -161,7 +152,7 @@ impl SnapshotDecoder {
             bytes: header.bytes,
             reapable_nodes: header.reapable_nodes,
             decisions: Default::default(),
-            log_format: self.log_format.unwrap_or(FIRST_LOG_FORMAT),
+            log_format: header.log_format,
         };
         state.audit()?;
         Ok(state)
@@ -181,8 +172,8 @@ fn read_preamble(block: &[u8]) -> Result<&[u8], SnapshotError> {
         .split_first_chunk()
         .ok_or_else(|| malformed("the format version is missing"))?;
     match u32::from_le_bytes(*format) {
-        1..=FORMAT => Ok(rest),
+        FORMAT => Ok(rest),
         found if found > FORMAT => Err(SnapshotError::TooNew { found }),
-        found => Err(malformed(&format!("unknown format {found}"))),
+        found => Err(SnapshotError::TooOld { found }),
     }
 }

@@ -28,13 +28,9 @@ pub(super) enum SnapshotRecord<'a> {
     },
     Batch(u64, MemberBatch),
     Attachment(LeaseId, LeaseAttachment),
-    /// Missing if it is the first format.
-    LogFormat(u32),
     /// Missing if the system part is empty.
     SystemRoot(NodeSlot),
     MissedHeartbeats(LeaseId, HeartbeatStatus),
-    /// Before format 5.
-    Suspect(LeaseId),
     NameTemplate(ArcBytes),
     /// A node without its data, and their position in `RecentData` after the nodes before it.
     NodeWithRecentData(TreeNode, u8),
@@ -52,6 +48,7 @@ pub(super) struct HeaderRecord {
     pub(super) ephemerals: usize,
     pub(super) bytes: u64,
     pub(super) reapable_nodes: OwnerList,
+    pub(super) log_format: u32,
 }
 
 impl SnapshotRecord<'_> {
@@ -60,8 +57,7 @@ impl SnapshotRecord<'_> {
         match self {
             SnapshotRecord::Header(_) => 0,
             SnapshotRecord::Lease(..) | SnapshotRecord::Batch(..) | SnapshotRecord::Attachment(..) => 1,
-            SnapshotRecord::LogFormat(_) | SnapshotRecord::SystemRoot(_) => 1,
-            SnapshotRecord::MissedHeartbeats(..) | SnapshotRecord::Suspect(_) => 1,
+            SnapshotRecord::MissedHeartbeats(..) | SnapshotRecord::SystemRoot(_) => 1,
             SnapshotRecord::Suspicion(..) | SnapshotRecord::Hidden(..) => 1,
             SnapshotRecord::Acl(..) | SnapshotRecord::NameTemplate(_) => 2,
             SnapshotRecord::Vacant(_) | SnapshotRecord::Node(_) | SnapshotRecord::NodeWithRecentData(..) => 3,

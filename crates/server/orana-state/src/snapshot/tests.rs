@@ -91,7 +91,9 @@ fn sample_state() -> State {
     state
 }
 
-static WRITTEN: LazyLock<Vec<u8>> = LazyLock::new(|| sample_state().encode().flatten().collect());
+/// Written without shared data, so that the tests can change each node on its own.
+static WRITTEN: LazyLock<Vec<u8>> =
+    LazyLock::new(|| encode_blocks(sample_state().snapshot_records()).flatten().collect());
 
 /// Decodes all records except the end record.
 fn records(mut bytes: &[u8]) -> Vec<SnapshotRecord<'static>> {
@@ -108,7 +110,7 @@ fn records(mut bytes: &[u8]) -> Vec<SnapshotRecord<'static>> {
 }
 
 fn decode(records: Vec<SnapshotRecord<'_>>) -> Result<State, SnapshotError> {
-    State::decode(encode_blocks(FORMAT, records.into_iter()))
+    State::decode(encode_blocks(records.into_iter()))
 }
 
 /// Checks that every node is found by its path, and that all nodes can be deleted.
@@ -225,8 +227,7 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
         }
         SnapshotRecord::Attachment(lease, _) => *lease = LeaseId(wide),
         SnapshotRecord::Batch(member, _) => *member = u64::from(number),
-        SnapshotRecord::LogFormat(format) => *format = number.max(2),
-        SnapshotRecord::MissedHeartbeats(lease, _) | SnapshotRecord::Suspect(lease) => *lease = LeaseId(wide),
+        SnapshotRecord::MissedHeartbeats(lease, _) => *lease = LeaseId(wide),
         SnapshotRecord::SystemRoot(root) => *root = slot,
         SnapshotRecord::End { .. } => {}
     }

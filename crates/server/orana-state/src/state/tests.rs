@@ -398,11 +398,12 @@ fn a_member_can_draw_the_id_of_a_lease() {
 #[test]
 fn the_format_of_the_log_never_returns_to_an_earlier_one() {
     let mut fixture = Fixture::new();
-    assert_eq!(fixture.state.log_format(), 1);
-    for format in [3, 2] {
+    let base = crate::log_format::BASE;
+    assert_eq!(fixture.state.log_format(), base);
+    for format in [base + 2, base + 1] {
         let changed = fixture.run(None, CommandAction::UseLogFormat(format)).0.result;
         assert_eq!(changed, Ok(CommandEffect::LogFormatChanged));
     }
     let restored = State::decode(fixture.state.encode()).expect("a snapshot");
-    assert_eq!(restored.log_format(), 3);
+    assert_eq!(restored.log_format(), base + 2);
 }

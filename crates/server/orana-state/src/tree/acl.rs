@@ -269,7 +269,7 @@ mod tests {
         ));
     }
 
-    /// Logs of earlier versions can contain such a list. With quadratic work, this test takes hours.
+    /// The state itself does not limit the size of a list. With quadratic work, this test takes hours.
     #[test]
     fn a_huge_list_is_normalized_and_keeps_its_order() {
         let identities: Vec<_> = (0..50).map(|user| identity("digest", &format!("u{user}:x"))).collect();

@@ -15,9 +15,6 @@ use crate::state::{RESERVED, State};
 use crate::tree::change::{ChangeKind, TreeChange};
 use crate::tree::node::{NodeOwner, NodeSlot};
 
-/// The first format of the log that can contain a [`StatImport`].
-pub const LOG_FORMAT: u32 = 4;
-
 /// The metadata of some nodes in another registry. A part of the log format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StatImport {

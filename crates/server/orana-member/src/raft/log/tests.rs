@@ -278,19 +278,21 @@ async fn a_completely_purged_log_keeps_its_last_index() -> TestResult {
     Ok(())
 }
 
-/// What the first version wrote, except for the list of other batches at the end of an entry with commands.
+/// openraft defines most of these encodings, so an update of that dependency could change them unnoticed.
 #[test]
 fn the_encodings_on_disk_do_not_change() -> TestResult {
-    fn check<T: serde::Serialize + serde::de::DeserializeOwned>(value: &T, expected: &str) -> TestResult {
+    fn line<T: serde::Serialize + serde::de::DeserializeOwned>(name: &str, value: &T) -> io::Result<String> {
         let bytes = encode(value)?;
-        let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(text, expected);
         assert_eq!(encode(&decode::<T>(&bytes)?)?, bytes);
-        Ok(())
+        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        Ok(format!("{name}: {hex}\n"))
     }
     let id = log_id(3, 1000);
     let entry_with = |payload| RaftEntry { log_id: id, payload };
-    let member = |id: u64| (id, MemberAddresses::from(format!("m{id}")));
+    let member = |id: u64| {
+        let peer = format!("m{id}");
+        (id, MemberAddresses { peer, client: None })
+    };
     let joint = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
     let joint = openraft::Membership::new(joint, BTreeMap::from([1, 2, 3, 9].map(member)))?;
     let single = openraft::Membership::new(
@@ -298,26 +300,30 @@ fn the_encodings_on_disk_do_not_change() -> TestResult {
         BTreeMap::from([(1, MemberAddresses::default())]),
     )?;
 
-    check(&Vote::new_committed(3, 1), "030101")?;
-    check(&Vote::new(300, 2), "ac020200")?;
-    check(&id, "0301e807")?;
-    check(&Some(id), "010301e807")?;
-    check(&entry_with(EntryPayload::Blank), "0301e80700")?;
-    check(&entry(3, 1000), "0301e807010107e80780a0abfef9620000")?;
-    check(
-        &entry_with(EntryPayload::Membership(single.clone())),
-        "0301e80702010101010100",
-    )?;
-    let joint = entry_with(EntryPayload::Membership(joint));
-    check(&joint, "0301e80702020201020202030401026d3102026d3203026d3309026d39")?;
-
     let meta = RaftSnapshotMeta {
         last_log_id: Some(id),
-        last_membership: Membership::new(Some(log_id(1, 0)), single),
+        last_membership: Membership::new(Some(log_id(1, 0)), single.clone()),
     };
-    check(&meta, "010301e8070101010001010101010000")?;
-    // The first version added a name.
-    let named = b"\x01\x03\x01\xe8\x07\x01\x01\x01\x00\x01\x01\x01\x01\x01\x00\x061000-7";
-    assert_eq!(decode::<RaftSnapshotMeta>(named)?, meta);
+    let lines = [
+        line("committed vote", &Vote::new_committed(3, 1))?,
+        line("vote", &Vote::new(300, 2))?,
+        line("log id", &id)?,
+        line("optional log id", &Some(id))?,
+        line("blank entry", &entry_with(EntryPayload::Blank))?,
+        line("command entry", &entry(3, 1000))?,
+        line("single member", &entry_with(EntryPayload::Membership(single)))?,
+        line("joint membership", &entry_with(EntryPayload::Membership(joint)))?,
+        line("snapshot metadata", &meta)?,
+    ];
+
+    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/raft.txt");
+    if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
+        std::fs::write(golden, lines.concat())?;
+    }
+    assert_eq!(
+        lines.concat(),
+        std::fs::read_to_string(golden)?,
+        "an encoding changed; if that is intended, see \"Stored formats\" in CONTRIBUTING.md"
+    );
     Ok(())
 }

@@ -75,7 +75,7 @@ impl SnapshotWriter {
     }
 
     /// Makes the file durable.
-    pub(super) fn close(mut self) -> Result<(SnapshotHeader, SnapshotFile), StoreError> {
+    fn close(mut self) -> Result<(SnapshotHeader, SnapshotFile), StoreError> {
         self.flush()?;
         self.output.sync_all().context("flush", &self.file.path)?;
         sync_directory(&self.store.directory)?;

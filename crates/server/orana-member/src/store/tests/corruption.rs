@@ -331,19 +331,6 @@ fn a_journal_with_corrupt_flushed_entries_is_not_modified() -> TestResult {
 }
 
 #[test]
-fn a_newer_format_is_rejected() -> TestResult {
-    let image = cleanly_closed()?;
-    let path = image.path().join("identity");
-    fs::write(&path, fs::read_to_string(&path)?.replace("format = 2", "format = 3"))?;
-    let rejected = open_small(image.path()).map(|_| ()).expect_err("a later format");
-    assert!(
-        matches!(rejected, StoreError::UnknownFormat { found: 3, known: 2, .. }),
-        "{rejected}"
-    );
-    Ok(())
-}
-
-#[test]
 fn the_marker_survives_one_corrupt_slot() -> TestResult {
     for slot in [0, 4096] {
         let image = image_after_kill()?;

@@ -199,34 +199,3 @@ fn the_current_and_the_previous_snapshot_are_kept() -> TestResult {
     write(&store, &[5], 5)?;
     assert_current(&store, &[5], 5)
 }
-
-#[test]
-fn a_snapshot_of_format_1_is_converted() -> TestResult {
-    let directory = TempDir::new()?;
-    {
-        let (store, _) = open(directory.path())?;
-        append(&store, 0..3)?;
-        store.flush()?;
-        write(&store, b"old", 7)?;
-        // In format 1 the blocks were values of a keyspace, and the key held both numbers.
-        let reader = store.snapshots().pop().ok_or("no snapshot")?;
-        let (number, seed) = (reader.header().number, store.snapshots.seed_of(reader.header().number));
-        let keyspace = store.records.database().keyspace("blocks", Default::default)?;
-        for (at, block) in (0..).zip(reader) {
-            let key = (u128::from(number) << 64) | at;
-            keyspace.insert(key.to_be_bytes(), crate::store::frame::encode(seed, at as u64, &block?))?;
-        }
-        store.records.database().flush()?;
-    }
-    std::fs::remove_dir_all(directory.path().join("snapshots"))?;
-    let identity = directory.path().join("identity");
-    let text = std::fs::read_to_string(&identity)?.replace("format = 2", "format = 1");
-    std::fs::write(&identity, text)?;
-    for _ in 0..2 {
-        let (store, _) = open(directory.path())?;
-        assert_current(&store, b"old", 7)?;
-        assert_holds(&store, 0..3)?;
-        assert!(std::fs::read_to_string(&identity)?.contains("format = 2"));
-    }
-    Ok(())
-}

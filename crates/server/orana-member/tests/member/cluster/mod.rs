@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::{ClusterConfig, LeaseHolder, MemberConfig, MemberHandle, PendingWakeups};
 use orana_state::{
-    AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, State, WriteOp,
+    AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, State, WriteOp, log_format,
 };
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpSocket};
@@ -29,6 +29,8 @@ struct Member {
     _reservation: TcpSocket,
     test_link: TestLink,
     disk_reserve: u64,
+    /// Lets the member pose as another version from its next start on.
+    claimed_log_format: Option<u32>,
     runtime: Option<Runtime>,
     handle: Option<MemberHandle>,
 }
@@ -80,6 +82,7 @@ impl Member {
             _reservation: reservation,
             test_link: TestLink::default(),
             disk_reserve: 0,
+            claimed_log_format: None,
             runtime: None,
             handle: None,
         }
@@ -91,6 +94,7 @@ impl Member {
         let (config, address, peers) = (config(self.directory.path()), self.address.clone(), peers.to_vec());
         let (test_link, disk_reserve) = (self.test_link.clone(), self.disk_reserve);
         let config = MemberConfig { disk_reserve, ..config };
+        let claimed_log_format = self.claimed_log_format;
         let starting = runtime.spawn(async move {
             let listener = TestLinkListener(bind(&address).await, test_link.clone());
             let cluster = ClusterConfig {
@@ -100,7 +104,7 @@ impl Member {
                 join: None,
                 peer_address: None,
                 client_address: None,
-                claimed_log_format: None,
+                claimed_log_format,
             };
             MemberHandle::start_member(config, cluster, Default::default())
                 .await
@@ -243,33 +247,35 @@ fn the_last_member_does_not_wait_for_a_successor() {
 }
 
 #[test]
-fn the_log_format_of_imports_is_chosen_on_demand_and_only_with_all_members() {
+fn a_rolling_upgrade_activates_the_newest_log_format_that_all_members_support() {
+    /// Several maintenance rounds, in each of which the leader could activate a format.
+    const SETTLE_TIME: Duration = Duration::from_millis(1500);
     let mut members = start_all(3);
-    let use_format = |member: &Member| runtime_of(member).block_on(member.handle().use_log_format(4));
-    let import = |member: &Member| {
-        let command = Command::of_server(CommandAction::ImportStats(Box::default()));
-        runtime_of(member).block_on(member.handle().propose(command))
-    };
-    let leader = leader_index(&members);
-    let (follower, stopped) = ((leader + 1) % 3, (leader + 2) % 3);
-    let rejected = import(&members[follower]);
-    assert!(
-        matches!(rejected, Err(orana_member::MemberError::OldLogFormat(4))),
-        "{rejected:?}"
-    );
-
     let peers: Vec<String> = members.iter().map(|member| member.address.clone()).collect();
-    members[stopped].kill();
-    eventually("the leader misses the member", || {
-        let report = runtime_of(&members[leader]).block_on(members[leader].handle().cluster_report());
-        report.members.iter().any(|member| member.version.is_none())
-    });
-    assert!(use_format(&members[leader]).is_err());
+    let upgrade = |member: &mut Member, format: u32| {
+        member.kill();
+        member.claimed_log_format = Some(format);
+        let started = member.start(&peers);
+        started(member);
+    };
+    let active_format = |member: &Member| member.handle().read(State::log_format);
+    let current = log_format::LATEST;
 
-    let started = members[stopped].start(&peers);
-    started(&mut members[stopped]);
-    eventually("the format is chosen", || use_format(&members[follower]).is_ok());
-    assert!(import(&members[follower]).is_ok());
+    upgrade(&mut members[0], current + 2);
+    upgrade(&mut members[1], current + 2);
+    assert!(members[0].create("/mixed-versions").result.is_ok());
+    std::thread::sleep(SETTLE_TIME);
+    assert_eq!(active_format(&members[0]), current, "one member is not upgraded");
+
+    members[2].kill();
+    assert!(members[0].create("/one-member-down").result.is_ok());
+    std::thread::sleep(SETTLE_TIME);
+    assert_eq!(active_format(&members[0]), current, "the old version could return");
+
+    upgrade(&mut members[2], current + 1);
+    eventually("the common format is active", || {
+        members.iter().all(|member| active_format(member) == current + 1)
+    });
 }
 
 #[test]

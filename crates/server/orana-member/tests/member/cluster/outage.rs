@@ -340,8 +340,8 @@ fn a_learner_without_data_cannot_vote() {
     let learner = MemberId(7);
     let hello = PeerHello {
         protocol: PROTOCOL_VERSION,
-        log_format: 3,
-        used_log_format: 3,
+        log_format: orana_state::log_format::LATEST,
+        used_log_format: orana_state::log_format::LATEST,
         cluster: None,
         member: learner,
         incarnation: 1,

@@ -1,12 +1,11 @@
 //! `/v1/imports/stats`: gives copied nodes and configurations the counters, versions and times of their originals.
 //! That passes over ACLs and can hide when something was changed, so it needs an administrator.
 
-use axum::http::StatusCode;
 use orana_access::Caller;
 use orana_api::imports::{ConfigTimes, ImportStats, ImportedStats, NodeStatCopy, RejectedCopy};
 use orana_catalog::{CatalogError, ConfigId};
-use orana_member::{MemberError, MemberHandle};
-use orana_state::stat_import::{self, ImportedStat, ImportedTimes, ImportedVersions, StatImport};
+use orana_member::MemberHandle;
+use orana_state::stat_import::{ImportedStat, ImportedTimes, ImportedVersions, StatImport};
 use orana_state::{CommandAction, CommandEffect, RejectionReason, State, Zxid};
 
 use crate::http::ApiError;
@@ -21,13 +20,6 @@ pub(super) async fn import_stats(
     request: ImportStats,
 ) -> Result<ImportedStats, ApiError> {
     check(&request)?;
-    match member.use_log_format(stat_import::LOG_FORMAT).await {
-        // Another attempt does not help before an operator has acted.
-        Err(error @ MemberError::OldLogFormat(_)) => {
-            return Err(ApiError::new(StatusCode::CONFLICT, error.to_string()));
-        }
-        chosen => chosen?,
-    }
     let mut response = ImportedStats::default();
     let mut names: Vec<String> = request.nodes.iter().map(|node| node.path.clone()).collect();
     let mut stats: Vec<ImportedStat> = request.nodes.iter().map(of_node).collect();

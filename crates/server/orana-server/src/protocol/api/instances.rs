@@ -146,7 +146,6 @@ pub(super) async fn deregister(
     let mut client = None;
     if let Some(path) = &query.lease {
         let lease = LeaseToken::from_field(path)?.find_to_end(&server).await?;
-        // Earlier versions kept no client with a registration.
         registrations.retain(|key| member.read_instances(|state| state.registration(key)?.lease) == Some(lease));
         client = Some(lease);
     }

@@ -86,9 +86,7 @@ impl State {
 
     fn audit_area_bytes(&self, area: NodeSlot) -> u64 {
         let stored = self.tree.node(area).data().and_then(|data| data.try_into().ok());
-        // Earlier versions kept no sum.
-        let count = || self.tree.children(area).map(|entry| self.entry_bytes(entry)).sum();
-        stored.map_or_else(count, u64::from_le_bytes)
+        stored.map_or(0, u64::from_le_bytes)
     }
 
     fn entry_bytes(&self, entry: NodeSlot) -> u64 {
@@ -114,7 +112,7 @@ impl State {
             bytes = bytes.saturating_sub(self.entry_bytes(oldest));
             self.forget_system_node(oldest);
         }
-        if bytes != before || self.tree.node(slot).data().is_none() {
+        if bytes != before {
             self.set_system_data(slot, &bytes.to_le_bytes(), &mut Vec::new());
         }
     }

@@ -431,34 +431,6 @@ fn a_registration_is_unresponsive_until_its_client_returns_or_its_lease_ends() {
 }
 
 #[test]
-fn an_update_keeps_the_owner_and_yields_to_newer_records() {
-    let mut registry = Registry::new();
-    let (lease, _) = registry.register(ClientProtocol::Nacos, InstanceKind::Plain, "a1");
-    let update = |expected| CommandAction::UpdateRegistration {
-        key: key(ClientProtocol::Nacos, "a1"),
-        record: b"updated".to_vec(),
-        expected,
-    };
-    let read = |registry: &Registry| {
-        let found = registry.state.registration(&key(ClientProtocol::Nacos, "a1"));
-        found.map(|found| (found.changed, found.lease, found.record.to_vec()))
-    };
-    let (changed, ..) = read(&registry).expect("the registration");
-    assert_eq!(
-        registry.apply(None, update(changed)).0,
-        Ok(CommandEffect::RecordWritten)
-    );
-    let (_, owner, record) = read(&registry).expect("the registration");
-    assert_eq!((owner, &record[..]), (Some(lease), &b"updated"[..]));
-    assert_eq!(
-        registry.apply(None, update(changed)).0,
-        Err(RejectionReason::BadVersion)
-    );
-    assert!(registry.apply(None, CommandAction::Revoke(lease)).0.is_ok());
-    assert_eq!(registry.apply(None, update(changed)).0, Err(RejectionReason::NoNode));
-}
-
-#[test]
 fn a_copy_is_replaced_by_the_registration_of_its_client() {
     let copy = || registration(ClientProtocol::Import, InstanceKind::Plain, "a1", b"copy");
     let has_copy = |registry: &Registry| {

@@ -8,7 +8,6 @@ use crate::command::Command;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
-use crate::registry::instance_record::InstanceRecord;
 use crate::state::State;
 use crate::tree::acl::{AclEntry, Permission};
 use crate::tree::change::{ChangeKind, TreeChange};
@@ -97,8 +96,7 @@ impl State {
         })
     }
 
-    /// The URLs of providers are long and alike, so their nodes share a template. Registrations of the first
-    /// format never did, and their commands must have the same result whenever they are applied.
+    /// The URLs of providers are long and alike, so their nodes share a template.
     fn insert_registration(
         &mut self,
         directory: NodeSlot,
@@ -108,9 +106,7 @@ impl State {
         changes: &mut Vec<TreeChange>,
     ) {
         let mut node = system_tree_node(name, record, owner, self.zxid, self.at);
-        if InstanceRecord::has_present_format(record) {
-            node.name = (*self.tree.share_name(directory, name.as_bytes())).into();
-        }
+        node.name = (*self.tree.share_name(directory, name.as_bytes())).into();
         self.attach_system_node(directory, name, node, changes);
     }
 
@@ -129,24 +125,6 @@ impl State {
         if let Some(slot) = copy {
             self.remove_system_node(slot, changes);
         }
-    }
-
-    /// Replaces a record that has not changed since `expected`.
-    pub(crate) fn update_registration(
-        &mut self,
-        key: &RegistrationKey,
-        record: &[u8],
-        expected: Zxid,
-        changes: &mut Vec<TreeChange>,
-    ) -> Result<CommandEffect, RejectionReason> {
-        let directory = self.registration_directory(&key.namespace, &key.directory);
-        let slot = directory.and_then(|directory| self.find_registration(directory, key));
-        let slot = slot.ok_or(RejectionReason::NoNode)?;
-        if self.tree.node(slot).mzxid != expected {
-            return Err(RejectionReason::BadVersion);
-        }
-        self.update_record(slot, record, changes);
-        Ok(CommandEffect::RecordWritten)
     }
 
     /// Removes a registration. A lease that owned nothing else ends, if it was granted for this registration.

@@ -1,7 +1,7 @@
 //! Limits of ACLs and identities. A protocol adapter checks them before it proposes a command, because every
 //! member applies the command, and applies it again after each restart.
 //!
-//! The state itself knows no limits: it must apply the logs of earlier versions as they did.
+//! The state itself knows no limits: members with different limits must apply the same log in the same way.
 
 use crate::command::{CommandAction, WriteOp};
 use crate::outcome::RejectionReason;

@@ -149,7 +149,7 @@ proptest! {
 
     #[test]
     fn any_bytes_are_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-        let begun: Vec<u8> = [b"OranaSt\n\x01\0\0\0".as_slice(), bytes.as_slice()].concat();
+        let begun: Vec<u8> = [b"OranaSt\n\x06\0\0\0".as_slice(), bytes.as_slice()].concat();
         prop_assert!(State::decode([&bytes]).is_err());
         prop_assert!(State::decode([&begun]).is_err());
     }
@@ -168,6 +168,14 @@ fn every_changed_bit_is_detected() {
     }
     let nothing: [&[u8]; 0] = [];
     assert!(State::decode(nothing).is_err());
+}
+
+#[test]
+fn an_older_format_is_reported() {
+    let mut bytes: Vec<u8> = State::new().encode().flatten().collect();
+    bytes[8] = 5;
+    let error = State::decode([&bytes]).err().expect("refused").to_string();
+    assert!(error.contains("format 5 is older"), "{error}");
 }
 
 #[test]

@@ -117,7 +117,6 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::Register(_), result) => count("Register", result.map(drop)),
         (CommandAction::Deregister { .. }, result) => count("Deregister", result.map(drop)),
         (CommandAction::WriteRecord(_), result) => count("WriteRecord", result.map(drop)),
-        (CommandAction::UpdateRegistration { .. }, result) => count("UpdateRegistration", result.map(drop)),
         (CommandAction::Audited(_), result) => count("Audited", result.map(drop)),
         (CommandAction::SetInstance(_), result) => count("SetInstance", result.map(drop)),
         (CommandAction::RemoveDirectory(_), result) => count("RemoveDirectory", result.map(drop)),

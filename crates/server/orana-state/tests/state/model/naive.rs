@@ -133,8 +133,7 @@ impl Model {
             | CommandAction::WriteSiteCopies(_)
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
-            | CommandAction::RemoveDirectory(_)
-            | CommandAction::UpdateRegistration { .. } => {
+            | CommandAction::RemoveDirectory(_) => {
                 unreachable!("the histories contain only commands of ZooKeeper clients")
             }
             CommandAction::Revoke(lease) | CommandAction::Expire { lease, .. } => {
