@@ -6,7 +6,7 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_state::system::RecordRef;
-use orana_state::{RecordWrite, State, Zxid};
+use orana_state::{Area, RecordWrite, State, Zxid};
 use ring::digest;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -58,7 +58,8 @@ pub enum AccountKind {
 }
 
 impl AccountKind {
-    fn area(self) -> &'static str {
+    /// The first part of the key of an account.
+    fn directory(self) -> &'static str {
         match self {
             AccountKind::User => "users",
             AccountKind::Token => "tokens",
@@ -152,12 +153,15 @@ impl Account {
 
     /// Reads one account.
     pub fn read(state: &State, kind: AccountKind, name: &str) -> Option<Account> {
-        Account::decode(state.record(&[kind.area(), name])?)
+        Account::decode(state.record(Area::Accounts, &[kind.directory(), name])?)
     }
 
     /// Reads all accounts of a kind.
     pub fn all(state: &State, kind: AccountKind) -> Vec<Account> {
-        state.records(&[kind.area()]).filter_map(Account::decode).collect()
+        state
+            .records(Area::Accounts, &[kind.directory()])
+            .filter_map(Account::decode)
+            .collect()
     }
 
     fn decode(record: RecordRef<'_>) -> Option<Account> {
@@ -170,7 +174,8 @@ impl Account {
     /// The write that stores this account, unless it was changed since it was read.
     pub fn save(&self) -> RecordWrite {
         RecordWrite::new(
-            &[self.kind.area(), &self.name],
+            Area::Accounts,
+            &[self.kind.directory(), &self.name],
             Some(serde_json::to_vec(self).unwrap_or_default()),
         )
         .expecting(self.changed)
@@ -244,7 +249,7 @@ impl Account {
 
     /// Compares this copy with the stored account at the time `now`.
     pub(crate) fn account_status(&self, state: &State, now: i64) -> AccountStatus {
-        let record = state.record(&[self.kind.area(), &self.name]);
+        let record = state.record(Area::Accounts, &[self.kind.directory(), &self.name]);
         let Some(record) = record.filter(|_| self.expires_at.is_none_or(|end| now < end)) else {
             return AccountStatus::Ended;
         };

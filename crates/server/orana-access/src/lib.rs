@@ -28,6 +28,6 @@ pub use digest_md5::DigestChallenge;
 pub use login::Credentials;
 pub use policy::{AccessPolicy, AnonymousPolicy};
 pub use scopes::{AccessScopes, matches_wildcards, subject_of_key};
-pub use session_token::{CLOSED_SESSIONS, SessionKey, SessionToken};
+pub use session_token::{SessionKey, SessionToken};
 pub use setup_secret::SetupSecret;
 pub use site_key::{SITE_KEY_PREFIX, site_key_of_token};

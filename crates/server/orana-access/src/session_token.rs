@@ -12,16 +12,13 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use orana_state::{RecordWrite, State};
+use orana_state::{Area, RecordWrite, State};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use ring::{digest, hmac};
 use serde::{Deserialize, Serialize};
 
 use crate::account::{Account, AccountKind, sha256};
 
-/// The area with the sessions that a logout has ended. The data of a record are the time at which it may be
-/// removed, in milliseconds since 1970.
-pub const CLOSED_SESSIONS: &str = "ended-sessions";
 pub(crate) const SESSION_TOKEN_PREFIX: &str = "session.";
 const IDLE_MS: i64 = 12 * 3_600_000;
 const LIFETIME_MS: i64 = 7 * 86_400_000;
@@ -119,7 +116,7 @@ impl SessionToken {
         let account = Account::read(state, session_token.kind, &session_token.name)
             .filter(|account| account.is_current(state, now))?;
         hmac::verify(&key(&account), &content, &signature).ok()?;
-        (now < session_token.expires_at && state.record(&[CLOSED_SESSIONS, &session_token.id()]).is_none())
+        (now < session_token.expires_at && state.record(Area::ClosedSessions, &[&session_token.id()]).is_none())
             .then_some((session_token, account))
     }
 
@@ -140,7 +137,8 @@ impl SessionToken {
     /// The write that ends the session on all members.
     pub fn end(&self) -> RecordWrite {
         RecordWrite::new(
-            &[CLOSED_SESSIONS, &self.id()],
+            Area::ClosedSessions,
+            &[&self.id()],
             Some((self.started_at + LIFETIME_MS).to_string().into()),
         )
     }

@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 
 use orana_access::{Caller, ProtocolKind, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::history::CONFIG_AREA;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{CommandAction, RecordWrite, RejectionReason, State, Zxid};
+use orana_state::{Area, CommandAction, RecordWrite, RejectionReason, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, Snapshot, record};
-
-const AREA: &str = "namespaces";
 
 /// A namespace.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,14 +37,14 @@ impl NamespaceLabel {
 
     /// The write that creates the namespace `id` with this label. It is rejected if that was created before.
     pub fn to_creation(&self, id: &str) -> RecordWrite {
-        RecordWrite::new(&[AREA, id], Some(record::encode(self))).expecting(Zxid(0))
+        RecordWrite::new(Area::Namespaces, &[id], Some(record::encode(self))).expecting(Zxid(0))
     }
 }
 
 impl Namespace {
     /// Whether a namespace is `public` or was created. Others exist only while clients use them.
     pub fn is_permanent(state: &State, id: &str) -> bool {
-        id == PUBLIC_NAMESPACE || state.record(&[AREA, id]).is_some()
+        id == PUBLIC_NAMESPACE || state.record(Area::Namespaces, &[id]).is_some()
     }
 
     /// The namespaces that were created, in the order of their creation. `public` is among them once it has a name.
@@ -58,10 +55,10 @@ impl Namespace {
         let read = |stored: orana_state::system::RecordRef<'_>| {
             Ok(Namespace {
                 id: stored.name.to_owned(),
-                label: Some(record::decode(&[AREA, stored.name], stored.data)?),
+                label: Some(record::decode(Area::Namespaces, &[stored.name], stored.data)?),
             })
         };
-        state.records(&[AREA]).map(read).collect()
+        state.records(Area::Namespaces, &[]).map(read).collect()
     }
 
     /// `public`, then the namespaces that were created or have services or configurations, sorted by id.
@@ -72,11 +69,10 @@ impl Namespace {
         let state = &snapshot.state;
         let released = ConfigId::with_canary_release(state, None);
         let has_configs = |namespace: &&str| {
-            let names = [CONFIG_AREA, namespace];
-            let mut groups = state.record_names(&names);
-            groups.any(|group| state.records(&[CONFIG_AREA, namespace, group]).next().is_some())
+            let mut groups = state.record_names(Area::Configs, &[namespace]);
+            groups.any(|group| state.records(Area::Configs, &[namespace, group]).next().is_some())
         };
-        let of_configs = state.record_names(&[CONFIG_AREA]).filter(has_configs);
+        let of_configs = state.record_names(Area::Configs, &[]).filter(has_configs);
         let used = snapshot
             .services
             .iter()
@@ -123,7 +119,7 @@ impl Catalog {
     /// # Errors
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn label_namespace(&self, caller: &Caller, id: &str, label: &NamespaceLabel) -> Result<(), CatalogError> {
-        let write = RecordWrite::new(&[AREA, id], Some(record::encode(label)));
+        let write = RecordWrite::new(Area::Namespaces, &[id], Some(record::encode(label)));
         self.write_namespace(caller, Role::Operator, "change namespace", id, write)
             .await
     }
@@ -133,7 +129,7 @@ impl Catalog {
     /// # Errors
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn delete_namespace(&self, caller: &Caller, id: &str) -> Result<(), CatalogError> {
-        let write = RecordWrite::new(&[AREA, id], None);
+        let write = RecordWrite::new(Area::Namespaces, &[id], None);
         match self
             .write_namespace(caller, Role::Operator, "delete namespace", id, write)
             .await

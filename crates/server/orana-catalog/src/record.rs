@@ -1,6 +1,6 @@
 //! The records of the catalog that are JSON. New fields need a default.
 
-use orana_state::{State, Zxid};
+use orana_state::{Area, State, Zxid};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,12 +17,16 @@ pub(crate) struct JsonRecord<T> {
     pub(crate) changed_at: i64,
 }
 
-pub(crate) fn read<T: DeserializeOwned>(state: &State, names: &[&str]) -> Result<Option<JsonRecord<T>>, CorruptRecord> {
-    let Some(record) = state.record(names) else {
+pub(crate) fn read<T: DeserializeOwned>(
+    state: &State,
+    area: Area,
+    names: &[&str],
+) -> Result<Option<JsonRecord<T>>, CorruptRecord> {
+    let Some(record) = state.record(area, names) else {
         return Ok(None);
     };
     Ok(Some(JsonRecord {
-        value: decode(names, record.data)?,
+        value: decode(area, names, record.data)?,
         created: record.created,
         changed: record.changed,
         created_at: record.created_at,
@@ -30,9 +34,9 @@ pub(crate) fn read<T: DeserializeOwned>(state: &State, names: &[&str]) -> Result
     }))
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(names: &[&str], data: &[u8]) -> Result<T, CorruptRecord> {
+pub(crate) fn decode<T: DeserializeOwned>(area: Area, names: &[&str], data: &[u8]) -> Result<T, CorruptRecord> {
     serde_json::from_slice(data).map_err(|error| CorruptRecord {
-        name: names.join("/"),
+        name: format!("{}/{}", area.name(), names.join("/")),
         reason: error.to_string(),
     })
 }

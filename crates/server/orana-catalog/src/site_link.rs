@@ -8,14 +8,10 @@
 
 use std::time::Duration;
 
-use orana_state::{LeaseId, RecordWrite, State, Zxid};
+use orana_state::{Area, LeaseId, RecordWrite, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use crate::{Catalog, CorruptRecord, record};
-
-const LINK_AREA: &str = "site-links";
-const LEASE_AREA: &str = "site-leases";
-const SILENCE_AREA: &str = "site-silences";
 
 /// A site that this one follows. It has no `Debug`, because it contains a key.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -44,14 +40,14 @@ pub struct LinkRecord {
 impl LinkRecord {
     /// The names of the sites that this one follows, sorted.
     pub fn names(state: &State) -> Vec<String> {
-        let mut names: Vec<String> = state.record_names(&[LINK_AREA]).map(str::to_owned).collect();
+        let mut names: Vec<String> = state.record_names(Area::SiteLinks, &[]).map(str::to_owned).collect();
         names.sort();
         names
     }
 
     /// The command that has last changed a link; `None` if there is no such link.
     pub fn version(state: &State, name: &str) -> Option<Zxid> {
-        state.record(&[LINK_AREA, name]).map(|record| record.changed)
+        state.record(Area::SiteLinks, &[name]).map(|record| record.changed)
     }
 
     /// Reads one link.
@@ -59,7 +55,7 @@ impl LinkRecord {
     /// # Errors
     /// If its record is corrupted.
     pub fn read(state: &State, name: &str) -> Result<Option<LinkRecord>, CorruptRecord> {
-        let stored = record::read::<LinkRecord>(state, &[LINK_AREA, name])?;
+        let stored = record::read::<LinkRecord>(state, Area::SiteLinks, &[name])?;
         Ok(stored.map(|stored| LinkRecord {
             changed: stored.changed,
             ..stored.value
@@ -68,37 +64,37 @@ impl LinkRecord {
 
     /// When a link was first added, in milliseconds since 1970.
     pub fn added_at(state: &State, name: &str) -> Option<i64> {
-        state.record(&[LINK_AREA, name]).map(|record| record.created_at)
+        state.record(Area::SiteLinks, &[name]).map(|record| record.created_at)
     }
 
     /// The write that stores this link.
     pub fn save(&self) -> RecordWrite {
-        RecordWrite::new(&[LINK_AREA, &self.name], Some(record::encode(self)))
+        RecordWrite::new(Area::SiteLinks, &[&self.name], Some(record::encode(self)))
     }
 
     /// The write that removes a link. The leader then ends its lease.
     pub fn removal(name: &str) -> RecordWrite {
-        RecordWrite::new(&[LINK_AREA, name], None)
+        RecordWrite::new(Area::SiteLinks, &[name], None)
     }
 
     /// The lease that owns the copies of a site. It may have ended.
     pub fn lease(state: &State, name: &str) -> Option<LeaseId> {
-        decode_lease(state.record(&[LEASE_AREA, name])?.data)
+        decode_lease(state.record(Area::SiteLeases, &[name])?.data)
     }
 
     /// The sites that have a lease, also those whose link was just removed.
     pub fn names_with_lease(state: &State) -> Vec<String> {
-        state.record_names(&[LEASE_AREA]).map(str::to_owned).collect()
+        state.record_names(Area::SiteLeases, &[]).map(str::to_owned).collect()
     }
 
     /// The write that stores the lease of a site, or forgets it.
     pub fn set_lease(name: &str, lease: Option<LeaseId>) -> RecordWrite {
-        RecordWrite::new(&[LEASE_AREA, name], lease.map(|lease| lease.0.to_string().into()))
+        RecordWrite::new(Area::SiteLeases, &[name], lease.map(|lease| lease.0.to_string().into()))
     }
 
     /// The last answer of a site that has stopped to answer, in milliseconds since 1970.
     pub fn unresponsive_since(state: &State, name: &str) -> Option<i64> {
-        str::from_utf8(state.record(&[SILENCE_AREA, name])?.data)
+        str::from_utf8(state.record(Area::SiteOutages, &[name])?.data)
             .ok()?
             .parse()
             .ok()
@@ -106,21 +102,21 @@ impl LinkRecord {
 
     /// The write that sets [`LinkRecord::unresponsive_since`].
     pub fn set_unresponsive_since(name: &str, time: Option<i64>) -> RecordWrite {
-        RecordWrite::new(&[SILENCE_AREA, name], time.map(|time| time.to_string().into()))
+        RecordWrite::new(Area::SiteOutages, &[name], time.map(|time| time.to_string().into()))
     }
 
     /// The removed links of which a lease or a time is left. A name can appear twice.
     pub fn removed_names(state: &State) -> Vec<String> {
         let names = state
-            .record_names(&[LEASE_AREA])
-            .chain(state.record_names(&[SILENCE_AREA]));
+            .record_names(Area::SiteLeases, &[])
+            .chain(state.record_names(Area::SiteOutages, &[]));
         let removed = names.filter(|name| LinkRecord::version(state, name).is_none());
         removed.map(str::to_owned).collect()
     }
 
     /// The site whose copies a lease owns.
     pub fn site_of_lease(state: &State, lease: LeaseId) -> Option<&str> {
-        let mut records = state.records(&[LEASE_AREA]);
+        let mut records = state.records(Area::SiteLeases, &[]);
         let found = records.find(|record| decode_lease(record.data) == Some(lease));
         found.map(|record| record.name)
     }

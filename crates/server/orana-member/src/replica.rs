@@ -15,8 +15,8 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use orana_state::{
-    Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
-    Registration, RegistrationOwner, RejectionReason, State, drain,
+    Area, Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
+    Registration, RegistrationOwner, RejectionReason, State,
 };
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
@@ -520,7 +520,7 @@ impl EntryApplier<'_> {
 
 /// Whether a command can change so many nodes that it would delay heartbeats.
 fn can_take_long(state: &State, action: &CommandAction) -> bool {
-    let is_drain = |write: &RecordWrite| write.names.first().is_some_and(|area| **area == *drain::AREA);
+    let is_drain = |write: &RecordWrite| write.area == Area::Drains;
     let nodes = match action {
         CommandAction::Revoke(lease)
         | CommandAction::Expire { lease, .. }

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_access::CLOSED_SESSIONS;
 use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
 use orana_member::unix_ms;
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
-use orana_state::{Command, CommandAction, RecordWrite, State, Zxid};
+use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
 
 use crate::drains::{DrainRecord, drain_change};
 use crate::governance::drafts;
@@ -17,10 +16,6 @@ use crate::governance::undo::plan_undo;
 use crate::operations::{audit_note, record_change};
 use crate::{OperationError, OperationResult, Operations};
 
-/// The changes that are undone automatically. The change itself has created the record.
-pub(crate) const REVERTS: &str = "reverts";
-/// The `Idempotency-Key`s of recent changes. The change itself has created the record.
-pub(crate) const REQUESTS: &str = "requests";
 const INTERVAL: Duration = Duration::from_millis(500);
 const ROUNDS_PER_MINUTE: u64 = 120;
 
@@ -35,18 +30,18 @@ pub(crate) struct Timer {
 
 impl Timer {
     /// The write of a new timer.
-    pub(crate) fn start(area: &str, name: &str, due_at: i64) -> RecordWrite {
-        RecordWrite::new(&[area, name], Some(due_at.to_string().into())).expecting(Zxid(0))
+    pub(crate) fn start(area: Area, name: &str, due_at: i64) -> RecordWrite {
+        RecordWrite::new(area, &[name], Some(due_at.to_string().into())).expecting(Zxid(0))
     }
 
     /// A timer that cannot be read is never due.
-    pub(crate) fn all(state: &State, area: &str) -> Vec<Timer> {
+    pub(crate) fn all(state: &State, area: Area) -> Vec<Timer> {
         let decode = |record: RecordRef<'_>| Timer {
             created: record.created,
             due_at: String::from_utf8_lossy(record.data).parse().unwrap_or(i64::MAX),
-            removal: RecordWrite::new(&[area, record.name], None),
+            removal: RecordWrite::new(area, &[record.name], None),
         };
-        state.records(&[area]).map(decode).collect()
+        state.records(area, &[]).map(decode).collect()
     }
 }
 
@@ -80,7 +75,7 @@ impl Operations {
         }
     }
 
-    fn due_timers(&self, area: &str, now: i64) -> Vec<Timer> {
+    fn due_timers(&self, area: Area, now: i64) -> Vec<Timer> {
         let mut timers = self.member.read(|state| Timer::all(state, area));
         timers.retain(|timer| timer.due_at <= now);
         timers
@@ -88,7 +83,7 @@ impl Operations {
 
     fn remove_old_records(&self, now: i64) {
         let mut removals = self.member.read(|state| drafts::old_drafts(state, now));
-        for area in [REQUESTS, CLOSED_SESSIONS] {
+        for area in [Area::IdempotencyKeys, Area::ClosedSessions] {
             removals.extend(self.due_timers(area, now).into_iter().map(|timer| timer.removal));
         }
         for removal in removals {
@@ -109,7 +104,7 @@ impl Operations {
                     .await?;
             }
         }
-        for timer in self.due_timers(REVERTS, now) {
+        for timer in self.due_timers(Area::Reverts, now) {
             match self.revert(&timer).await {
                 Ok(()) => {}
                 Err(error) if error.code() == ProblemCode::Unavailable => return Err(error),

@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use orana_member::MemberHandle;
 use orana_member::peer::MemberId;
-use orana_state::{Command, CommandAction, RecordWrite, State};
+use orana_state::{Area, Command, CommandAction, RecordWrite, State};
 use tokio::sync::watch;
 
-/// The area of the system part.
-const AREA: &str = "http-addresses";
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A port whose address clients can discover.
@@ -36,13 +34,11 @@ pub(crate) async fn announce_address(
     mut stopping: watch::Receiver<bool>,
 ) {
     let id = port.record_name(member.status().member);
-    let write = RecordWrite {
-        names: vec![AREA.into(), id.as_str().into()],
-        data: address.map(String::into_bytes),
-        expected: None,
-    };
+    let write = RecordWrite::new(Area::HttpAddresses, &[&id], address.map(String::into_bytes));
     let announce = async {
-        while member.read(|state| state.record(&[AREA, &id]).map(|record| record.data) != write.data.as_deref()) {
+        while member
+            .read(|state| state.record(Area::HttpAddresses, &[&id]).map(|record| record.data) != write.data.as_deref())
+        {
             if let Err(error) = member
                 .propose(Command::of_server(CommandAction::WriteRecord(write.clone())))
                 .await
@@ -71,6 +67,6 @@ pub(crate) fn addresses(member: &MemberHandle, port: AdvertisedPort) -> Vec<Stri
 
 /// The address that a member has recorded.
 pub(crate) fn http_address(state: &State, member: MemberId, port: AdvertisedPort) -> Option<String> {
-    let record = state.record(&[AREA, &port.record_name(member)])?;
+    let record = state.record(Area::HttpAddresses, &[&port.record_name(member)])?;
     Some(String::from_utf8_lossy(record.data).into_owned())
 }

@@ -8,11 +8,10 @@ use orana_core::registry::tree;
 
 use crate::command::{Command, CommandAction, NodeLifetime, WriteOp};
 use crate::path;
+use crate::records::area::{Area, AreaGrowth};
 use crate::records::history;
-use crate::records::history::{CONFIG_AREA, CONFIG_AREA_PATH};
 use crate::records::system::RecordWrite;
 use crate::registry::registration::{PUBLIC_NAMESPACE, RegistrationOwner};
-use crate::registry::site;
 use crate::state::State;
 use crate::tree::node::NodeSlot;
 
@@ -25,32 +24,6 @@ const MAX_METADATA_BYTES: usize = 256 << 10;
 /// The most directories that one write may create. The size of their paths grows with the square of their number.
 pub const MAX_CREATED_DEPTH: usize = 32;
 
-/// The areas of the system part whose next name is a namespace.
-const NAMESPACE_AREAS: [&str; 7] = [
-    site::COPY_AREA,
-    site::POLICY_AREA,
-    "registrations",
-    CONFIG_AREA,
-    "nacos-config-releases",
-    "instance-settings",
-    "nacos-services",
-];
-/// The other areas with data.
-const DATA_AREAS: [&str; 5] = [
-    history::ATTRIBUTE_AREA,
-    "namespaces",
-    "imports",
-    "drafts",
-    "remote-checks",
-];
-/// The areas that operators need to control a full server.
-const CONTROL_AREAS: [&str; 5] = [
-    crate::registry::drain::AREA,
-    "drain-sequence",
-    "http-addresses",
-    "users",
-    "tokens",
-];
 /// A new text has a node, a node for its history, and a version; its entry in the audit log names it.
 const NODES_OF_TEXT: usize = 4;
 /// Dubbo's root, an interface and a category. Their parents usually exist.
@@ -88,15 +61,9 @@ impl<'c> Growth<'c> {
 
     fn of_record(write: &'c RecordWrite) -> Option<Growth<'c>> {
         write.data.as_ref()?;
-        let area: &str = write.names.first()?;
-        if CONTROL_AREAS.contains(&area) {
-            Growth::new(GrowthKind::Control, None)
-        } else if NAMESPACE_AREAS.contains(&area) {
-            Growth::new(GrowthKind::Data, write.names.get(1).map(|namespace| &**namespace))
-        } else if DATA_AREAS.contains(&area) {
-            Growth::new(GrowthKind::Data, None)
-        } else {
-            Growth::new(GrowthKind::Session, None)
+        match write.area.growth() {
+            AreaGrowth::NamespaceData => Growth::new(GrowthKind::Data, write.key.first().map(|namespace| &**namespace)),
+            AreaGrowth::Global(kind) => Growth::new(kind, None),
         }
     }
 }
@@ -173,9 +140,7 @@ impl Command {
             CommandAction::Audited(change) => &change.records[..],
             _ => &[],
         };
-        let texts = records
-            .iter()
-            .filter(|write| write.names.first().is_some_and(|area| **area == *CONFIG_AREA));
+        let texts = records.iter().filter(|write| write.area == Area::Configs);
         let versions: usize = texts.flat_map(|write| &write.data).map(Vec::len).sum();
         versions + self.writes().iter().map(of_write).sum::<usize>()
     }
@@ -255,14 +220,17 @@ impl State {
             *sizes.entry(owning_namespace(namespace).to_owned()).or_default() += self.bytes_below(top);
         };
         add(PUBLIC_NAMESPACE, NodeSlot::ROOT);
-        for area in NAMESPACE_AREAS.iter().filter_map(|area| self.system_node(&[area])) {
+        let by_namespace = Area::ALL
+            .iter()
+            .filter(|area| area.growth() == AreaGrowth::NamespaceData);
+        for area in by_namespace.filter_map(|area| self.system_node(&[area.name()])) {
             for namespace in self.tree.children(area) {
                 add(self.tree.node(namespace).system_name(), namespace);
             }
         }
         for (path, versions) in self.histories().filter(|(path, _)| !self.stored_text(path).is_empty()) {
             let names = path
-                .strip_prefix(CONFIG_AREA_PATH)
+                .strip_prefix(Area::Configs.path_prefix())
                 .and_then(|names| names.split_once('/'));
             add(names.map_or(PUBLIC_NAMESPACE, |(namespace, _)| namespace), versions);
         }
@@ -320,16 +288,16 @@ mod tests {
                 Some(Data),
             ),
             (
-                WriteRecord(RecordWrite::new(&["drains", "h"], Some(Vec::new()))),
+                WriteRecord(RecordWrite::new(Area::Drains, &["h"], Some(Vec::new()))),
                 Some(Control),
             ),
             (
-                WriteRecord(RecordWrite::new(&["drafts", "a"], Some(Vec::new()))),
+                WriteRecord(RecordWrite::new(Area::Drafts, &["a"], Some(Vec::new()))),
                 Some(Data),
             ),
-            (WriteRecord(RecordWrite::new(&["drafts", "a"], None)), None),
+            (WriteRecord(RecordWrite::new(Area::Drafts, &["a"], None)), None),
             (
-                WriteRecord(RecordWrite::new(&["ended-sessions", "a"], Some(Vec::new()))),
+                WriteRecord(RecordWrite::new(Area::ClosedSessions, &["a"], Some(Vec::new()))),
                 Some(GrowthKind::Session),
             ),
             (Revoke(LeaseId(1)), None),

@@ -2,7 +2,7 @@
 
 use orana_state::audit::AuditEntry;
 use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
-use orana_state::{State, Zxid};
+use orana_state::{Area, State, Zxid};
 
 use super::stored::VersionRecord;
 use super::{ConfigAttributes, ConfigId, Version};
@@ -93,20 +93,16 @@ fn decode(path: &str, stored: &ConfigVersion<'_>) -> Result<Option<Version>, Cor
     if stored.data.is_empty() {
         return Ok(None);
     }
-    let names = [
-        "history",
-        path.trim_start_matches(['\0', '/']),
-        &stored.number.to_string(),
-    ];
+    let names = [path.trim_start_matches(['\0', '/']), &stored.number.to_string()];
     if path.starts_with(CONFIG_AREA_PATH) {
         return Ok(Some(
-            record::decode::<VersionRecord>(&names, stored.data)?.into_version(),
+            record::decode::<VersionRecord>(Area::ConfigHistory, &names, stored.data)?.into_version(),
         ));
     }
     let attributes = if stored.attributes.is_empty() {
         ConfigAttributes::default()
     } else {
-        record::decode(&names, stored.attributes)?
+        record::decode(Area::ConfigHistory, &names, stored.attributes)?
     };
     let content = stored.data.to_vec().into();
     Ok(Some(Version { content, attributes }))

@@ -17,9 +17,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use orana_access::subject_of_key;
-use orana_state::history::{ATTRIBUTE_AREA_PATH, CONFIG_AREA, CONFIG_AREA_PATH};
+use orana_state::history::{ATTRIBUTE_AREA_PATH, CONFIG_AREA_PATH};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{State, path};
+use orana_state::{Area, State, path};
 use serde::{Deserialize, Serialize};
 
 use crate::CatalogError;
@@ -27,9 +27,7 @@ use crate::CatalogError;
 const CONFIG_ROOT: &str = "/dubbo/config";
 pub(super) const MAPPING_ROOT: &str = "/dubbo/mapping";
 pub(super) const METADATA_ROOT: &str = "/dubbo/metadata";
-/// The area of the canary releases: `NAMESPACE`, `GROUP`, `KEY`, and the name of the release.
-pub(super) const CANARY_AREA: &str = "nacos-config-releases";
-const CANARY_AREA_PATH: &str = "\0/nacos-config-releases/";
+const CANARY_AREA_PATH: &str = Area::CanaryReleases.path_prefix();
 
 /// The group of the mapping from interfaces to applications.
 pub(super) const MAPPING_GROUP: &str = "mapping";
@@ -171,8 +169,8 @@ impl ConfigId {
         self.group.bytes().all(|byte| byte.is_ascii_hexdigit())
     }
 
-    pub(crate) fn record_names(&self) -> [&str; 4] {
-        [CONFIG_AREA, &self.namespace, &self.group, &self.data_id]
+    pub(crate) fn record_names(&self) -> [&str; 3] {
+        [&self.namespace, &self.group, &self.data_id]
     }
 
     /// The path under which the state keeps its versions, and which the audit log names.
@@ -228,9 +226,9 @@ impl ConfigId {
     pub fn all(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = BTreeSet::new();
         let is_wanted = |name: &str| namespace.is_none_or(|wanted| wanted == name);
-        for namespace in state.record_names(&[CONFIG_AREA]).filter(|name| is_wanted(name)) {
-            for group in state.record_names(&[CONFIG_AREA, namespace]) {
-                let records = state.records(&[CONFIG_AREA, namespace, group]);
+        for namespace in state.record_names(Area::Configs, &[]).filter(|name| is_wanted(name)) {
+            for group in state.record_names(Area::Configs, &[namespace]) {
+                let records = state.records(Area::Configs, &[namespace, group]);
                 let found = records.map(|record| ConfigId::of_names(namespace, group, record.name));
                 ids.extend(found.filter(|id| id.location() == ConfigLocation::Record));
             }
@@ -260,11 +258,11 @@ impl ConfigId {
     pub fn with_canary_release(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let mut ids = Vec::new();
         let is_wanted = |name: &&str| namespace.is_none_or(|wanted| wanted == *name);
-        for namespace in state.record_names(&[CANARY_AREA]).filter(is_wanted) {
-            for group in state.record_names(&[CANARY_AREA, namespace]) {
-                for data_id in state.record_names(&[CANARY_AREA, namespace, group]) {
+        for namespace in state.record_names(Area::CanaryReleases, &[]).filter(is_wanted) {
+            for group in state.record_names(Area::CanaryReleases, &[namespace]) {
+                for data_id in state.record_names(Area::CanaryReleases, &[namespace, group]) {
                     if state
-                        .records(&[CANARY_AREA, namespace, group, data_id])
+                        .records(Area::CanaryReleases, &[namespace, group, data_id])
                         .next()
                         .is_some()
                     {
@@ -311,8 +309,8 @@ impl ConfigId {
             .iter()
             .map(|data_id| ConfigId::of_names(PUBLIC_NAMESPACE, MAPPING_GROUP, data_id))
             .collect();
-        for namespace in state.record_names(&[CONFIG_AREA]) {
-            let records = state.records(&[CONFIG_AREA, namespace, MAPPING_GROUP]);
+        for namespace in state.record_names(Area::Configs, &[]) {
+            let records = state.records(Area::Configs, &[namespace, MAPPING_GROUP]);
             ids.extend(records.map(|record| ConfigId::of_names(namespace, MAPPING_GROUP, record.name)));
         }
         ids

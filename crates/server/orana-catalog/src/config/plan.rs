@@ -5,15 +5,14 @@ use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::history::ATTRIBUTE_AREA;
 use orana_state::{
-    AclEntry, CommandAction, CommandEffect, NodeLifetime, Permission, RecordWrite, RejectionReason, State, WriteOp,
-    Zxid, path,
+    AclEntry, Area, CommandAction, CommandEffect, NodeLifetime, Permission, RecordWrite, RejectionReason, State,
+    WriteOp, Zxid, path,
 };
 use orana_wire::nacos::content_md5;
 
 use super::dubbo::is_metadata_document;
-use super::id::{CANARY_AREA, ConfigLocation};
+use super::id::ConfigLocation;
 use super::stored::{VersionRecord, holds_document};
 use super::{Audience, Config, ConfigAttributes, ConfigId, MAX_CONFIG_BYTES, Version};
 use crate::catalog::MAX_ATTEMPTS;
@@ -165,21 +164,15 @@ impl ConfigPlan {
         version.map_or(Ok(()), check_size)?;
         let id = &write.id;
         if let Some(audience) = &write.audience {
-            let names = [
-                CANARY_AREA,
-                &id.namespace,
-                &id.group,
-                &id.data_id,
-                &audience.record_name(),
-            ];
+            let names: [&str; 4] = [&id.namespace, &id.group, &id.data_id, &audience.record_name()];
             let data = version.map(|version| VersionRecord::encode(version, Some(audience)));
-            self.write_record(state, &names, data, write.expected);
+            self.write_record(state, Area::CanaryReleases, &names, data, write.expected);
             return Ok(());
         }
         match id.location() {
             ConfigLocation::Record => {
                 let data = version.map(|version| VersionRecord::encode(version, None));
-                self.write_record(state, &id.record_names(), data, write.expected);
+                self.write_record(state, Area::Configs, &id.record_names(), data, write.expected);
             }
             ConfigLocation::Generated(path) => self.write_node(state, path, version, write.expected),
             ConfigLocation::Node => self.write_in_tree(state, id, version, write.expected),
@@ -192,12 +185,19 @@ impl ConfigPlan {
         self.change.writes.is_empty() && self.change.records.is_empty()
     }
 
-    fn write_record(&mut self, state: &State, names: &[&str], data: Option<Vec<u8>>, expected: Option<Zxid>) {
+    fn write_record(
+        &mut self,
+        state: &State,
+        area: Area,
+        names: &[&str],
+        data: Option<Vec<u8>>,
+        expected: Option<Zxid>,
+    ) {
         self.needs_audit = true;
-        if data.is_some() || state.record(names).is_some() {
+        if data.is_some() || state.record(area, names).is_some() {
             self.change.records.push(RecordWrite {
                 expected,
-                ..RecordWrite::new(names, data)
+                ..RecordWrite::new(area, names, data)
             });
         }
     }
@@ -232,7 +232,7 @@ impl ConfigPlan {
         // The state removes the attributes with the text.
         if let Some(Version { attributes, .. }) = version {
             let data = (*attributes != ConfigAttributes::default()).then(|| record::encode(attributes));
-            self.write_record(state, &[ATTRIBUTE_AREA, &path], data, None);
+            self.write_record(state, Area::ConfigAttributes, &[&path], data, None);
         }
         self.needs_audit = true;
         self.write_node(state, path, version, expected);

@@ -1,12 +1,11 @@
 //! The one reader of configurations.
 
 use orana_api::ContentBytes;
-use orana_state::history::ATTRIBUTE_AREA;
-use orana_state::{NodeRef, Permission, State, Zxid};
+use orana_state::{Area, NodeRef, Permission, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
-use super::id::{CANARY_AREA, ConfigLocation};
+use super::id::ConfigLocation;
 use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_permissions, select};
 use crate::{Catalog, CatalogError, CorruptRecord, record};
 
@@ -130,7 +129,7 @@ impl Config {
         };
         match id.location() {
             ConfigLocation::Record => {
-                if let Some(stored) = record::read::<VersionRecord>(state, &id.record_names())? {
+                if let Some(stored) = record::read::<VersionRecord>(state, Area::Configs, &id.record_names())? {
                     config.changed = stored.changed;
                     config.current = Some(stored_version(stored));
                 }
@@ -174,7 +173,7 @@ impl Config {
         let Some(data) = node.data().filter(|data| !data.is_empty()) else {
             return Ok(());
         };
-        let attributes = record::read(state, &[ATTRIBUTE_AREA, path])?;
+        let attributes = record::read(state, Area::ConfigAttributes, &[path])?;
         self.current = Some(StoredVersion {
             version: Version {
                 content: data.to_vec().into(),
@@ -241,9 +240,9 @@ fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
 
 fn read_canary(state: &State, id: &ConfigId) -> Result<Vec<CanaryRelease>, CorruptRecord> {
     let mut releases = Vec::new();
-    for name in state.record_names(&[CANARY_AREA, &id.namespace, &id.group, &id.data_id]) {
-        let names = [CANARY_AREA, &id.namespace, &id.group, &id.data_id, name];
-        let Some(mut stored) = record::read::<VersionRecord>(state, &names)? else {
+    for name in state.record_names(Area::CanaryReleases, &[&id.namespace, &id.group, &id.data_id]) {
+        let names: [&str; 4] = [&id.namespace, &id.group, &id.data_id, name];
+        let Some(mut stored) = record::read::<VersionRecord>(state, Area::CanaryReleases, &names)? else {
             continue;
         };
         let audience = match name.strip_prefix(BY_TAG) {

@@ -1,7 +1,7 @@
 //! Plans, applied to a state, and what readers and the history then say.
 
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{CommandAction, RecordWrite};
+use orana_state::{Area, CommandAction, RecordWrite};
 
 use super::*;
 use crate::fixture::Fixture;
@@ -160,6 +160,7 @@ fn a_corrupt_record_is_an_error_and_no_missing_configuration() {
     let mut fixture = Fixture::default();
     let id = id("dev", "G", "k");
     fixture.apply(CommandAction::WriteRecord(RecordWrite::new(
+        Area::Configs,
         &id.record_names(),
         Some(b"[".to_vec()),
     )));

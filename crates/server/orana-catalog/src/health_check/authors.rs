@@ -3,24 +3,23 @@
 
 use orana_access::Caller;
 use orana_member::unix_ms;
-use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, State};
+use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, State};
 
 use crate::{Author, Catalog, CatalogError, ServiceSettings};
 
-/// The name of a record is the namespace and the path of a directory. Its data name the first remote client.
-const AREA: &str = "remote-checks";
 /// An older mark is written again before it is relied on.
 const REFRESH_MS: i64 = 1_800_000;
 /// A mark without use is removed at this age. The distance to [`REFRESH_MS`] protects the writes that are on their way.
 const RETENTION_MS: i64 = 2 * REFRESH_MS;
 
+/// The key in [`Area::RemoteChecks`]. The record names the first remote client.
 fn record_name(directory: &ServiceDirectory) -> String {
     [&*directory.namespace, &directory.path].concat()
 }
 
 /// The account or address of the remote client, if there is one.
 pub(super) fn remote_author(state: &State, directory: &ServiceDirectory) -> Option<String> {
-    let record = state.record(&[AREA, &record_name(directory)])?;
+    let record = state.record(Area::RemoteChecks, &[&record_name(directory)])?;
     Some(String::from_utf8_lossy(record.data).into_owned())
 }
 
@@ -35,13 +34,15 @@ impl Catalog {
             return Ok(());
         }
         let name = record_name(directory);
-        let data = self.member.read(|state| match state.record(&[AREA, &name]) {
-            Some(record) if unix_ms() - record.changed_at < REFRESH_MS => None,
-            Some(record) => Some(record.data.to_vec()),
-            None => Some(caller.name().into()),
-        });
+        let data = self
+            .member
+            .read(|state| match state.record(Area::RemoteChecks, &[&name]) {
+                Some(record) if unix_ms() - record.changed_at < REFRESH_MS => None,
+                Some(record) => Some(record.data.to_vec()),
+                None => Some(caller.name().into()),
+            });
         if data.is_some() {
-            let write = CommandAction::WriteRecord(RecordWrite::new(&[AREA, &name], data));
+            let write = CommandAction::WriteRecord(RecordWrite::new(Area::RemoteChecks, &[&name], data));
             self.execute(Author::Server, &directory.path, write).await?;
         }
         Ok(())
@@ -51,7 +52,7 @@ impl Catalog {
     pub(crate) fn forget_authors_of_checks(&self, now: i64) {
         let state = self.member.clone_state();
         for record in state
-            .records(&[AREA])
+            .records(Area::RemoteChecks, &[])
             .filter(|record| now - record.changed_at > RETENTION_MS)
         {
             let (namespace, path) = record.name.split_at(record.name.find('/').unwrap_or_default());
@@ -60,7 +61,7 @@ impl Catalog {
                 || state.settings(&directory).next().is_some()
                 || !ServiceSettings::services_in(&state, &directory).is_empty();
             if !is_used {
-                let removal = RecordWrite::new(&[AREA, record.name], None).expecting(record.changed);
+                let removal = RecordWrite::new(Area::RemoteChecks, &[record.name], None).expecting(record.changed);
                 self.member
                     .submit_and_forget(Command::of_server(CommandAction::WriteRecord(removal)));
             }

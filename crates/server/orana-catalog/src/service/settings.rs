@@ -6,16 +6,12 @@ use std::collections::BTreeMap;
 use orana_access::Caller;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
-use orana_state::{CommandAction, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_state::{Area, CommandAction, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::ServiceId;
 use crate::catalog::MAX_ATTEMPTS;
 use crate::{Author, Catalog, CatalogError, CorruptRecord, record};
-
-/// The records are `NAMESPACE` / `GROUP@@NAME`.
-const AREA: &str = "nacos-services";
-const AREA_PATH: &str = "\0/nacos-services/";
 
 /// The cluster of instances without one.
 pub const DEFAULT_CLUSTER: &str = "DEFAULT";
@@ -127,24 +123,30 @@ impl ClusterSettings {
 impl ServiceSettings {
     /// The settings of a service, and the command that has written them; 0 if there are none.
     pub(crate) fn read(state: &State, service: &ServiceId) -> Result<(ServiceSettings, Zxid), CorruptRecord> {
-        let stored = record::read(state, &[AREA, &service.namespace, &service.grouped_name()])?;
+        let stored = record::read(
+            state,
+            Area::ServiceSettings,
+            &[&service.namespace, &service.grouped_name()],
+        )?;
         Ok(stored.map_or_else(Default::default, |stored| (stored.value, stored.changed)))
     }
 
     pub(crate) fn exist(state: &State, service: &ServiceId) -> bool {
         let name = service.grouped_name();
-        state.record(&[AREA, &service.namespace, &name]).is_some()
+        state
+            .record(Area::ServiceSettings, &[&service.namespace, &name])
+            .is_some()
     }
 
     /// The services with settings.
     pub(crate) fn services(state: &State) -> impl Iterator<Item = ServiceId> {
         state
-            .record_names(&[AREA])
+            .record_names(Area::ServiceSettings, &[])
             .flat_map(|namespace| ServiceSettings::services_of_namespace(state, namespace))
     }
 
     fn services_of_namespace<'s>(state: &'s State, namespace: &'s str) -> impl Iterator<Item = ServiceId> + 's {
-        let records = state.records(&[AREA, namespace]);
+        let records = state.records(Area::ServiceSettings, &[namespace]);
         records.filter_map(move |record| service_of_record(namespace, record.name))
     }
 
@@ -156,7 +158,7 @@ impl ServiceSettings {
         };
         let without_version = ServiceId::of_directory(directory, Some(&interface)).grouped_name();
         let start = without_version.strip_suffix(':').unwrap_or_default();
-        let records = state.records(&[AREA, &directory.namespace]);
+        let records = state.records(Area::ServiceSettings, &[&directory.namespace]);
         let of_interface = records.filter(|record| record.name.starts_with(start));
         of_interface
             .filter_map(|record| service_of_record(&directory.namespace, record.name))
@@ -165,14 +167,21 @@ impl ServiceSettings {
 
     /// The service whose settings have changed at `path`.
     pub(crate) fn service_of_change(path: &str) -> Option<ServiceId> {
-        let (namespace, name) = path.strip_prefix(AREA_PATH)?.split_once('/')?;
+        let (namespace, name) = path
+            .strip_prefix(Area::ServiceSettings.path_prefix())?
+            .split_once('/')?;
         service_of_record(namespace, name)
     }
 
     /// Empty settings remove the record.
     pub(crate) fn to_write(&self, service: &ServiceId, expected: Zxid) -> RecordWrite {
         let data = (*self != ServiceSettings::default()).then(|| record::encode(self));
-        RecordWrite::new(&[AREA, &service.namespace, &service.grouped_name()], data).expecting(expected)
+        RecordWrite::new(
+            Area::ServiceSettings,
+            &[&service.namespace, &service.grouped_name()],
+            data,
+        )
+        .expecting(expected)
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use orana_catalog::{Instance, LinkRecord, Service, ServiceId, ServiceKind, Snapshot, application_directory};
 use orana_core::Category;
-use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, drain, path};
+use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
 
 use super::drain_change;
 use super::target::DrainTarget;
@@ -83,7 +83,7 @@ impl DrainForecast {
         }
         for target in &self.targets {
             let id = target.id();
-            let record = RecordWrite::new(&[drain::AREA, &id], Some(Vec::new()));
+            let record = RecordWrite::new(Area::Drains, &[&id], Some(Vec::new()));
             let change = drain_change(snapshot, &id, vec![record]);
             actions.push(CommandAction::Audited(change.into()));
         }

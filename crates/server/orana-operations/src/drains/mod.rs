@@ -31,7 +31,7 @@ use orana_catalog::Snapshot;
 use orana_member::unix_ms;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::DrainScope;
-use orana_state::{InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain};
+use orana_state::{Area, InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::{audit_note, record_change};
@@ -49,12 +49,12 @@ pub(crate) use shown_copies::ShownCopies;
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Each new drain changes this record, so that two of them cannot take the last two instances together.
-const SEQUENCE: [&str; 1] = ["drain-sequence"];
 
 /// The command that has started the latest drain.
 fn drain_sequence(state: &State) -> Zxid {
-    state.record(&SEQUENCE).map_or(Zxid(0), |record| record.changed)
+    state
+        .record(Area::DrainSequence, &[])
+        .map_or(Zxid(0), |record| record.changed)
 }
 
 /// The change with the records that start or end the drain with this id.
@@ -130,7 +130,7 @@ impl Operations {
             let sequence = self.member.read(drain_sequence);
             let snapshot = self.catalog.snapshot().await?;
             let record = self.decide_drain(&snapshot, caller, target, request).await?;
-            let next = RecordWrite::new(&SEQUENCE, Some(Vec::new())).expecting(sequence);
+            let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
             let change = drain_change(&snapshot, &address, vec![record.save()?, next]);
             drop(snapshot);
             match self

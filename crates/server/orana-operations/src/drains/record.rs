@@ -6,7 +6,7 @@ use orana_access::Caller;
 use orana_api::drains::Drain;
 use orana_catalog::{CorruptRecord, ServiceId, application_directory};
 use orana_state::system::RecordRef;
-use orana_state::{RecordWrite, ServiceDirectory, State, Zxid, drain};
+use orana_state::{Area, RecordWrite, ServiceDirectory, State, Zxid, drain};
 use serde::{Deserialize, Serialize};
 
 use crate::{OperationError, OperationResult};
@@ -64,7 +64,7 @@ fn application_path(directory: &ServiceDirectory, application: &str) -> String {
 impl DrainRecord {
     fn decode(record: RecordRef<'_>) -> Result<DrainRecord, CorruptRecord> {
         let stored = serde_json::from_slice(record.data).map_err(|error| CorruptRecord {
-            name: format!("{}/{}", drain::AREA, record.name),
+            name: format!("{}/{}", Area::Drains.name(), record.name),
             reason: error.to_string(),
         })?;
         let (address, namespace) = drain::split_name(record.name);
@@ -84,12 +84,12 @@ impl DrainRecord {
     }
 
     pub(super) fn read(state: &State, id: &str) -> Result<Option<DrainRecord>, CorruptRecord> {
-        state.record(&[drain::AREA, id]).map(DrainRecord::decode).transpose()
+        state.record(Area::Drains, &[id]).map(DrainRecord::decode).transpose()
     }
 
     pub(crate) fn all(state: &State) -> StoredDrains {
         let mut stored = StoredDrains::default();
-        for record in state.records(&[drain::AREA]) {
+        for record in state.records(Area::Drains, &[]) {
             match DrainRecord::decode(record) {
                 Ok(drain) => stored.drains.push(drain),
                 Err(corrupt) => stored.corrupt.push(corrupt),
@@ -100,11 +100,11 @@ impl DrainRecord {
 
     pub(super) fn save(&self) -> OperationResult<RecordWrite> {
         let data = serde_json::to_vec(self).map_err(OperationError::internal)?;
-        Ok(RecordWrite::new(&[drain::AREA, &self.id()], Some(data)))
+        Ok(RecordWrite::new(Area::Drains, &[&self.id()], Some(data)))
     }
 
     pub(crate) fn removal(id: &str) -> RecordWrite {
-        RecordWrite::new(&[drain::AREA, id], None)
+        RecordWrite::new(Area::Drains, &[id], None)
     }
 
     pub(super) fn is_whole_site(&self) -> bool {

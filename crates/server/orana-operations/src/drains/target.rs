@@ -5,7 +5,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::message;
 use orana_catalog::{Instance, Service, Snapshot};
-use orana_state::{InstanceAddress, State, drain};
+use orana_state::{Area, InstanceAddress, State, drain};
 
 use super::DrainRecord;
 use crate::inventory::parse_address;
@@ -102,7 +102,7 @@ impl DrainTarget {
     /// address.
     pub(super) fn find(&self, state: &State, caller: &Caller) -> OperationResult<String> {
         let id = self.id();
-        if state.record(&[drain::AREA, &id]).is_some() {
+        if state.record(Area::Drains, &[&id]).is_some() {
             return Ok(id);
         }
         let address = self.address.to_string();

@@ -8,8 +8,8 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
 use orana_member::unix_ms;
-use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
+use orana_state::{Area, Zxid};
 
 use super::RuleIndex;
 use super::configs::next_version;
@@ -17,7 +17,7 @@ use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::rule_templates::plan_rule_template;
 use super::undo::{find_change, plan_undo, unknown_change};
 use super::versions::editable_text;
-use crate::expiry::{REQUESTS, REVERTS, Timer};
+use crate::expiry::Timer;
 use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::{OperationError, OperationResult, Operations, audit, shorten};
 
@@ -183,7 +183,9 @@ fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationR
         };
         write.describe(None, caller)
     });
-    let timer = Timer::all(state, REVERTS).into_iter().find(|timer| timer.created == id);
+    let timer = Timer::all(state, Area::Reverts)
+        .into_iter()
+        .find(|timer| timer.created == id);
     Ok(ChangeDetails {
         entry: audit::describe(state, &entry, caller),
         writes: writes.collect(),
@@ -211,7 +213,10 @@ impl Operations {
         };
         for _ in 0..MAX_ATTEMPTS {
             let snapshot = self.catalog.snapshot().await?;
-            if let Some(earlier) = key.as_ref().and_then(|key| snapshot.state.record(&[REQUESTS, key])) {
+            if let Some(earlier) = key
+                .as_ref()
+                .and_then(|key| snapshot.state.record(Area::IdempotencyKeys, &[key]))
+            {
                 let details = describe_change(&snapshot, caller, earlier.created)?;
                 return Ok(ChangeResult {
                     id: Some(details.entry.id),
@@ -231,7 +236,7 @@ impl Operations {
             if let Some(key) = &key {
                 change
                     .records
-                    .push(Timer::start(REQUESTS, key, unix_ms() + IDEMPOTENCY_MS));
+                    .push(Timer::start(Area::IdempotencyKeys, key, unix_ms() + IDEMPOTENCY_MS));
             }
             match self.publish(snapshot, caller, change, &options).await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed => {}

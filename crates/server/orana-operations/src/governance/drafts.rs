@@ -9,14 +9,12 @@ use orana_api::{Written, message};
 use orana_catalog::{Access, ConfigId, CorruptRecord};
 use orana_member::unix_ms;
 use orana_state::system::RecordRef;
-use orana_state::{Command, CommandAction, RecordWrite, State};
+use orana_state::{Area, Command, CommandAction, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
 use crate::{OperationError, OperationResult, Operations};
 
-/// The name of a record is the path of the configuration, a line end, and the author.
-const AREA: &str = "drafts";
 const MAX_DRAFTS: usize = 500;
 const MAX_DRAFTS_OF_AUTHOR: usize = 20;
 const MAX_DRAFT_BYTES: usize = 128 << 10;
@@ -41,13 +39,14 @@ fn author_of(caller: &Caller) -> String {
     }
 }
 
+/// The key of a draft: the path of the config, a newline, and the author.
 fn record_name(state: &State, id: &ConfigId, author: &str) -> String {
     format!("{}\n{author}", id.history_path(state))
 }
 
 fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
     let stored: DraftRecord = serde_json::from_slice(record.data).map_err(|error| CorruptRecord {
-        name: format!("{AREA}/{}", record.name.escape_debug()),
+        name: format!("{}/{}", Area::Drafts.name(), record.name.escape_debug()),
         reason: error.to_string(),
     })?;
     Ok(Draft {
@@ -58,12 +57,19 @@ fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
 }
 
 fn write(name: &str, data: Option<Vec<u8>>) -> Command {
-    Command::of_server(CommandAction::WriteRecord(RecordWrite::new(&[AREA, name], data)))
+    Command::of_server(CommandAction::WriteRecord(RecordWrite::new(
+        Area::Drafts,
+        &[name],
+        data,
+    )))
 }
 
 /// Checks that there is room for the draft with this name.
 fn check_room(state: &State, name: &str) -> OperationResult<()> {
-    let others: Vec<&str> = state.record_names(&[AREA]).filter(|other| *other != name).collect();
+    let others: Vec<&str> = state
+        .record_names(Area::Drafts, &[])
+        .filter(|other| *other != name)
+        .collect();
     let own = others
         .iter()
         .filter(|other| other.lines().last() == name.lines().last())
@@ -81,15 +87,15 @@ fn check_room(state: &State, name: &str) -> OperationResult<()> {
 
 pub(super) fn has_draft(state: &State, id: &ConfigId, caller: &Caller) -> bool {
     let name = record_name(state, id, &author_of(caller));
-    state.record(&[AREA, &name]).is_some()
+    state.record(Area::Drafts, &[&name]).is_some()
 }
 
 /// The removals of the drafts that were left alone for too long.
 pub(crate) fn old_drafts(state: &State, now: i64) -> Vec<RecordWrite> {
     let old = state
-        .records(&[AREA])
+        .records(Area::Drafts, &[])
         .filter(|draft| now - draft.changed_at > RETENTION_MS);
-    old.map(|draft| RecordWrite::new(&[AREA, draft.name], None).expecting(draft.changed))
+    old.map(|draft| RecordWrite::new(Area::Drafts, &[draft.name], None).expecting(draft.changed))
         .collect()
 }
 
@@ -102,14 +108,14 @@ impl Operations {
         let prefix = record_name(state, &id, "");
         let now = unix_ms();
         let recent = state
-            .records(&[AREA])
+            .records(Area::Drafts, &[])
             .filter(|draft| draft.name != own && now - draft.changed_at < EDITING_MS);
         Ok(DraftStatus {
             editors: recent
                 .filter_map(|draft| draft.name.strip_prefix(&prefix))
                 .map(str::to_owned)
                 .collect(),
-            draft: state.record(&[AREA, &own]).map(decode).transpose()?,
+            draft: state.record(Area::Drafts, &[&own]).map(decode).transpose()?,
         })
     }
 
@@ -156,7 +162,7 @@ impl Operations {
     /// Removes the draft of the caller, if it has one.
     pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> OperationResult<()> {
         let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
-        if self.member.read(|state| state.record(&[AREA, &name]).is_some()) {
+        if self.member.read(|state| state.record(Area::Drafts, &[&name]).is_some()) {
             self.member.propose(write(&name, None)).await?;
         }
         Ok(())

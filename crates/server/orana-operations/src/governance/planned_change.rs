@@ -11,12 +11,12 @@ use orana_catalog::{
     check_permissions,
 };
 use orana_member::unix_ms;
-use orana_state::{RecordWrite, State, Zxid};
+use orana_state::{Area, RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
 use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, describe_config_id, governs, legacy_rules, unknown_methods, validation};
-use crate::expiry::{REVERTS, Timer};
+use crate::expiry::Timer;
 use crate::inventory::visible_services;
 use crate::masking::{find_added_mask, sees_secrets};
 use crate::operations::audit_note;
@@ -221,7 +221,7 @@ impl Operations {
         if !options.dry_run && !plan.is_empty() {
             if let Some(due_at) = revert_at {
                 let name = random_text().map_err(OperationError::internal)?;
-                plan.change.records.push(Timer::start(REVERTS, &name, due_at));
+                plan.change.records.push(Timer::start(Area::Reverts, &name, due_at));
             }
             let note = audit_note(&change.action, &change.subject, options.reason.as_deref());
             written = Some(self.catalog.commit(Author::Client(caller), note, plan).await?);

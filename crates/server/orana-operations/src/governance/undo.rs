@@ -3,13 +3,13 @@
 use orana_api::message;
 use orana_catalog::{Config, RecordedWrite, Version, recorded_writes};
 use orana_state::audit::AuditEntry;
-use orana_state::{State, Zxid};
+use orana_state::{Area, State, Zxid};
 
 use super::configs::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::rule_editor::revert_items;
 use super::versions::editable_text;
-use crate::expiry::{REVERTS, Timer};
+use crate::expiry::Timer;
 use crate::{OperationError, OperationResult};
 
 /// A later change concerns the same part of the configuration.
@@ -91,7 +91,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChang
         change.writes.push(PlannedWrite::new(&present, after));
     }
     change.allows_invalid_rules = true;
-    let timers = Timer::all(state, REVERTS)
+    let timers = Timer::all(state, Area::Reverts)
         .into_iter()
         .filter(|timer| timer.created == id);
     change.records.extend(timers.map(|timer| timer.removal));

@@ -12,7 +12,7 @@ use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{self as api, DEFAULT_NAMESPACE, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
-use orana_state::{State, drain};
+use orana_state::{Area, State, drain};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
@@ -81,7 +81,7 @@ fn name_of(namespace: &Namespace) -> &str {
 /// The number of drains that hold only in this namespace.
 fn count_drains(state: &State, id: &str) -> usize {
     let mut count = 0;
-    for record in state.records(&[drain::AREA]) {
+    for record in state.records(Area::Drains, &[]) {
         let (_, namespace) = drain::split_name(record.name);
         count += usize::from(namespace == Some(id));
     }

@@ -9,7 +9,7 @@ use orana_access::{Account, AccountKind};
 use orana_catalog::ConfigId;
 use orana_member::{StoppedMember, read_backup};
 use orana_state::ensemble::CONFIG_PATH;
-use orana_state::{AclEntry, ClientProtocol, NodeImage, NodeOwner, State, drain};
+use orana_state::{AclEntry, Area, ClientProtocol, NodeImage, NodeOwner, State};
 use orana_wire::zookeeper::Acl;
 use orana_wire::zookeeper::data::{AclList, Database, NodeKind, PersistedStat, StoredNode, epoch_of};
 
@@ -184,7 +184,7 @@ fn find_left_behind(state: &State) -> Vec<MigrationWarning> {
         ),
         (ConfigId::with_canary_release(state, None).len(), "canary releases"),
         (
-            state.records(&[drain::AREA]).count(),
+            state.records(Area::Drains, &[]).count(),
             "drains, so these addresses get calls again",
         ),
         (

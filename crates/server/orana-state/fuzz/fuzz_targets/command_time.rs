@@ -13,7 +13,7 @@ use orana_state::audit::AuditedChange;
 use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
 use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{
-    AclEntry, ClientProtocol, Command, CommandAction, InstanceAddress, InstanceKind, InstanceRecord, LeaseId,
+    AclEntry, Area, ClientProtocol, Command, CommandAction, InstanceAddress, InstanceKind, InstanceRecord, LeaseId,
     NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State, WriteOp,
     Zxid,
 };
@@ -215,7 +215,7 @@ impl Step {
                 note: None,
             })),
             Step::Drain { ends } => CommandAction::Audited(Box::new(AuditedChange {
-                records: vec![RecordWrite::new(&["drains", "h"], (!ends).then(Vec::new))],
+                records: vec![RecordWrite::new(Area::Drains, &["h"], (!ends).then(Vec::new))],
                 ..AuditedChange::default()
             })),
             Step::Hide(directory) => {

@@ -13,6 +13,7 @@ use crate::command::{Command, CommandAction, WriteOp};
 use crate::fork::CLIENT_TIME_SCHEME;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
+use crate::records::area::Area;
 use crate::records::system::{RecordRef, RecordWrite};
 use crate::registry::drain;
 use crate::state::State;
@@ -37,7 +38,7 @@ pub const WITHOUT_TLS: &str = " without TLS";
 
 /// The record with the time of the latest scheduled backup. Entries for these backups would displace those about
 /// users and members.
-const SCHEDULED_BACKUP: [&str; 2] = ["backups", "latest"];
+const SCHEDULED_BACKUP: [&str; 1] = ["latest"];
 /// The action of an import that sets counters, versions or times.
 pub const IMPORT_STATS: &str = "import stats";
 
@@ -113,7 +114,7 @@ pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
 
 /// The write that tells [`State::last_backup_at`] of a scheduled backup. `at` is in milliseconds since 1970.
 pub fn scheduled_backup_record(at: i64) -> RecordWrite {
-    RecordWrite::new(&SCHEDULED_BACKUP, Some(at.to_le_bytes().to_vec()))
+    RecordWrite::new(Area::Backups, &SCHEDULED_BACKUP, Some(at.to_le_bytes().to_vec()))
 }
 
 impl AuditedChange {
@@ -137,7 +138,7 @@ fn shorten(text: &str, max_bytes: usize) -> String {
 impl State {
     /// Changes and rejections, the newest one first.
     pub fn audit_log(&self) -> impl Iterator<Item = AuditEntry> + '_ {
-        let mut areas = AREAS.map(|area| self.newest_records(&[area.name]).peekable());
+        let mut areas = AREAS.map(|area| self.newest_records(&[area.id.name()]).peekable());
         let newest = std::iter::from_fn(move || {
             let heads = areas.iter_mut().filter_map(|area| Some((area.peek()?.created, area)));
             heads.max_by_key(|(created, _)| *created)?.1.next()
@@ -148,7 +149,7 @@ impl State {
     /// The first `limit` entries after the command `after`, the oldest one first.
     pub fn audit_log_after(&self, after: Zxid, limit: usize) -> Vec<AuditEntry> {
         let later = AREAS.iter().flat_map(|area| {
-            let records = self.newest_records(&[area.name]);
+            let records = self.newest_records(&[area.id.name()]);
             records.take_while(|record| record.created > after)
         });
         let mut later: Vec<_> = later.collect();
@@ -158,9 +159,11 @@ impl State {
 
     /// When a member last began to send a backup or wrote a scheduled one, in milliseconds since 1970.
     pub fn last_backup_at(&self) -> Option<i64> {
-        let mut entries = self.newest_records(&[areas::ADMINISTRATION.name]).filter_map(decode);
+        let mut entries = self
+            .newest_records(&[areas::ADMINISTRATION.id.name()])
+            .filter_map(decode);
         let sent = entries.find(|entry| entry.note.action == BACK_UP).map(|entry| entry.at);
-        let record = self.record(&SCHEDULED_BACKUP);
+        let record = self.record(Area::Backups, &SCHEDULED_BACKUP);
         let scheduled = record.and_then(|record| record.data.try_into().ok());
         sent.max(scheduled.map(i64::from_le_bytes))
     }
@@ -169,7 +172,7 @@ impl State {
     pub fn audit_entry(&self, zxid: Zxid) -> Option<AuditEntry> {
         [CHANGES, CLIENT_WRITES]
             .iter()
-            .find_map(|area| decode(self.record(&[area.name, &zxid.0.to_string()])?))
+            .find_map(|area| decode(self.record(area.id, &[&zxid.0.to_string()])?))
     }
 
     pub(crate) fn apply_audited(
@@ -217,7 +220,7 @@ impl State {
     /// Whether a recent entry says that the client of `command` imports from `source`.
     fn has_import_entry(&self, command: &Command, source: &str) -> bool {
         let [user, _, address] = describe_client(&command.identities);
-        let records = self.newest_records(&[areas::ADMINISTRATION.name]);
+        let records = self.newest_records(&[areas::ADMINISTRATION.id.name()]);
         let entries = records.take(MAX_SEARCHED_ENTRIES).filter_map(decode);
         let mut recent = entries.take_while(|entry| self.at - entry.at < IMPORT_ENTRY_INTERVAL_MS);
         recent.any(|entry| {

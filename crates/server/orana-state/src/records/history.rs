@@ -5,24 +5,19 @@ use std::sync::Arc;
 
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
+use crate::records::area::Area;
 use crate::state::State;
 use crate::tree::change::{ChangeKind, TreeChange};
 use crate::tree::node::{NodeOwner, NodeSlot};
 
-/// The area of the system part with the configurations of other namespaces than `public`: `NAMESPACE`,
-/// `GROUP`, `KEY`. Each record is a whole version.
-pub const CONFIG_AREA: &str = "nacos-configs";
-/// The beginning of the paths in [`CONFIG_AREA`].
-pub const CONFIG_AREA_PATH: &str = "\0/nacos-configs/";
-/// The area with the attributes of the configurations that are nodes, by the path of the node. They are a part
-/// of each version, and end with the text.
-pub const ATTRIBUTE_AREA: &str = "config-attributes";
-/// The beginning of the paths in [`ATTRIBUTE_AREA`].
-pub const ATTRIBUTE_AREA_PATH: &str = "\0/config-attributes/";
+/// The beginning of the paths in [`Area::Configs`].
+pub const CONFIG_AREA_PATH: &str = Area::Configs.path_prefix();
+/// The beginning of the paths in [`Area::ConfigAttributes`].
+pub const ATTRIBUTE_AREA_PATH: &str = Area::ConfigAttributes.path_prefix();
 
 /// The name of the record below a version that has its attributes.
 const VERSION_ATTRIBUTES: &str = "attributes";
-const AREA: &str = "history";
+const AREA: &str = Area::ConfigHistory.name();
 /// Limits for one text. The two newest versions stay in any case, so that the last change can be undone.
 const MAX_VERSIONS: usize = 100;
 const MAX_BYTES: usize = 8 << 20;
@@ -39,7 +34,7 @@ pub struct ConfigVersion<'s> {
     pub at: i64,
     /// Empty if the text was deleted.
     pub data: &'s [u8],
-    /// The record in [`ATTRIBUTE_AREA`]; empty if there was none.
+    /// The record in [`Area::ConfigAttributes`]; empty if there was none.
     pub attributes: &'s [u8],
 }
 
@@ -116,11 +111,13 @@ impl State {
         }
         let text = self.stored_text(path).to_vec();
         if text.is_empty()
-            && let Some(slot) = self.system_node(&[ATTRIBUTE_AREA, path])
+            && let Some(slot) = self.system_node(&[Area::ConfigAttributes.name(), path])
         {
             self.forget_system_node(slot);
         }
-        let attributes = self.record(&[ATTRIBUTE_AREA, path]).map(|record| record.data.to_vec());
+        let attributes = self
+            .record(Area::ConfigAttributes, &[path])
+            .map(|record| record.data.to_vec());
         let newest = self.versions(path).next();
         let before = match newest {
             Some(newest) => newest.data,

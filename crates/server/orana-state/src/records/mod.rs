@@ -1,5 +1,6 @@
 //! Data that no client protocol can read as nodes: system records, the audit log and config history.
 
+pub(crate) mod area;
 pub mod audit;
 pub mod history;
 pub mod system;

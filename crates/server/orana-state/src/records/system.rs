@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
+use crate::records::area::Area;
 use crate::registry::registration::system_tree_node;
 use crate::state::State;
 use crate::tree::PathBuilder;
@@ -23,8 +24,10 @@ pub const SYSTEM_PREFIX: char = '\0';
 /// Writes or removes a record of the system part.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RecordWrite {
-    /// The name of the area, for example `namespaces`, then the names below it.
-    pub names: Vec<Arc<str>>,
+    /// The area of the record.
+    pub area: Area,
+    /// The names that lead to the record within its area. Empty if the area is a single record.
+    pub key: Vec<Arc<str>>,
     /// The new content. `None` removes the record, which must have no records below it.
     #[serde(with = "serde_bytes")]
     pub data: Option<Vec<u8>>,
@@ -34,12 +37,21 @@ pub struct RecordWrite {
 
 impl RecordWrite {
     /// Writes a record, or removes it if there are no data, whatever its present content is.
-    pub fn new(names: &[&str], data: Option<Vec<u8>>) -> RecordWrite {
+    pub fn new(area: Area, key: &[&str], data: Option<Vec<u8>>) -> RecordWrite {
         RecordWrite {
-            names: names.iter().map(|name| Arc::from(*name)).collect(),
+            area,
+            key: key.iter().map(|name| Arc::from(*name)).collect(),
             data,
             expected: None,
         }
+    }
+
+    /// The names from the root of the system part to the record.
+    fn names(&self) -> Vec<&str> {
+        let mut names = Vec::with_capacity(1 + self.key.len());
+        names.push(self.area.name());
+        names.extend(self.key.iter().map(|name| &**name));
+        names
     }
 
     /// Sets [`RecordWrite::expected`].
@@ -71,13 +83,13 @@ pub struct RecordRef<'s> {
 
 impl State {
     /// Returns a record of the system part.
-    pub fn record(&self, names: &[&str]) -> Option<RecordRef<'_>> {
-        self.system_node(names).and_then(|slot| self.record_ref(slot))
+    pub fn record(&self, area: Area, key: &[&str]) -> Option<RecordRef<'_>> {
+        self.record_node(area, key).and_then(|slot| self.record_ref(slot))
     }
 
-    /// The records directly below `names`.
-    pub fn records(&self, names: &[&str]) -> impl Iterator<Item = RecordRef<'_>> + use<'_> {
-        let parent = self.system_node(names);
+    /// The records directly below `key`.
+    pub fn records(&self, area: Area, key: &[&str]) -> impl Iterator<Item = RecordRef<'_>> + use<'_> {
+        let parent = self.record_node(area, key);
         let slots = parent.into_iter().flat_map(|slot| self.tree.children(slot));
         slots.filter_map(|slot| self.record_ref(slot))
     }
@@ -91,9 +103,9 @@ impl State {
             .filter_map(|slot| self.record_ref(slot))
     }
 
-    /// The names directly below `names`, also of records that contain only others.
-    pub fn record_names(&self, names: &[&str]) -> impl Iterator<Item = &str> {
-        let parent = self.system_node(names);
+    /// The names directly below `key`, also of records that contain only others.
+    pub fn record_names(&self, area: Area, key: &[&str]) -> impl Iterator<Item = &str> + use<'_> {
+        let parent = self.record_node(area, key);
         let slots = parent.into_iter().flat_map(|slot| self.tree.children(slot));
         slots.map(|slot| self.tree.node(slot).system_name())
     }
@@ -112,8 +124,8 @@ impl State {
 
     /// Returns the present record, or the reason why the write would be rejected.
     pub(crate) fn check_record(&self, write: &RecordWrite) -> Result<Option<NodeSlot>, RejectionReason> {
-        let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
-        if names.is_empty() || names.iter().any(|name| name.is_empty()) {
+        let names = write.names();
+        if names.iter().any(|name| name.is_empty()) {
             return Err(RejectionReason::BadArguments);
         }
         let current = self
@@ -133,7 +145,7 @@ impl State {
         write: &RecordWrite,
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RejectionReason> {
-        let names: Vec<&str> = write.names.iter().map(|name| &**name).collect();
+        let names = write.names();
         let current = self.check_record(write)?;
         match (&write.data, current) {
             (Some(data), Some(slot)) => self.set_system_data(slot, data, changes),
@@ -148,6 +160,12 @@ impl State {
             (None, Some(slot)) => self.remove_system_node(slot, changes),
         }
         Ok(CommandEffect::RecordWritten)
+    }
+
+    fn record_node(&self, area: Area, key: &[&str]) -> Option<NodeSlot> {
+        let top = self.system_node(&[area.name()])?;
+        key.iter()
+            .try_fold(top, |parent, name| self.tree.child(parent, name.as_bytes()))
     }
 
     pub(crate) fn system_node(&self, names: &[&str]) -> Option<NodeSlot> {

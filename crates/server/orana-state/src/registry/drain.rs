@@ -1,7 +1,7 @@
 //! Drains: addresses that all lists leave out while their registrations stay. Deleting the node instead would
 //! not work, because Dubbo does not notice it and never registers again.
 //!
-//! A drain is a record below [`AREA`], named `HOST` or `HOST:PORT` and written by an
+//! A drain is a record below [`Area::Drains`], named `HOST` or `HOST:PORT` and written by an
 //! [`AuditedChange`](crate::records::audit::AuditedChange). It also hides instances that register later. It holds in all
 //! namespaces, unless its name ends with `@NAMESPACE`. The drain [`WHOLE_SITE`] hides all instances except those of
 //! other sites.
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Command, CommandAction};
 use crate::id::Zxid;
 use crate::path;
+use crate::records::area::Area;
 use crate::records::system::{RecordRef, RecordWrite};
 use crate::registry::instance::{InstanceAddress, InstanceRef, has_two_levels};
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
@@ -23,7 +24,7 @@ use crate::tree::node::NodeSlot;
 use crate::tree::query::NodeRef;
 
 /// The area of the system part that contains the drains.
-pub const AREA: &str = "drains";
+const AREA: &str = Area::Drains.name();
 /// In place of an address: all instances that were registered at this site.
 pub const WHOLE_SITE: &str = "*";
 
@@ -65,8 +66,8 @@ fn client_namespace(stored: &str) -> &str {
 
 /// The name of the drain that a write starts or ends.
 pub(crate) fn target(write: &RecordWrite) -> Option<&str> {
-    match &write.names[..] {
-        [area, target] if **area == *AREA => Some(target),
+    match &write.key[..] {
+        [target] if write.area == Area::Drains => Some(target),
         _ => None,
     }
 }

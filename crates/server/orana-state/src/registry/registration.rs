@@ -27,6 +27,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{LeaseId, Zxid};
+use crate::records::area::Area;
 use crate::records::system::SYSTEM_PREFIX;
 use crate::state::State;
 use crate::tree::acl::AclTable;
@@ -38,7 +39,7 @@ pub(crate) use node_name::{RegistrationName, instance_name};
 /// The namespace whose registrations ZooKeeper clients see.
 pub const PUBLIC_NAMESPACE: &str = "public";
 /// The area of the system part that contains the registrations.
-const AREA: &str = "registrations";
+const AREA: &str = Area::Registrations.name();
 
 /// The protocol through which an instance was registered. Nodes of the tree belong to ZooKeeper clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -273,7 +274,7 @@ pub fn change_directory(namespace: &str, directory: &str) -> String {
 
 /// The namespace and the rest of a path that begins with a [`change_directory`].
 pub fn directory_of_change(path: &str) -> Option<(&str, &str)> {
-    let place = path.strip_prefix("\0/registrations/")?;
+    let place = path.strip_prefix(Area::Registrations.path_prefix())?;
     Some(place.split_at(place.find('/')?))
 }
 

@@ -15,6 +15,7 @@ use orana_core::registry::tree;
 use serde::{Deserialize, Serialize};
 
 use crate::id::Zxid;
+use crate::records::area::Area;
 use crate::records::audit::AuditNote;
 use crate::registry::instance::InstanceAddress;
 use crate::registry::instance_record::{InstanceRecord, ReportedStatus};
@@ -24,7 +25,7 @@ use crate::state::State;
 use crate::tree::node::{NodeOwner, NodeSlot};
 use crate::tree::query::NodeRef;
 
-const AREA: &str = "instance-settings";
+const AREA: &str = Area::InstanceSettings.name();
 /// The first byte of an encoded setting.
 const FORMAT: u8 = 1;
 
@@ -244,8 +245,8 @@ impl State {
     /// The directories that have settings.
     pub fn directories_with_settings(&self) -> Vec<ServiceDirectory> {
         let mut directories = Vec::new();
-        for namespace in self.record_names(&[AREA]) {
-            for path in self.record_names(&[AREA, namespace]) {
+        for namespace in self.record_names(Area::InstanceSettings, &[]) {
+            for path in self.record_names(Area::InstanceSettings, &[namespace]) {
                 directories.push(ServiceDirectory::new(namespace, &format!("/{path}")));
             }
         }

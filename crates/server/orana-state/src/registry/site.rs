@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
 use crate::path;
+use crate::records::area::Area;
 use crate::records::system::RecordWrite;
 use crate::registry::registration::{ClientProtocol, InstanceKind, RegistrationKey, RegistrationRef};
 use crate::registry::suspect::ServiceDirectory;
@@ -30,8 +31,7 @@ use crate::tree::node::NodeSlot;
 /// The metadata, or the parameter of a URL, in which a copy names its site.
 pub const SITE_KEY: &str = "orana.site";
 
-pub(crate) const COPY_AREA: &str = "site-copies";
-pub(crate) const POLICY_AREA: &str = "site-policies";
+pub(crate) const COPY_AREA: &str = Area::SiteCopies.name();
 /// The name of the policy of an application, which holds for both kinds of its instances.
 const APPLICATION_POLICY: &str = "application";
 const PLAIN_GROUP: &str = "plain";
@@ -97,8 +97,8 @@ impl SitePolicy {
             SitePolicy::Local => b'l',
         };
         let name = policy_name(key);
-        let names = [POLICY_AREA, &directory.namespace, stored_path(directory), &name];
-        RecordWrite::new(&names, Some(vec![symbol]))
+        let names: [&str; 3] = [&directory.namespace, stored_path(directory), &name];
+        RecordWrite::new(Area::SitePolicies, &names, Some(vec![symbol]))
     }
 
     fn decode(data: &[u8]) -> SitePolicy {
@@ -119,7 +119,7 @@ impl CopyWrite {
 
 /// The namespace and the directory whose policy has changed at this path.
 pub fn directory_of_policy_change(changed: &str) -> Option<(&str, &str)> {
-    let (place, _) = path::split(changed.strip_prefix("\0/site-policies/")?)?;
+    let (place, _) = path::split(changed.strip_prefix(Area::SitePolicies.path_prefix())?)?;
     Some(place.split_at(place.find('/')?))
 }
 
@@ -216,7 +216,7 @@ impl State {
 
     /// The directories that have copies.
     pub fn directories_with_site_copies(&self) -> Vec<ServiceDirectory> {
-        self.directories_in_area(COPY_AREA)
+        self.directories_in_area(Area::SiteCopies)
     }
 
     /// The policy of a service. `key` is `None` for an application.
@@ -227,7 +227,7 @@ impl State {
     /// The services of a directory whose policy is not the default. The key is `None` for an application.
     pub fn site_policies(&self, directory: &ServiceDirectory) -> Vec<(Option<ServiceKey>, SitePolicy)> {
         let mut policies = Vec::new();
-        for record in self.records(&[POLICY_AREA, &directory.namespace, stored_path(directory)]) {
+        for record in self.records(Area::SitePolicies, &[&directory.namespace, stored_path(directory)]) {
             let policy = SitePolicy::decode(record.data);
             if policy != SitePolicy::default() {
                 policies.push((key_of_group(directory, record.name), policy));
@@ -238,13 +238,13 @@ impl State {
 
     /// The directories in which a service has or had a policy.
     pub fn directories_with_site_policies(&self) -> Vec<ServiceDirectory> {
-        self.directories_in_area(POLICY_AREA)
+        self.directories_in_area(Area::SitePolicies)
     }
 
-    fn directories_in_area(&self, area: &str) -> Vec<ServiceDirectory> {
+    fn directories_in_area(&self, area: Area) -> Vec<ServiceDirectory> {
         let mut directories = Vec::new();
-        for namespace in self.record_names(&[area]) {
-            for path in self.record_names(&[area, namespace]) {
+        for namespace in self.record_names(area, &[]) {
+            for path in self.record_names(area, &[namespace]) {
                 directories.push(ServiceDirectory::new(namespace, &format!("/{path}")));
             }
         }
@@ -259,7 +259,10 @@ impl State {
     }
 
     fn policy_named(&self, directory: &ServiceDirectory, name: &str) -> SitePolicy {
-        let record = self.record(&[POLICY_AREA, &directory.namespace, stored_path(directory), name]);
+        let record = self.record(
+            Area::SitePolicies,
+            &[&directory.namespace, stored_path(directory), name],
+        );
         record.map_or(SitePolicy::Fallback, |record| SitePolicy::decode(record.data))
     }
 

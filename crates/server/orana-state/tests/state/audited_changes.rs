@@ -2,8 +2,8 @@
 
 use orana_state::audit::AuditedChange;
 use orana_state::{
-    AclEntry, ChangeKind, Command, CommandAction, NodeLifetime, RecordWrite, RejectionReason, State, WriteOp, Zxid,
-    drain,
+    AclEntry, Area, ChangeKind, Command, CommandAction, NodeLifetime, RecordWrite, RejectionReason, State, WriteOp,
+    Zxid,
 };
 
 const PROVIDERS: &str = "/dubbo/a.B/providers";
@@ -28,7 +28,7 @@ fn apply(state: &mut State, action: CommandAction) -> Result<Vec<(ChangeKind, St
 }
 
 fn set_drain(target: &str, is_on: bool) -> CommandAction {
-    let records = vec![RecordWrite::new(&[drain::AREA, target], is_on.then(Vec::new))];
+    let records = vec![RecordWrite::new(Area::Drains, &[target], is_on.then(Vec::new))];
     CommandAction::Audited(Box::new(AuditedChange {
         records,
         ..AuditedChange::default()
@@ -133,7 +133,7 @@ fn a_change_with_a_failed_condition_leaves_nothing() {
     let state = &mut State::new();
     let change = AuditedChange {
         writes: vec![create(RULE, "1")],
-        records: vec![RecordWrite::new(&["a", "b"], Some(Vec::new())).expecting(Zxid(7))],
+        records: vec![RecordWrite::new(Area::Drafts, &["b"], Some(Vec::new())).expecting(Zxid(7))],
         ..AuditedChange::default()
     };
     assert_eq!(

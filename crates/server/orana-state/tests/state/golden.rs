@@ -4,9 +4,9 @@
 use std::path::PathBuf;
 
 use orana_state::{
-    AclEntry, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome, InstanceKind,
-    LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, RejectionReason,
-    State, WriteOp, Zxid,
+    AclEntry, Area, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome,
+    InstanceKind, LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner,
+    RejectionReason, State, WriteOp, Zxid,
 };
 
 const CHANGED: &str = "an encoding changed; if that is intended, see \"Stored formats\" in CONTRIBUTING.md";
@@ -207,7 +207,8 @@ fn unapplied_commands() -> Vec<Command> {
         command(
             None,
             CommandAction::WriteRecord(RecordWrite {
-                names: vec!["namespaces".into(), "dev".into()],
+                area: Area::Namespaces,
+                key: vec!["dev".into()],
                 data: Some(b"{}".to_vec()),
                 expected: Some(Zxid(0)),
             }),
@@ -240,7 +241,7 @@ fn unapplied_commands() -> Vec<Command> {
                 },
                 expected: vec![("/a".into(), Zxid(7))],
                 writes: vec![WriteOp::Reject(RejectionReason::NoNode)],
-                records: vec![RecordWrite::new(&["drains", "h:1"], None)],
+                records: vec![RecordWrite::new(Area::Drains, &["h:1"], None)],
                 drain_scope: orana_state::drain::DrainScope {
                     directories: [orana_state::ServiceDirectory::new("public", "/services/a")].into(),
                     searched: Some(Zxid(6)),
@@ -449,6 +450,14 @@ fn site_commands() -> Vec<Command> {
         removed: vec!["b".into()],
     };
     vec![Command::of_server(CommandAction::WriteSiteCopies(Box::new(write)))]
+}
+
+#[test]
+fn the_encoding_of_areas_is_stable() {
+    // The log stores the position of an area, and snapshots store its name.
+    let names: Vec<&str> = Area::ALL.iter().map(|area| area.name()).collect();
+    let text = names.join("\n") + "\n";
+    assert!(golden("areas.txt", text.as_bytes()) == text.as_bytes(), "{CHANGED}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use orana_core::percent;
 use orana_state::audit::AuditedChange;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
-    AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, RecordWrite, RejectionReason,
+    AclEntry, Area, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, RecordWrite, RejectionReason,
     ServiceDirectory, State, WriteOp, drain, path,
 };
 use proptest::prelude::*;
@@ -76,7 +76,7 @@ fn treatment_of(node: &str, data: &str) -> Result<Treatment, RejectionReason> {
 
     let mut drained = state.clone();
     let drain = AuditedChange {
-        records: vec![RecordWrite::new(&[drain::AREA, drain::WHOLE_SITE], Some(Vec::new()))],
+        records: vec![RecordWrite::new(Area::Drains, &[drain::WHOLE_SITE], Some(Vec::new()))],
         ..AuditedChange::default()
     };
     apply(&mut drained, None, CommandAction::Audited(Box::new(drain)))?;
@@ -252,7 +252,7 @@ fn a_hand_written_node_is_an_instance_only_if_it_is_persistent() -> Result<(), R
     assert_eq!(listed(&state), Some(1));
 
     let drain = AuditedChange {
-        records: vec![RecordWrite::new(&[drain::AREA, drain::WHOLE_SITE], Some(Vec::new()))],
+        records: vec![RecordWrite::new(Area::Drains, &[drain::WHOLE_SITE], Some(Vec::new()))],
         ..AuditedChange::default()
     };
     apply(&mut state, None, CommandAction::Audited(Box::new(drain)))?;

@@ -7,9 +7,9 @@ use orana_core::{ServiceKey, percent};
 use orana_state::audit::AuditedChange;
 use orana_state::site::{CopyWrite, SiteCopy, SitePolicy};
 use orana_state::{
-    AclEntry, ChangeKind, ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId,
-    NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, RejectionReason, ServiceDirectory,
-    State, WriteOp, drain,
+    AclEntry, Area, ChangeKind, ClientProtocol, Command, CommandAction, CommandEffect, InstanceKind, InstanceRecord,
+    LeaseId, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, RejectionReason,
+    ServiceDirectory, State, WriteOp, drain,
 };
 use proptest::prelude::*;
 
@@ -300,7 +300,7 @@ impl Site {
                 if !starts {
                     model.drains.remove(target);
                 }
-                self.write_record(RecordWrite::new(&[drain::AREA, target], starts.then(Vec::new)));
+                self.write_record(RecordWrite::new(Area::Drains, &[target], starts.then(Vec::new)));
             }
         }
     }

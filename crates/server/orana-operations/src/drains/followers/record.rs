@@ -4,11 +4,10 @@
 use std::time::Duration;
 
 use orana_state::system::RecordRef;
-use orana_state::{RecordWrite, State};
+use orana_state::{Area, RecordWrite, State};
 
 use super::MAX_KEEP;
 
-const AREA: &str = "site-followers";
 /// A follower that goes on asking gets its record written again after this time.
 const REFRESH_MS: i64 = 300_000;
 /// Covers the wait of a question, and clocks that differ.
@@ -41,7 +40,10 @@ impl FollowerRecord {
 
     /// Sorted by site and account.
     pub(super) fn all(state: &State) -> Vec<FollowerRecord> {
-        let mut followers: Vec<_> = state.records(&[AREA]).map(FollowerRecord::decode).collect();
+        let mut followers: Vec<_> = state
+            .records(Area::SiteFollowers, &[])
+            .map(FollowerRecord::decode)
+            .collect();
         followers.sort_by(|one, other| (&one.site, &one.account).cmp(&(&other.site, &other.account)));
         followers
     }
@@ -52,11 +54,15 @@ impl FollowerRecord {
     }
 
     pub(super) fn save(&self) -> RecordWrite {
-        RecordWrite::new(&[AREA, &self.id()], Some(self.keep.as_millis().to_string().into()))
+        RecordWrite::new(
+            Area::SiteFollowers,
+            &[&self.id()],
+            Some(self.keep.as_millis().to_string().into()),
+        )
     }
 
     pub(super) fn removal(&self) -> RecordWrite {
-        RecordWrite::new(&[AREA, &self.id()], None)
+        RecordWrite::new(Area::SiteFollowers, &[&self.id()], None)
     }
 
     pub(super) fn keep_ms(&self) -> i64 {

@@ -123,7 +123,7 @@ fn no_site_is_needed_while_a_local_instance_stays() {
 fn a_copy_that_is_drained_here_takes_nothing_over() {
     let mut site = FollowingSite::new(snapshot_of(&[LOCAL]));
     site.copy_provider(REMOTE);
-    site.write(RecordWrite::new(&[drain::AREA, "west"], Some(Vec::new())));
+    site.write(RecordWrite::new(Area::Drains, &["west"], Some(Vec::new())));
     assert_eq!(site.evaluations("east:1", true), ["refused"]);
 }
 

@@ -10,7 +10,8 @@ use orana_api::imports::{CopyRequest, CopyResponse, RegistrationCopy, RejectedCo
 use orana_catalog::{Author, CatalogError, NewRegistration, copied_node_details, read_tree_node};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
-    ClientProtocol, CommandAction, LeaseId, RecordWrite, RegistrationKey, RegistrationOwner, RejectionReason, path,
+    Area, ClientProtocol, CommandAction, LeaseId, RecordWrite, RegistrationKey, RegistrationOwner, RejectionReason,
+    path,
 };
 use orana_wire::eureka::{DocumentFormat, InstanceInfo, decode_registration};
 use orana_wire::nacos::Instance;
@@ -21,8 +22,6 @@ use super::routing::BinaryBody;
 use super::shared_lease::LeaseToken;
 use crate::http::{ApiError, read_body, read_limited_body};
 
-/// The area of the journals in the system part of the state.
-const AREA: &str = "imports";
 const MAX_CHECKPOINT_BYTES: usize = 4 << 20;
 const MAX_SOURCE_CHARS: usize = 1000;
 
@@ -156,9 +155,11 @@ fn checkpoint_source(source: PathName) -> Result<String, ApiError> {
 pub(super) async fn read_checkpoint(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
     let source = checkpoint_source(source)?;
     server.catch_up().await?;
-    let checkpoint = server
-        .member()
-        .read(|state| state.record(&[AREA, &source]).map(|record| record.data.to_vec()));
+    let checkpoint = server.member().read(|state| {
+        state
+            .record(Area::Imports, &[&source])
+            .map(|record| record.data.to_vec())
+    });
     let checkpoint = checkpoint.ok_or_else(|| {
         let detail = format!("nothing was imported from `{source}`");
         ApiError::new(StatusCode::NOT_FOUND, detail)
@@ -183,7 +184,8 @@ pub(super) async fn write_checkpoint(
     let source = checkpoint_source(source)?;
     let checkpoint = read_limited_body(body, MAX_CHECKPOINT_BYTES).await?;
     let write = RecordWrite {
-        names: vec![AREA.into(), source.into()],
+        area: Area::Imports,
+        key: vec![source.into()],
         data: (!checkpoint.is_empty()).then(|| checkpoint.to_vec()),
         expected: None,
     };

@@ -2,25 +2,26 @@
 //! cause many entries of one kind cannot displace those of another.
 
 use super::{AuditNote, BACK_UP, CHANGE_PASSWORD, IMPORT_STATS, LOG_IN, SET_ACL, decode};
+use crate::records::area::Area;
 use crate::state::State;
 use crate::tree::node::{NodeOwner, NodeSlot};
 
 /// A directory of entries in the system part. Its own data are the size of its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct AuditArea {
-    pub(super) name: &'static str,
+    pub(super) id: Area,
     max_entries: u32,
     max_bytes: u64,
 }
 
-pub(super) const CHANGES: AuditArea = AuditArea::new("audit", 100_000, 32 << 20);
-pub(super) const CLIENT_WRITES: AuditArea = AuditArea::new("client-writes", 100_000, 32 << 20);
-const REJECTIONS: AuditArea = AuditArea::new("refusals", 10_000, 4 << 20);
+pub(super) const CHANGES: AuditArea = AuditArea::new(Area::AuditChanges, 100_000, 32 << 20);
+pub(super) const CLIENT_WRITES: AuditArea = AuditArea::new(Area::AuditClientWrites, 100_000, 32 << 20);
+const REJECTIONS: AuditArea = AuditArea::new(Area::AuditRejections, 10_000, 4 << 20);
 /// Only administrators cause these entries.
-pub(super) const ADMINISTRATION: AuditArea = AuditArea::new("audit-administration", 100_000, 16 << 20);
-const ACLS: AuditArea = AuditArea::new("audit-access-lists", 20_000, 4 << 20);
-const LOGINS: AuditArea = AuditArea::new("audit-logins", 50_000, 8 << 20);
-const FAILED_LOGINS: AuditArea = AuditArea::new("audit-failed-logins", 10_000, 4 << 20);
+pub(super) const ADMINISTRATION: AuditArea = AuditArea::new(Area::AuditAdministration, 100_000, 16 << 20);
+const ACLS: AuditArea = AuditArea::new(Area::AuditAcls, 20_000, 4 << 20);
+const LOGINS: AuditArea = AuditArea::new(Area::AuditLogins, 50_000, 8 << 20);
+const FAILED_LOGINS: AuditArea = AuditArea::new(Area::AuditFailedLogins, 10_000, 4 << 20);
 
 pub(super) const AREAS: [AuditArea; 7] = [
     CHANGES,
@@ -35,9 +36,9 @@ pub(super) const AREAS: [AuditArea; 7] = [
 const RETENTION_MS: i64 = 365 * 86_400_000;
 
 impl AuditArea {
-    const fn new(name: &'static str, max_entries: u32, max_bytes: u64) -> AuditArea {
+    const fn new(id: Area, max_entries: u32, max_bytes: u64) -> AuditArea {
         AuditArea {
-            name,
+            id,
             max_entries,
             max_bytes,
         }
@@ -60,7 +61,7 @@ pub(super) fn area_of(note: &AuditNote, is_from_operator: bool) -> AuditArea {
 impl State {
     /// Adds the entry of the present command, and removes those that are too old or too many.
     pub(super) fn append_audit_entry(&mut self, area: AuditArea, entry: &[u8]) {
-        let slot = self.create_system_node(&[area.name]);
+        let slot = self.create_system_node(&[area.id.name()]);
         let bytes = self.audit_area_bytes(slot) + entry.len() as u64;
         let name = self.zxid.0.to_string();
         self.insert_system_node(slot, &name, entry, NodeOwner::Persistent, &mut Vec::new());
@@ -79,7 +80,7 @@ impl State {
         };
         AREAS
             .iter()
-            .filter_map(|area| self.system_node(&[area.name]))
+            .filter_map(|area| self.system_node(&[area.id.name()]))
             .map(of_area)
             .sum()
     }
@@ -94,7 +95,7 @@ impl State {
     }
 
     fn forget_old_entries(&mut self, area: AuditArea) {
-        let Some(slot) = self.system_node(&[area.name]) else {
+        let Some(slot) = self.system_node(&[area.id.name()]) else {
             return;
         };
         let before = self.audit_area_bytes(slot);
@@ -172,7 +173,7 @@ mod tests {
             };
             apply(&mut state, CommandAction::Write(create));
         }
-        let bytes: usize = state.records(&[CLIENT_WRITES.name]).map(|entry| entry.data.len()).sum();
+        let bytes: usize = state.records(CLIENT_WRITES.id, &[]).map(|entry| entry.data.len()).sum();
         assert!((CLIENT_WRITES.max_bytes / 2..=CLIENT_WRITES.max_bytes).contains(&(bytes as u64)));
         assert!(state.audit_log().all(|entry| entry.note.subject.len() < 1100));
     }

@@ -343,14 +343,18 @@ fn records_of_the_system_part_are_invisible_and_have_versions() {
     let mut registry = Registry::new();
     let write = |data: Option<&[u8]>, expected| {
         CommandAction::WriteRecord(crate::RecordWrite {
-            names: vec!["namespaces".into(), "dev/1".into()],
+            area: crate::Area::Namespaces,
+            key: vec!["dev/1".into()],
             data: data.map(<[u8]>::to_vec),
             expected,
         })
     };
     let created = registry.apply(None, write(Some(b"one"), Some(Zxid(0))));
     assert_eq!(created, (Ok(CommandEffect::RecordWritten), Vec::new()));
-    let record = registry.state.record(&["namespaces", "dev/1"]).expect("the record");
+    let record = registry
+        .state
+        .record(crate::Area::Namespaces, &["dev/1"])
+        .expect("the record");
     let changed = record.changed;
     assert_eq!((record.name, record.data), ("dev/1", &b"one"[..]));
     assert_eq!(
@@ -361,7 +365,7 @@ fn records_of_the_system_part_are_invisible_and_have_versions() {
     assert_eq!(
         registry
             .state
-            .records(&["namespaces"])
+            .records(crate::Area::Namespaces, &[])
             .map(|record| record.data)
             .collect::<Vec<_>>(),
         [b"two"]

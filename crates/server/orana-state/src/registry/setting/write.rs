@@ -7,6 +7,7 @@ use crate::command::Command;
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
+use crate::records::area::Area;
 use crate::records::system::{RecordWrite, SYSTEM_PREFIX};
 use crate::registry::instance::InstanceRef;
 use crate::registry::instance_change::locate;
@@ -222,8 +223,9 @@ impl State {
         let path = directory.path.trim_start_matches('/');
         let names = [AREA, &directory.namespace, path, &instance.0];
         if !setting.is_empty() {
+            let write = RecordWrite::new(Area::InstanceSettings, &names[1..], Some(setting.encode()));
             // The names are not empty and there is no condition, so the write is not rejected.
-            let _ = self.write_record(&RecordWrite::new(&names, Some(setting.encode())), &mut Vec::new());
+            let _ = self.write_record(&write, &mut Vec::new());
             return;
         }
         for depth in (1..=names.len()).rev() {

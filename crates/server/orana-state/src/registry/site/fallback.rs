@@ -9,10 +9,11 @@ use orana_core::{Category, ServiceUrl};
 use serde::Deserialize;
 
 use super::write::server_command;
-use super::{COPY_AREA, PARTLY_SHOWN, POLICY_AREA, SHOWN, SitePolicy, WAITING, group_of, stored_path};
+use super::{COPY_AREA, PARTLY_SHOWN, SHOWN, SitePolicy, WAITING, group_of, stored_path};
 use crate::command::{Command, CommandAction};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
+use crate::records::area::Area;
 use crate::registry::instance::{InstanceAddress, InstanceRef};
 use crate::registry::instance_change::InstanceObserver;
 use crate::registry::instance_record::InstanceRecord;
@@ -29,7 +30,7 @@ fn place_of(change: &TreeChange) -> Option<(&str, &str)> {
     if parent.starts_with('/') {
         return Some((PUBLIC_NAMESPACE, parent));
     }
-    let Some(group) = parent.strip_prefix("\0/site-copies/") else {
+    let Some(group) = parent.strip_prefix(Area::SiteCopies.path_prefix()) else {
         return directory_of_change(parent);
     };
     let (place, _) = path::split(group)?;
@@ -64,8 +65,8 @@ impl State {
             (CommandAction::SetInstance(write), _) => _ = touched.insert(write.directory.clone()),
             (CommandAction::Audited(change), _) => {
                 for write in &change.records {
-                    if let [area, namespace, path, _] = &write.names[..]
-                        && **area == *POLICY_AREA
+                    if let [namespace, path, _] = &write.key[..]
+                        && write.area == Area::SitePolicies
                     {
                         touched.insert(ServiceDirectory::new(namespace, &format!("/{path}")));
                     }
