@@ -6,7 +6,7 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_state::system::RecordRef;
-use orana_state::{Area, RecordWrite, State, Zxid};
+use orana_state::{Area, Record, RecordWrite, State, Zxid};
 use ring::digest;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -131,6 +131,11 @@ pub(crate) fn is_same_secret(one: &str, other: &str) -> bool {
     one.as_bytes().ct_eq(other.as_bytes()).into()
 }
 
+impl Record for Account {
+    const AREA: Area = Area::Accounts;
+    const VERSION: u8 = 1;
+}
+
 impl Account {
     /// A viewer that no password and no token matches yet.
     pub fn new(kind: AccountKind, name: &str) -> Account {
@@ -167,26 +172,18 @@ impl Account {
     fn decode(record: RecordRef<'_>) -> Option<Account> {
         Some(Account {
             changed: record.changed,
-            ..serde_json::from_slice(record.data).ok()?
+            ..Account::from_bytes(&[record.name], record.data).ok()?
         })
     }
 
     /// The write that stores this account, unless it was changed since it was read.
     pub fn save(&self) -> RecordWrite {
-        RecordWrite::new(
-            Area::Accounts,
-            &[self.kind.directory(), &self.name],
-            Some(serde_json::to_vec(self).unwrap_or_default()),
-        )
-        .expecting(self.changed)
+        self.put(&[self.kind.directory(), &self.name]).expecting(self.changed)
     }
 
     /// The write that removes this account.
     pub fn remove(&self) -> RecordWrite {
-        RecordWrite {
-            data: None,
-            ..self.save()
-        }
+        Account::delete(&[self.kind.directory(), &self.name]).expecting(self.changed)
     }
 
     /// Whether the user can authenticate with SASL DIGEST-MD5.

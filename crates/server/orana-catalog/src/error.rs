@@ -2,7 +2,7 @@
 
 use orana_access::AccessDenied;
 use orana_member::{MemberError, ShareExceeded};
-use orana_state::RejectionReason;
+use orana_state::{CorruptRecord, RejectionReason};
 
 /// A rejection or a failure.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -56,14 +56,4 @@ impl From<MemberError> for CatalogError {
             other => CatalogError::Unavailable(other),
         }
     }
-}
-
-/// A record of the state that cannot be decoded. It is never taken as empty, because a write would replace it.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the record `{name}` cannot be read: {reason}; a newer version may have written it, so upgrade this member")]
-pub struct CorruptRecord {
-    /// Area and names of the record, with slashes.
-    pub name: String,
-    /// The error of the decoder.
-    pub reason: String,
 }

@@ -23,7 +23,6 @@ mod index;
 mod instance;
 mod maintenance;
 mod namespace;
-mod record;
 mod service;
 mod site_copy;
 mod site_link;
@@ -35,7 +34,7 @@ pub use config::{
     ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan,
     StoredVersion, Version, check_permissions, has_document, history, latest_change, offered_document, recorded_writes,
 };
-pub use error::{CatalogError, CorruptRecord};
+pub use error::CatalogError;
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
     DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT,
@@ -43,6 +42,7 @@ pub use instance::{
     listed, read_tree_node, session_tree_data, tree_data,
 };
 pub use namespace::{Namespace, NamespaceLabel};
+pub use orana_state::CorruptRecord;
 pub use service::{
     ClusterSettings, Consumer, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector, Service,
     ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use orana_access::{Caller, ProtocolKind, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{Area, CommandAction, RecordWrite, RejectionReason, State, Zxid};
+use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, State, Zxid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, Snapshot, record};
+use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, Snapshot};
 
 /// A namespace.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,12 +21,16 @@ pub struct Namespace {
 
 /// What an operator has said about a namespace. Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct NamespaceLabel {
     /// The name for people.
     pub name: String,
     /// Any text.
     pub description: String,
+}
+
+impl Record for NamespaceLabel {
+    const AREA: Area = Area::Namespaces;
+    const VERSION: u8 = 1;
 }
 
 impl NamespaceLabel {
@@ -37,7 +41,7 @@ impl NamespaceLabel {
 
     /// The write that creates the namespace `id` with this label. It is rejected if that was created before.
     pub fn to_creation(&self, id: &str) -> RecordWrite {
-        RecordWrite::new(Area::Namespaces, &[id], Some(record::encode(self))).expecting(Zxid(0))
+        self.put(&[id]).expecting(Zxid(0))
     }
 }
 
@@ -55,7 +59,7 @@ impl Namespace {
         let read = |stored: orana_state::system::RecordRef<'_>| {
             Ok(Namespace {
                 id: stored.name.to_owned(),
-                label: Some(record::decode(Area::Namespaces, &[stored.name], stored.data)?),
+                label: Some(NamespaceLabel::from_bytes(&[stored.name], stored.data)?),
             })
         };
         state.records(Area::Namespaces, &[]).map(read).collect()
@@ -119,7 +123,7 @@ impl Catalog {
     /// # Errors
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn label_namespace(&self, caller: &Caller, id: &str, label: &NamespaceLabel) -> Result<(), CatalogError> {
-        let write = RecordWrite::new(Area::Namespaces, &[id], Some(record::encode(label)));
+        let write = label.put(&[id]);
         self.write_namespace(caller, Role::Operator, "change namespace", id, write)
             .await
     }
@@ -129,7 +133,7 @@ impl Catalog {
     /// # Errors
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn delete_namespace(&self, caller: &Caller, id: &str) -> Result<(), CatalogError> {
-        let write = RecordWrite::new(Area::Namespaces, &[id], None);
+        let write = NamespaceLabel::delete(&[id]);
         match self
             .write_namespace(caller, Role::Operator, "delete namespace", id, write)
             .await

@@ -8,10 +8,10 @@
 
 use std::time::Duration;
 
-use orana_state::{Area, LeaseId, RecordWrite, State, Zxid};
+use orana_state::{Area, LeaseId, Record, RecordWrite, State, Zxid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Catalog, CorruptRecord, record};
+use crate::{Catalog, CorruptRecord};
 
 /// A site that this one follows. It has no `Debug`, because it contains a key.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -37,6 +37,32 @@ pub struct LinkRecord {
     pub changed: Zxid,
 }
 
+/// The lease that owns the instances copied from a site.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct LinkLease(LeaseId);
+
+/// Exists while a site does not respond.
+#[derive(Serialize, Deserialize)]
+struct LinkOutage {
+    /// The last response, in milliseconds since the Unix epoch.
+    since: i64,
+}
+
+impl Record for LinkLease {
+    const AREA: Area = Area::SiteLeases;
+    const VERSION: u8 = 1;
+}
+
+impl Record for LinkOutage {
+    const AREA: Area = Area::SiteOutages;
+    const VERSION: u8 = 1;
+}
+
+impl Record for LinkRecord {
+    const AREA: Area = Area::SiteLinks;
+    const VERSION: u8 = 1;
+}
+
 impl LinkRecord {
     /// The names of the sites that this one follows, sorted.
     pub fn names(state: &State) -> Vec<String> {
@@ -55,7 +81,7 @@ impl LinkRecord {
     /// # Errors
     /// If its record is corrupted.
     pub fn read(state: &State, name: &str) -> Result<Option<LinkRecord>, CorruptRecord> {
-        let stored = record::read::<LinkRecord>(state, Area::SiteLinks, &[name])?;
+        let stored = LinkRecord::load(state, &[name])?;
         Ok(stored.map(|stored| LinkRecord {
             changed: stored.changed,
             ..stored.value
@@ -69,17 +95,18 @@ impl LinkRecord {
 
     /// The write that stores this link.
     pub fn save(&self) -> RecordWrite {
-        RecordWrite::new(Area::SiteLinks, &[&self.name], Some(record::encode(self)))
+        self.put(&[&self.name])
     }
 
     /// The write that removes a link. The leader then ends its lease.
     pub fn removal(name: &str) -> RecordWrite {
-        RecordWrite::new(Area::SiteLinks, &[name], None)
+        LinkRecord::delete(&[name])
     }
 
     /// The lease that owns the copies of a site. It may have ended.
     pub fn lease(state: &State, name: &str) -> Option<LeaseId> {
-        decode_lease(state.record(Area::SiteLeases, &[name])?.data)
+        let LinkLease(lease) = LinkLease::load(state, &[name]).ok()??.value;
+        Some(lease)
     }
 
     /// The sites that have a lease, also those whose link was just removed.
@@ -89,20 +116,26 @@ impl LinkRecord {
 
     /// The write that stores the lease of a site, or forgets it.
     pub fn set_lease(name: &str, lease: Option<LeaseId>) -> RecordWrite {
-        RecordWrite::new(Area::SiteLeases, &[name], lease.map(|lease| lease.0.to_string().into()))
+        RecordWrite::new(
+            Area::SiteLeases,
+            &[name],
+            lease.map(|lease| LinkLease(lease).to_bytes()),
+        )
     }
 
     /// The last answer of a site that has stopped to answer, in milliseconds since 1970.
     pub fn unresponsive_since(state: &State, name: &str) -> Option<i64> {
-        str::from_utf8(state.record(Area::SiteOutages, &[name])?.data)
-            .ok()?
-            .parse()
-            .ok()
+        let outage = LinkOutage::load(state, &[name]).ok()??;
+        Some(outage.value.since)
     }
 
     /// The write that sets [`LinkRecord::unresponsive_since`].
     pub fn set_unresponsive_since(name: &str, time: Option<i64>) -> RecordWrite {
-        RecordWrite::new(Area::SiteOutages, &[name], time.map(|time| time.to_string().into()))
+        RecordWrite::new(
+            Area::SiteOutages,
+            &[name],
+            time.map(|since| LinkOutage { since }.to_bytes()),
+        )
     }
 
     /// The removed links of which a lease or a time is left. A name can appear twice.
@@ -117,13 +150,9 @@ impl LinkRecord {
     /// The site whose copies a lease owns.
     pub fn site_of_lease(state: &State, lease: LeaseId) -> Option<&str> {
         let mut records = state.records(Area::SiteLeases, &[]);
-        let found = records.find(|record| decode_lease(record.data) == Some(lease));
+        let found = records.find(|record| LinkLease::from_bytes(&[record.name], record.data) == Ok(LinkLease(lease)));
         found.map(|record| record.name)
     }
-}
-
-fn decode_lease(data: &[u8]) -> Option<LeaseId> {
-    str::from_utf8(data).ok()?.parse().ok().map(LeaseId)
 }
 
 impl Catalog {

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use orana_member::MemberHandle;
 use orana_member::peer::MemberId;
-use orana_state::{Area, Command, CommandAction, RecordWrite, State};
+use orana_state::{Area, Command, CommandAction, Record, State};
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -15,6 +16,15 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(crate) enum AdvertisedPort {
     Api,
     Nacos,
+}
+
+/// The address at which clients reach one port of a member.
+#[derive(Serialize, Deserialize)]
+struct AdvertisedAddress(String);
+
+impl Record for AdvertisedAddress {
+    const AREA: Area = Area::HttpAddresses;
+    const VERSION: u8 = 1;
 }
 
 impl AdvertisedPort {
@@ -34,7 +44,10 @@ pub(crate) async fn announce_address(
     mut stopping: watch::Receiver<bool>,
 ) {
     let id = port.record_name(member.status().member);
-    let write = RecordWrite::new(Area::HttpAddresses, &[&id], address.map(String::into_bytes));
+    let write = match address {
+        Some(address) => AdvertisedAddress(address).put(&[&id]),
+        None => AdvertisedAddress::delete(&[&id]),
+    };
     let announce = async {
         while member
             .read(|state| state.record(Area::HttpAddresses, &[&id]).map(|record| record.data) != write.data.as_deref())
@@ -67,6 +80,6 @@ pub(crate) fn addresses(member: &MemberHandle, port: AdvertisedPort) -> Vec<Stri
 
 /// The address that a member has recorded.
 pub(crate) fn http_address(state: &State, member: MemberId, port: AdvertisedPort) -> Option<String> {
-    let record = state.record(Area::HttpAddresses, &[&port.record_name(member)])?;
-    Some(String::from_utf8_lossy(record.data).into_owned())
+    let stored = AdvertisedAddress::load(state, &[&port.record_name(member)]).ok()??;
+    Some(stored.value.0)
 }

@@ -34,6 +34,7 @@ pub use leases::members::MemberBatch;
 pub use leases::{heartbeat_status, lease};
 pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
 pub use records::area::Area;
+pub use records::record::{CorruptRecord, Record, StoredRecord};
 pub use records::system::RecordWrite;
 pub use records::{audit, history, system};
 pub use registry::classify::{is_instance_node, is_registration_node};

@@ -2,11 +2,11 @@
 
 use orana_state::audit::AuditEntry;
 use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
-use orana_state::{Area, State, Zxid};
+use orana_state::{Record, State, Zxid};
 
 use super::stored::VersionRecord;
 use super::{ConfigAttributes, ConfigId, Version};
-use crate::{CorruptRecord, record};
+use crate::CorruptRecord;
 
 /// One change of a configuration.
 #[derive(Clone, Debug)]
@@ -93,16 +93,15 @@ fn decode(path: &str, stored: &ConfigVersion<'_>) -> Result<Option<Version>, Cor
     if stored.data.is_empty() {
         return Ok(None);
     }
-    let names = [path.trim_start_matches(['\0', '/']), &stored.number.to_string()];
+    let name = path.strip_prefix(CONFIG_AREA_PATH).unwrap_or(path);
+    let names = [name.trim_start_matches('/'), "versions", &stored.number.to_string()];
     if path.starts_with(CONFIG_AREA_PATH) {
-        return Ok(Some(
-            record::decode::<VersionRecord>(Area::ConfigHistory, &names, stored.data)?.into_version(),
-        ));
+        return Ok(Some(VersionRecord::from_bytes(&names, stored.data)?.into_version()));
     }
     let attributes = if stored.attributes.is_empty() {
         ConfigAttributes::default()
     } else {
-        record::decode(Area::ConfigHistory, &names, stored.attributes)?
+        ConfigAttributes::from_bytes(&names, stored.attributes)?
     };
     let content = stored.data.to_vec().into();
     Ok(Some(Version { content, attributes }))

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use orana_access::{AccessDenied, Caller, Role};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{
-    AclEntry, Area, CommandAction, CommandEffect, NodeLifetime, Permission, RecordWrite, RejectionReason, State,
-    WriteOp, Zxid, path,
+    AclEntry, Area, CommandAction, CommandEffect, NodeLifetime, Permission, Record, RecordWrite, RejectionReason,
+    State, WriteOp, Zxid, path,
 };
 use orana_wire::nacos::content_md5;
 
@@ -16,7 +16,7 @@ use super::id::ConfigLocation;
 use super::stored::{VersionRecord, holds_document};
 use super::{Audience, Config, ConfigAttributes, ConfigId, MAX_CONFIG_BYTES, Version};
 use crate::catalog::MAX_ATTEMPTS;
-use crate::{Author, Catalog, CatalogError, Service, record};
+use crate::{Author, Catalog, CatalogError, Service};
 
 /// In commands, the version that matches every node.
 const ANY_VERSION: i32 = -1;
@@ -231,7 +231,7 @@ impl ConfigPlan {
     fn write_config_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Zxid>) {
         // The state removes the attributes with the text.
         if let Some(Version { attributes, .. }) = version {
-            let data = (*attributes != ConfigAttributes::default()).then(|| record::encode(attributes));
+            let data = (*attributes != ConfigAttributes::default()).then(|| attributes.to_bytes());
             self.write_record(state, Area::ConfigAttributes, &[&path], data, None);
         }
         self.needs_audit = true;
@@ -273,7 +273,7 @@ fn check_size(version: &Version) -> Result<(), CatalogError> {
     if version.content.len() > MAX_CONFIG_BYTES {
         return Err(CatalogError::TooLarge(version.content.len()));
     }
-    if record::encode(&version.attributes).len() > MAX_ATTRIBUTE_BYTES {
+    if version.attributes.to_bytes().len() > MAX_ATTRIBUTE_BYTES {
         let reason = format!("description, tags and the other attributes may have {MAX_ATTRIBUTE_BYTES} bytes in all");
         return Err(CatalogError::Invalid(reason));
     }

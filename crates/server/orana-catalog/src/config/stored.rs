@@ -1,13 +1,13 @@
 //! The one reader of configurations.
 
 use orana_api::ContentBytes;
-use orana_state::{Area, NodeRef, Permission, State, Zxid};
+use orana_state::{Area, NodeRef, Permission, Record, State, StoredRecord, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
 use super::id::ConfigLocation;
 use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_permissions, select};
-use crate::{Catalog, CatalogError, CorruptRecord, record};
+use crate::{Catalog, CatalogError, CorruptRecord};
 
 const BY_ADDRESS: &str = "beta";
 const BY_LABEL: &str = "label";
@@ -79,9 +79,28 @@ pub(crate) struct VersionRecord {
     pub(crate) attributes: ConfigAttributes,
 }
 
+/// A canary release has the layout of a config, in an area of its own.
+#[derive(Serialize, Deserialize)]
+struct CanaryRecord(VersionRecord);
+
+impl Record for CanaryRecord {
+    const AREA: Area = Area::CanaryReleases;
+    const VERSION: u8 = VersionRecord::VERSION;
+}
+
+impl Record for ConfigAttributes {
+    const AREA: Area = Area::ConfigAttributes;
+    const VERSION: u8 = 1;
+}
+
+impl Record for VersionRecord {
+    const AREA: Area = Area::Configs;
+    const VERSION: u8 = 1;
+}
+
 impl VersionRecord {
     pub(super) fn encode(version: &Version, audience: Option<&Audience>) -> Vec<u8> {
-        record::encode(&VersionRecord {
+        VersionRecord {
             content: version.content.clone(),
             addresses: match audience {
                 Some(Audience::Addresses(addresses)) => addresses.clone(),
@@ -92,7 +111,8 @@ impl VersionRecord {
                 _ => String::new(),
             },
             attributes: version.attributes.clone(),
-        })
+        }
+        .to_bytes()
     }
 
     pub(super) fn into_version(self) -> Version {
@@ -129,7 +149,7 @@ impl Config {
         };
         match id.location() {
             ConfigLocation::Record => {
-                if let Some(stored) = record::read::<VersionRecord>(state, Area::Configs, &id.record_names())? {
+                if let Some(stored) = VersionRecord::load(state, &id.record_names())? {
                     config.changed = stored.changed;
                     config.current = Some(stored_version(stored));
                 }
@@ -173,7 +193,7 @@ impl Config {
         let Some(data) = node.data().filter(|data| !data.is_empty()) else {
             return Ok(());
         };
-        let attributes = record::read(state, Area::ConfigAttributes, &[path])?;
+        let attributes = ConfigAttributes::load(state, &[path])?;
         self.current = Some(StoredVersion {
             version: Version {
                 content: data.to_vec().into(),
@@ -229,7 +249,7 @@ pub(super) fn holds_document(id: &ConfigId, node: &NodeRef<'_>) -> bool {
     content.is_ok_and(|content| is_metadata_document(id, content))
 }
 
-fn stored_version(stored: record::JsonRecord<VersionRecord>) -> StoredVersion {
+fn stored_version(stored: StoredRecord<VersionRecord>) -> StoredVersion {
     StoredVersion {
         version: stored.value.into_version(),
         created: stored.created,
@@ -242,9 +262,10 @@ fn read_canary(state: &State, id: &ConfigId) -> Result<Vec<CanaryRelease>, Corru
     let mut releases = Vec::new();
     for name in state.record_names(Area::CanaryReleases, &[&id.namespace, &id.group, &id.data_id]) {
         let names: [&str; 4] = [&id.namespace, &id.group, &id.data_id, name];
-        let Some(mut stored) = record::read::<VersionRecord>(state, Area::CanaryReleases, &names)? else {
+        let Some(stored) = CanaryRecord::load(state, &names)? else {
             continue;
         };
+        let mut stored = stored.map(|CanaryRecord(version)| version);
         let audience = match name.strip_prefix(BY_TAG) {
             Some(tag) => Audience::Tag(tag.to_owned()),
             None if name == BY_LABEL => Audience::Label(std::mem::take(&mut stored.value.label)),

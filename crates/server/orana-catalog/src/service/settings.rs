@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use orana_access::Caller;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
-use orana_state::{Area, CommandAction, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::ServiceId;
 use crate::catalog::MAX_ATTEMPTS;
-use crate::{Author, Catalog, CatalogError, CorruptRecord, record};
+use crate::{Author, Catalog, CatalogError, CorruptRecord};
 
 /// The cluster of instances without one.
 pub const DEFAULT_CLUSTER: &str = "DEFAULT";
@@ -120,14 +120,15 @@ impl ClusterSettings {
     }
 }
 
+impl Record for ServiceSettings {
+    const AREA: Area = Area::ServiceSettings;
+    const VERSION: u8 = 1;
+}
+
 impl ServiceSettings {
     /// The settings of a service, and the command that has written them; 0 if there are none.
     pub(crate) fn read(state: &State, service: &ServiceId) -> Result<(ServiceSettings, Zxid), CorruptRecord> {
-        let stored = record::read(
-            state,
-            Area::ServiceSettings,
-            &[&service.namespace, &service.grouped_name()],
-        )?;
+        let stored = ServiceSettings::load(state, &[&service.namespace, &service.grouped_name()])?;
         Ok(stored.map_or_else(Default::default, |stored| (stored.value, stored.changed)))
     }
 
@@ -175,7 +176,7 @@ impl ServiceSettings {
 
     /// Empty settings remove the record.
     pub(crate) fn to_write(&self, service: &ServiceId, expected: Zxid) -> RecordWrite {
-        let data = (*self != ServiceSettings::default()).then(|| record::encode(self));
+        let data = (*self != ServiceSettings::default()).then(|| self.to_bytes());
         RecordWrite::new(
             Area::ServiceSettings,
             &[&service.namespace, &service.grouped_name()],

@@ -131,7 +131,7 @@ impl Operations {
             let snapshot = self.catalog.snapshot().await?;
             let record = self.decide_drain(&snapshot, caller, target, request).await?;
             let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
-            let change = drain_change(&snapshot, &address, vec![record.save()?, next]);
+            let change = drain_change(&snapshot, &address, vec![record.save(), next]);
             drop(snapshot);
             match self
                 .commit(caller, audit_note("drain", &address, request.reason.as_deref()), change)

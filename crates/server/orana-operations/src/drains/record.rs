@@ -6,10 +6,8 @@ use orana_access::Caller;
 use orana_api::drains::Drain;
 use orana_catalog::{CorruptRecord, ServiceId, application_directory};
 use orana_state::system::RecordRef;
-use orana_state::{Area, RecordWrite, ServiceDirectory, State, Zxid, drain};
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid, drain};
 use serde::{Deserialize, Serialize};
-
-use crate::{OperationError, OperationResult};
 
 /// Stored as JSON. Times are milliseconds since 1970.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -61,12 +59,14 @@ fn application_path(directory: &ServiceDirectory, application: &str) -> String {
     }
 }
 
+impl Record for DrainRecord {
+    const AREA: Area = Area::Drains;
+    const VERSION: u8 = 1;
+}
+
 impl DrainRecord {
     fn decode(record: RecordRef<'_>) -> Result<DrainRecord, CorruptRecord> {
-        let stored = serde_json::from_slice(record.data).map_err(|error| CorruptRecord {
-            name: format!("{}/{}", Area::Drains.name(), record.name),
-            reason: error.to_string(),
-        })?;
+        let stored = DrainRecord::from_bytes(&[record.name], record.data)?;
         let (address, namespace) = drain::split_name(record.name);
         Ok(DrainRecord {
             address: address.to_owned(),
@@ -98,13 +98,12 @@ impl DrainRecord {
         stored
     }
 
-    pub(super) fn save(&self) -> OperationResult<RecordWrite> {
-        let data = serde_json::to_vec(self).map_err(OperationError::internal)?;
-        Ok(RecordWrite::new(Area::Drains, &[&self.id()], Some(data)))
+    pub(super) fn save(&self) -> RecordWrite {
+        self.put(&[&self.id()])
     }
 
     pub(crate) fn removal(id: &str) -> RecordWrite {
-        RecordWrite::new(Area::Drains, &[id], None)
+        DrainRecord::delete(&[id])
     }
 
     pub(super) fn is_whole_site(&self) -> bool {

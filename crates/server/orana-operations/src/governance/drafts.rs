@@ -9,7 +9,7 @@ use orana_api::{Written, message};
 use orana_catalog::{Access, ConfigId, CorruptRecord};
 use orana_member::unix_ms;
 use orana_state::system::RecordRef;
-use orana_state::{Area, Command, CommandAction, RecordWrite, State};
+use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
@@ -31,6 +31,11 @@ struct DraftRecord {
     based_on: Option<String>,
 }
 
+impl Record for DraftRecord {
+    const AREA: Area = Area::Drafts;
+    const VERSION: u8 = 1;
+}
+
 /// Anonymous authors differ by their address.
 fn author_of(caller: &Caller) -> String {
     match caller.account() {
@@ -45,10 +50,7 @@ fn record_name(state: &State, id: &ConfigId, author: &str) -> String {
 }
 
 fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
-    let stored: DraftRecord = serde_json::from_slice(record.data).map_err(|error| CorruptRecord {
-        name: format!("{}/{}", Area::Drafts.name(), record.name.escape_debug()),
-        reason: error.to_string(),
-    })?;
+    let stored = DraftRecord::from_bytes(&[record.name], record.data)?;
     Ok(Draft {
         content: stored.content,
         based_on: stored.based_on,
@@ -95,7 +97,7 @@ pub(crate) fn old_drafts(state: &State, now: i64) -> Vec<RecordWrite> {
     let old = state
         .records(Area::Drafts, &[])
         .filter(|draft| now - draft.changed_at > RETENTION_MS);
-    old.map(|draft| RecordWrite::new(Area::Drafts, &[draft.name], None).expecting(draft.changed))
+    old.map(|draft| DraftRecord::delete(&[draft.name]).expecting(draft.changed))
         .collect()
 }
 
@@ -129,7 +131,7 @@ impl Operations {
             content: request.content,
             based_on: request.based_on,
         };
-        let data = serde_json::to_vec(&draft).map_err(OperationError::internal)?;
+        let data = draft.to_bytes();
         if data.len() > MAX_DRAFT_BYTES {
             return Err(OperationError::invalid(
                 "content",

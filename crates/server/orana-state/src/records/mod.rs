@@ -3,4 +3,5 @@
 pub(crate) mod area;
 pub mod audit;
 pub mod history;
+pub(crate) mod record;
 pub mod system;

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use orana_state::system::RecordRef;
-use orana_state::{Area, RecordWrite, State};
+use orana_state::{Area, Record, RecordWrite, State};
+use serde::{Deserialize, Serialize};
 
 use super::MAX_KEEP;
 
@@ -13,7 +14,18 @@ const REFRESH_MS: i64 = 300_000;
 /// Covers the wait of a question, and clocks that differ.
 const FORGET_MARGIN_MS: i64 = 60_000;
 
-/// The data of its record are `keep` in milliseconds.
+/// The stored part of a [`FollowerRecord`].
+#[derive(Serialize, Deserialize)]
+struct FollowerSettings {
+    keep: Duration,
+}
+
+impl Record for FollowerSettings {
+    const AREA: Area = Area::SiteFollowers;
+    const VERSION: u8 = 1;
+}
+
+/// A site that links to this one.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct FollowerRecord {
     pub(super) site: String,
@@ -29,11 +41,11 @@ impl FollowerRecord {
     /// A follower whose record is corrupted may keep its copies for the longest time.
     fn decode(record: RecordRef<'_>) -> FollowerRecord {
         let (site, account) = record.name.split_once('@').unwrap_or((record.name, ""));
-        let keep = String::from_utf8_lossy(record.data).parse();
+        let settings = FollowerSettings::from_bytes(&[record.name], record.data);
         FollowerRecord {
             site: site.to_owned(),
             account: account.to_owned(),
-            keep: keep.map_or(MAX_KEEP, Duration::from_millis).min(MAX_KEEP),
+            keep: settings.map_or(MAX_KEEP, |settings| settings.keep).min(MAX_KEEP),
             written_at: record.changed_at,
         }
     }
@@ -54,15 +66,11 @@ impl FollowerRecord {
     }
 
     pub(super) fn save(&self) -> RecordWrite {
-        RecordWrite::new(
-            Area::SiteFollowers,
-            &[&self.id()],
-            Some(self.keep.as_millis().to_string().into()),
-        )
+        FollowerSettings { keep: self.keep }.put(&[&self.id()])
     }
 
     pub(super) fn removal(&self) -> RecordWrite {
-        RecordWrite::new(Area::SiteFollowers, &[&self.id()], None)
+        FollowerSettings::delete(&[&self.id()])
     }
 
     pub(super) fn keep_ms(&self) -> i64 {
