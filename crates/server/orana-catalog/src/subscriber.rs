@@ -12,6 +12,7 @@ use orana_access::{Caller, ProtocolKind};
 use orana_core::registry::tree;
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
+use orana_member::peer::CallError;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
 use serde::de::DeserializeOwned;
@@ -448,11 +449,11 @@ fn by_directory(responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<
 }
 
 impl MemberQueryHandler for Catalog {
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String> {
-        let response = match postcard::from_bytes(query).map_err(|error| error.to_string())? {
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
+        let response = match postcard::from_bytes(query).map_err(CallError::invalid_message)? {
             Query::Clients(scope) => postcard::to_allocvec(&self.own_clients(&scope)),
             Query::Subscribers { revision, .. } if self.revision() < revision => {
-                return Err("the member is behind".to_owned());
+                return Err(CallError::Behind);
             }
             Query::Subscribers { directories, .. } => postcard::to_allocvec(&self.own_subscribers(&directories)),
             Query::Listeners(config) => {
@@ -462,7 +463,7 @@ impl MemberQueryHandler for Catalog {
                 postcard::to_allocvec(&listeners)
             }
         };
-        response.map_err(|error| error.to_string())
+        response.map_err(CallError::invalid_message)
     }
 }
 

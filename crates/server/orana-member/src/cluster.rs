@@ -26,12 +26,12 @@ use tokio::task::JoinSet;
 
 use self::contact::{QuorumContact, RenewalResponse};
 use self::formation::FormationStatus;
-use crate::cluster::membership::MemberRole;
+use crate::cluster::membership::{ChangeError, MemberRole};
 use crate::cluster::shedding::ConnectionTracker;
-use crate::error::StartError;
+use crate::error::{LeaderError, StartError};
 use crate::peer::{
-    CallResult, ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerHello, PeerLinks, PeerListener,
-    PeerService, PeerTransport,
+    CallError, CallResult, ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerHello, PeerLinks,
+    PeerListener, PeerService, PeerTransport,
 };
 use crate::proposer::pause_guard::PauseGuard;
 use crate::proposer::{ForwardRequest, Proposer};
@@ -152,9 +152,7 @@ impl PeerService for ClusterMember {
             let forwarded = decode::<ForwardRequest>(&body).map(|request| self.proposer.forward(request));
             return Box::pin(async move {
                 let outcome = forwarded?.await;
-                outcome
-                    .unwrap_or_else(|_| Err("the leader has stopped".to_owned()))
-                    .map(|()| Vec::new())
+                outcome.unwrap_or(Err(CallError::Stopped)).map(|()| Vec::new())
             });
         }
         let caller = from.member;
@@ -163,15 +161,15 @@ impl PeerService for ClusterMember {
                 1..=method::LAST_OF_ENGINE => self.raft.call(method, body).await,
                 method::STATUS => encode(&self.status()),
                 method::ADOPT => self.adopt(&decode(&body)?),
-                method::JOIN => encode(&self.add(decode(&body)?).await?),
+                method::JOIN => encode(&self.add(decode(&body)?).await),
                 method::RENEW => encode(&self.renew(caller, &decode::<Vec<LeaseId>>(&body)?)),
                 method::READ_INDEX => encode(&self.raft.read_index().await?),
-                method::CHANGE => encode(&self.accept_change(decode(&body)?).await?),
+                method::CHANGE => encode(&self.accept_change(decode(&body)?).await),
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
                 method::HAS_QUORUM => encode(&self.has_quorum()),
                 method::QUERY => self.handle_query(body).await,
-                _ => Err(format!("unknown method {method}")),
+                _ => Err(CallError::UnknownMethod(method)),
             }
         })
     }
@@ -247,33 +245,39 @@ impl ClusterMember {
         member: MemberId,
         method: u8,
         request: &impl Serialize,
-    ) -> Result<A, String> {
+    ) -> Result<A, PeerError> {
         let (purpose, body) = (ConnectionPurpose::Control, encode(request)?);
         let response = self.links.call(member, purpose, method, body, timeout_of(method)).await;
-        decode(&response.map_err(|error| match error {
-            PeerError::Failed(reason) => reason,
-            error => error.to_string(),
-        })?)
+        decode(&response?).map_err(PeerError::Local)
+    }
+
+    /// Calls `JOIN` or `CHANGE`, whose response is the result of the membership change.
+    async fn request_change(&self, member: MemberId, method: u8, request: &impl Serialize) -> Result<(), ChangeError> {
+        self.call_member::<Result<(), ChangeError>>(member, method, request)
+            .await?
     }
 
     /// Waits until this member sees all writes that were acknowledged before the call.
     ///
     /// # Errors
     /// The reason for which no quorum has answered.
-    pub(crate) async fn synchronize(&self) -> Result<(), String> {
+    pub(crate) async fn synchronize(&self) -> Result<(), LeaderError> {
         let synchronizing = async {
             let index = self.read_index().await?;
-            self.raft.wait_for_applied(index).await
+            self.raft.wait_for_applied(index).await.map_err(LeaderError::Local)
         };
         let synchronized = tokio::time::timeout(RESPONSE_TIMEOUT, synchronizing).await;
-        synchronized.unwrap_or_else(|_| Err("the leader is not responding".to_owned()))
+        synchronized.unwrap_or(Err(LeaderError::NotResponding))
     }
 
-    async fn read_index(&self) -> Result<u64, String> {
+    async fn read_index(&self) -> Result<u64, LeaderError> {
         match self.raft.leader() {
-            Leadership::Own { .. } => self.raft.read_index().await,
-            Leadership::Other { leader, .. } => self.call_member(leader, method::READ_INDEX, &()).await,
-            Leadership::Unknown => Err("there is no leader".to_owned()),
+            Leadership::Own { .. } => self.raft.read_index().await.map_err(LeaderError::Local),
+            Leadership::Other { leader, .. } => self
+                .call_member(leader, method::READ_INDEX, &())
+                .await
+                .map_err(LeaderError::Peer),
+            Leadership::Unknown => Err(LeaderError::NotElected),
         }
     }
 
@@ -315,7 +319,7 @@ impl ClusterMember {
         };
         let index = tokio::select! {
             index = asking => index,
-            end = self.raft.wait_for_end() => return Err(StartError::Raft(end.into_reason())),
+            end = self.raft.wait_for_end() => return Err(StartError::Raft(end)),
         };
         if index.is_none() && self.removal().is_none() {
             tracing::warn!(
@@ -366,9 +370,9 @@ fn timeout_of(method: u8) -> Duration {
 }
 
 fn encode<T: Serialize>(value: &T) -> CallResult {
-    postcard::to_allocvec(value).map_err(|error| error.to_string())
+    postcard::to_allocvec(value).map_err(CallError::invalid_message)
 }
 
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    postcard::from_bytes(bytes).map_err(|error| format!("invalid message: {error}"))
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {
+    postcard::from_bytes(bytes).map_err(CallError::invalid_message)
 }

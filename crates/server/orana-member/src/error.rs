@@ -1,9 +1,12 @@
 //! Infrastructure errors of a member. Commands that the state machine rejects are not errors; see
 //! [`orana_state::RejectionReason`].
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
-use crate::peer::HandshakeRejection;
+use orana_state::growth::MAX_CREATED_DEPTH;
+
+use crate::peer::{CallError, HandshakeRejection, PeerError};
 
 /// The command could not be processed by this member.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -26,7 +29,7 @@ pub enum MemberError {
     /// The disk has failed. Reads still work, and writes do again once the disk does. The command had no
     /// effect.
     #[error("write rejected: the disk of this member is failing, so it only serves reads: {0}")]
-    DiskFailure(String),
+    DiskFailure(EngineError),
     /// The state has reached its limit. The command had no effect.
     #[error(
         "write rejected: the registry holds {used} bytes, and `max-state-bytes` is {limit}; delete data, or raise the \
@@ -53,7 +56,7 @@ pub enum MemberError {
     },
     /// No member would accept the command, for this reason. It had no effect.
     #[error("write rejected: {0}")]
-    TooLarge(String),
+    TooLarge(SizeViolation),
     /// The command needs this format of the log, which some member may be unable to read. It had no effect.
     #[error(
         "write rejected: it needs the log format {0}, and a member has an older version or is not connected; \
@@ -65,7 +68,7 @@ pub enum MemberError {
     Stopping,
     /// No leader is available to order the command. The command had no effect.
     #[error("no leader: {0}")]
-    NoLeader(String),
+    NoLeader(LeaderError),
     /// This member has no contact to a quorum. The command had no effect.
     #[error("quorum lost; the request had no effect, send it to another member")]
     NoQuorum,
@@ -77,7 +80,7 @@ pub enum MemberError {
     Removed(HandshakeRejection),
     /// The command was submitted, but the result was lost. It takes effect only if it is in a log already.
     #[error("outcome unknown: {0}")]
-    OutcomeUnknown(String),
+    OutcomeUnknown(UnknownOutcome),
 }
 
 impl MemberError {
@@ -119,5 +122,106 @@ pub enum StartError {
     OtherCluster(HandshakeRejection),
     /// The Raft engine did not start.
     #[error("raft: {0}")]
-    Raft(String),
+    Raft(EngineError),
+    /// The operating system provides no random numbers.
+    #[error("cannot read a random number: {0}")]
+    Random(getrandom::Error),
+    /// A step of the startup panicked or was canceled.
+    #[error("startup was interrupted: {0}")]
+    Interrupted(tokio::task::JoinError),
+}
+
+/// The size limit that a command exceeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SizeViolation {
+    /// The encoded command is too long.
+    #[error("it has {bytes} bytes, and the limit is {limit}; split it")]
+    Bytes {
+        /// The encoded size of the command.
+        bytes: usize,
+        /// The maximum size, in bytes.
+        limit: usize,
+    },
+    /// The command would create too many nested directories.
+    #[error("its path has more than {} directories; create them first", MAX_CREATED_DEPTH)]
+    Depth,
+}
+
+/// Why a write or a linearizable read did not get through to a leader.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LeaderError {
+    /// This member knows of no leader.
+    #[error("there is no leader")]
+    NotElected,
+    /// The leader did not respond in time.
+    #[error("the leader is not responding")]
+    NotResponding,
+    /// This member may not forward writes until it hears from the leader again.
+    #[error("this member has no current permit from the leader")]
+    NoPermit,
+    /// The table of sessions that wait to be committed is full.
+    #[error("too many new clients are waiting for quorum")]
+    TooManyWaitingClients,
+    /// The request failed at this member.
+    #[error(transparent)]
+    Local(#[from] CallError),
+    /// The call to the leader failed.
+    #[error(transparent)]
+    Peer(#[from] PeerError),
+}
+
+/// Why the result of a submitted command was lost.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum UnknownOutcome {
+    /// The write timeout elapsed.
+    #[error("no quorum confirmed the write in time; it may or may not take effect, and will not be resent")]
+    TimedOut,
+    /// The command was applied, but a snapshot carries no results.
+    #[error("the member has received a snapshot that contains the command")]
+    InSnapshot,
+    /// The shutdown timeout elapsed.
+    #[error("the member has stopped")]
+    Stopped,
+    /// The Raft engine failed.
+    #[error(transparent)]
+    Engine(EngineError),
+    /// The write was retried provisionally, and the retry failed with this error.
+    #[error("quorum was lost during the write, and then: {0}")]
+    QuorumLost(Box<MemberError>),
+    /// A lease grant had an unexpected result.
+    #[error("the grant returned no lease")]
+    MissingLease,
+}
+
+/// Why the Raft engine stopped or could not start.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum EngineError {
+    /// The store failed. The engine can restart once the disk works again.
+    #[error("{detail}")]
+    Storage {
+        /// The message of the underlying error, for display only.
+        detail: String,
+    },
+    /// Any other failure. In a running engine, this is a bug.
+    #[error("{detail}")]
+    Internal {
+        /// The message of the underlying error, for display only.
+        detail: String,
+    },
+}
+
+impl EngineError {
+    /// Wraps an error of the store.
+    pub(crate) fn storage(error: impl Display) -> EngineError {
+        EngineError::Storage {
+            detail: error.to_string(),
+        }
+    }
+
+    /// Wraps an error of the Raft library.
+    pub(crate) fn internal(error: impl Display) -> EngineError {
+        EngineError::Internal {
+            detail: error.to_string(),
+        }
+    }
 }

@@ -29,7 +29,7 @@ mod watches;
 pub use cluster::membership;
 pub use cluster::shedding::TrackedConnection;
 pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
-pub use error::{MemberError, StartError};
+pub use error::{EngineError, LeaderError, MemberError, SizeViolation, StartError, UnknownOutcome};
 pub use leases::mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use limits::state_limit::{StateLimits, StateUsage};

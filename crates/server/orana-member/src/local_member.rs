@@ -10,7 +10,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::growth::MAX_CREATED_DEPTH;
 use orana_state::{Command, log_format};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -20,7 +19,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::cluster::membership::MemberAddresses;
 use crate::cluster::synchronizer::Synchronizer;
 use crate::cluster::{ClusterConfig, ClusterMember, MemberQueryHandler};
-use crate::error::{MemberError, StartError};
+use crate::error::{MemberError, SizeViolation, StartError, UnknownOutcome};
 use crate::leases::LeaseDeadlines;
 use crate::leases::lost_connections::LostConnections;
 use crate::leases::mass_expiry::MassExpiryConfig;
@@ -175,7 +174,7 @@ impl LocalMember {
         let (store, replica, identity) = {
             let (config, progress) = (config.clone(), progress.clone());
             let opened = crate::runtime::blocking::spawn_blocking(move || open_state(&config, &progress));
-            opened.await.map_err(|error| StartError::Raft(error.to_string()))??
+            opened.await.map_err(StartError::Interrupted)??
         };
         let member = MemberId(identity.member);
         // A member without a log has agreed to form a cluster, but does not belong to it yet.
@@ -319,7 +318,7 @@ impl LocalMember {
                 .store()
                 .map_or_else(|_| DiskUsage::default(), |store| store.disk_usage()),
             writes_rejected: self.disk.is_low(),
-            disk_failure: self.disk.failure(),
+            disk_failure: self.disk.failure().map(|failure| failure.to_string()),
             uptime: self.started.elapsed(),
         }
     }
@@ -341,12 +340,13 @@ impl LocalMember {
     pub(crate) fn admit_size(&self, command: &Command, used: u64) -> Result<usize, MemberError> {
         let bytes = encoded_bytes(command);
         if bytes > MAX_COMMAND_BYTES {
-            let reason = format!("it has {bytes} bytes, and the limit is {MAX_COMMAND_BYTES}; split it");
-            return Err(MemberError::TooLarge(reason));
+            return Err(MemberError::TooLarge(SizeViolation::Bytes {
+                bytes,
+                limit: MAX_COMMAND_BYTES,
+            }));
         }
         if command.is_too_deep() {
-            let reason = format!("its path has more than {MAX_CREATED_DEPTH} directories; create them first");
-            return Err(MemberError::TooLarge(reason));
+            return Err(MemberError::TooLarge(SizeViolation::Depth));
         }
         let bytes = bytes + command.overhead_bytes();
         if self.state_guard.has_room(used + bytes as u64) {
@@ -395,7 +395,7 @@ impl LocalMember {
             tracing::warn!("shutdown timeout reached: some writes were not completed");
             proposer_task.abort();
             self.proposer.wait_for_permit_expiry().await;
-            self.proposer.fail_all("the member has stopped".to_owned());
+            self.proposer.fail_all(UnknownOutcome::Stopped);
         }
         for task in tasks {
             task.abort();
@@ -453,6 +453,6 @@ fn open_state(
 
 /// A random number that is not one of the small numbers with a meaning of their own.
 fn random() -> Result<u64, StartError> {
-    let number = getrandom::u64().map_err(|error| StartError::Raft(format!("cannot read a random number: {error}")))?;
+    let number = getrandom::u64().map_err(StartError::Random)?;
     Ok(number | 1 << 32)
 }

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::cluster::membership::{ChangeRequest, MemberAddresses, MemberReport};
+use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport};
 use crate::cluster::shedding::TrackedConnection;
 use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler, MemberResponse};
-use crate::error::{MemberError, StartError};
+use crate::error::{EngineError, MemberError, StartError};
 use crate::leases::lease_claim;
 use crate::leases::lock_fence;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -310,7 +310,7 @@ impl MemberHandle {
     ///
     /// # Errors
     /// The reason for which the change was rejected or has failed.
-    pub async fn change_members(&self, change: ChangeRequest) -> Result<(), String> {
+    pub async fn change_members(&self, change: ChangeRequest) -> Result<(), ChangeError> {
         self.local.cluster.change(change).await
     }
 
@@ -377,7 +377,7 @@ impl MemberHandle {
 
     /// Waits until the member fails because of a fault of the program, and returns the reason. The process must
     /// end then. A disk that fails is no reason: the member continues when the disk works again.
-    pub async fn wait_for_failure(&self) -> String {
+    pub async fn wait_for_failure(&self) -> EngineError {
         self.local.raft.wait_for_fault().await
     }
 

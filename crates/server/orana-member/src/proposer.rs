@@ -30,11 +30,11 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 pub(crate) use self::forwarded::ForwardRequest;
-use self::forwarded::{ForwardRejection, ForwardedBatch, drain_forwarded};
+use self::forwarded::{ForwardedBatch, drain_forwarded};
 use self::timeouts::TimedOutCallers;
-use crate::error::MemberError;
+use crate::error::{LeaderError, MemberError, UnknownOutcome};
 use crate::limits::disk_reserve::DiskReserve;
-use crate::peer::MemberId;
+use crate::peer::{CallError, MemberId};
 use crate::proposer::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
@@ -92,7 +92,7 @@ struct UnappliedBatch {
 }
 
 /// The outcome of a proposed batch: its number, and why it was rejected.
-type ProposalOutcome = (u64, Result<(), String>);
+type ProposalOutcome = (u64, Result<(), LeaderError>);
 type PendingOutcome = Pin<Box<dyn Future<Output = ProposalOutcome> + Send>>;
 
 impl Proposer {
@@ -142,8 +142,7 @@ impl Proposer {
                 .lease_deadlines
                 .insert_unwritten(lease, period_ms, secret, std::time::Instant::now())
         {
-            let reason = "too many new clients are waiting for quorum";
-            return fail_completions(vec![waiter], &MemberError::NoLeader(reason.to_owned()));
+            return fail_completions(vec![waiter], &MemberError::NoLeader(LeaderError::TooManyWaitingClients));
         }
         let mut queue = self.queue.lock();
         if queue.closed {
@@ -176,7 +175,7 @@ impl Proposer {
     }
 
     /// Gives up on all commands, because the engine has ended.
-    pub(crate) fn fail_all(&self, reason: String) {
+    pub(crate) fn fail_all(&self, reason: UnknownOutcome) {
         self.close();
         let (pending, forwarded) = {
             let mut queue = self.queue.lock();
@@ -223,7 +222,7 @@ impl Proposer {
     /// fault. While the disk does not work, there is no leader, and the batches wait.
     pub(crate) async fn run(&self, raft: &RaftEngine) {
         let mut unapplied: VecDeque<UnappliedBatch> = VecDeque::with_capacity(MAX_UNAPPLIED_BATCHES);
-        let mut outcomes = FuturesUnordered::new();
+        let mut outcomes: FuturesUnordered<PendingOutcome> = FuturesUnordered::new();
         let (mut applied, mut leadership) = (self.replica.applied_batches(), raft.leadership());
         let mut durable_batch = raft.durable_batch();
         let mut failure = Box::pin(raft.wait_for_fault());
@@ -293,7 +292,7 @@ impl Proposer {
                     // If this was the last entry, it never becomes durable.
                     proposed = None;
                     if unapplied.iter().any(|batch| batch.batch.origin.number == rejected) {
-                        tracing::debug!(batch = rejected, reason, "a batch of commands was rejected and is sent again");
+                        tracing::debug!(batch = rejected, %reason, "a batch of commands was rejected and is sent again");
                         let later = unapplied.iter_mut().filter(|batch| batch.batch.origin.number >= rejected);
                         later.for_each(|batch| batch.is_sent = false);
                         retry_at = Some(Instant::now() + RETRY_DELAY);
@@ -310,7 +309,7 @@ impl Proposer {
                     }
                 },
                 reason = &mut failure => {
-                    self.fail_all(reason);
+                    self.fail_all(UnknownOutcome::Engine(reason));
                     let bytes = unapplied.iter().map(|batch| batch.bytes).sum();
                     return self.release(bytes);
                 }
@@ -327,8 +326,7 @@ impl Proposer {
         };
         let number = batch.origin.number;
         let Some(permit) = self.queue.lock().permits.acquire(std::time::Instant::now()) else {
-            let reason = "this member has no current permit from the leader".to_owned();
-            return Box::pin(std::future::ready((number, Err(reason))));
+            return Box::pin(std::future::ready((number, Err(LeaderError::NoPermit))));
         };
         // The permit comes first, because no further command times out until it has expired.
         self.withdraw_timed_out(batch);
@@ -351,14 +349,14 @@ impl Proposer {
                     replies.push(reply);
                 }
                 Err(rejection) => {
-                    if rejection == ForwardRejection::Expired {
+                    if rejection == CallError::PermitExpired {
                         tracing::warn!(
                             member = %MemberId(request.batch.origin.member_id),
                             "rejected forwarded writes that were delayed for too long; if this repeats, check the \
                              network to that member and the disk latency of the cluster"
                         );
                     }
-                    let _ = reply.send(Err(rejection.to_string()));
+                    let _ = reply.send(Err(rejection));
                 }
             }
         }
@@ -378,7 +376,7 @@ impl Proposer {
                 // The member may have disconnected. It sends the batch again.
                 let _ = reply.send(outcome.clone());
             }
-            (number, outcome)
+            (number, outcome.map_err(LeaderError::Local))
         })
     }
 

@@ -21,7 +21,7 @@ use orana_state::{
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
 
-use crate::error::MemberError;
+use crate::error::{MemberError, UnknownOutcome};
 use crate::leases::LeaseDeadlines;
 use crate::provisional::RecentActions;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
@@ -276,7 +276,7 @@ impl Replica {
             previous
         };
         wakeups.wake_all();
-        let error = MemberError::OutcomeUnknown("the member has received a snapshot that contains the command".into());
+        let error = MemberError::OutcomeUnknown(UnknownOutcome::InSnapshot);
         fail_completions(applied, &error);
         self.applied_batches
             .send_modify(|applied| applied.next = applied.next.max(next));

@@ -7,6 +7,7 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
+use orana_member::peer::CallError;
 use orana_member::{MemberQueryHandler, MemberSummary, unix_ms};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -40,8 +41,8 @@ struct LoadReport {
 }
 
 impl MemberQueryHandler for Operations {
-    fn respond(&self, question: &[u8]) -> Result<Vec<u8>, String> {
-        let rows = match serde_json::from_slice(question).map_err(|error| error.to_string())? {
+    fn respond(&self, question: &[u8]) -> Result<Vec<u8>, CallError> {
+        let rows = match serde_json::from_slice(question).map_err(CallError::invalid_message)? {
             MemberQuery::Events(query) => serde_json::to_vec(&self.event_log.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
             MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
@@ -52,7 +53,7 @@ impl MemberQueryHandler for Operations {
                 serde_json::to_vec(&Vec::from_iter(is_asked.then(|| self.own_history())))
             }
         };
-        rows.map_err(|error| error.to_string())
+        rows.map_err(CallError::invalid_message)
     }
 }
 

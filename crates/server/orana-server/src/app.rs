@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::LocalBoxFuture;
 use orana_access::ProtocolKind;
 use orana_api::status::PortStatus;
-use orana_member::{MemberHandle, StartError, StartProgress};
+use orana_member::{EngineError, MemberHandle, StartError, StartProgress};
 use orana_tls::TlsError;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -92,7 +92,7 @@ pub enum ServerError {
     #[error(
         "server stopped because of a bug in its Raft engine: {0}; acknowledged writes are safe; restart the server"
     )]
-    Failed(String),
+    Failed(EngineError),
 }
 
 /// Runs the server until `shutdown` completes or the member fails. Calls `on_ready` with the line `ready …`, which

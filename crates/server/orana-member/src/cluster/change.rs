@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::formation::PeerStatus;
 use super::{CALL_TIMEOUT, ClusterMember};
-use crate::cluster::membership::{ChangeRequest, MemberReport, MemberRole, check_change};
-use crate::peer::{ConnectionPurpose, MemberId};
+use crate::cluster::membership::{ChangeError, ChangeRequest, MemberReport, MemberRole, check_change};
+use crate::peer::{CallError, ConnectionPurpose, MemberId};
 use crate::proposer::forward_permit::ForwardPermit;
 use crate::raft::{Leadership, method};
 
@@ -36,7 +36,7 @@ impl ClusterMember {
     ///
     /// # Errors
     /// The reason to reject the change, or for which it has failed.
-    pub(crate) async fn change(&self, change: ChangeRequest) -> Result<(), String> {
+    pub(crate) async fn change(&self, change: ChangeRequest) -> Result<(), ChangeError> {
         // After a handover, the previous leader can know its successor before the successor itself does.
         let mut leadership = self.raft.leadership();
         let _ = tokio::time::timeout(CALL_TIMEOUT, leadership.wait_for(|leader| leader.is_known())).await;
@@ -46,16 +46,14 @@ impl ClusterMember {
                 return self.forward_change(leader, change).await;
             }
             Leadership::Unknown => {
-                return Err("there is no leader; start the stopped members, then retry the change".to_owned());
+                return Err(ChangeError::NoLeader);
             }
         }
         self.check(change).await?;
         if let ChangeRequest::Transfer(next) = change
             && self.lacks_space(next).await
         {
-            return Err(format!(
-                "member {next} cannot become leader, because its disk has too little free space"
-            ));
+            return Err(ChangeError::LowDiskSpace(next));
         }
         let changing = async {
             match change {
@@ -65,50 +63,45 @@ impl ClusterMember {
                     self.hand_over(CALL_TIMEOUT).await;
                     match self.raft.leader() {
                         Leadership::Other { leader, .. } => self.forward_change(leader, change).await,
-                        _ => Err("no other member has taken over leadership; retry the change".to_owned()),
+                        _ => Err(ChangeError::NoSuccessor),
                     }
                 }
                 _ => self.raft.change_members(change).await,
             }
         };
         let changed = tokio::time::timeout(CHANGE_TIMEOUT, changing).await;
-        changed.unwrap_or_else(|_| {
-            Err(format!(
-                "no quorum has confirmed the change within {CHANGE_TIMEOUT:?}; `orana cluster` shows whether it took \
-                 effect"
-            ))
-        })
+        changed.unwrap_or(Err(ChangeError::TimedOut(CHANGE_TIMEOUT)))
     }
 
-    async fn forward_change(&self, leader: MemberId, change: ChangeRequest) -> Result<(), String> {
+    async fn forward_change(&self, leader: MemberId, change: ChangeRequest) -> Result<(), ChangeError> {
         let Some(permit) = self.report_to(leader, Instant::now()).await.permit else {
-            return Err(format!("the leader {leader} does not respond; retry the change"));
+            return Err(ChangeError::LeaderNotResponding(leader));
         };
-        self.call_member(leader, method::CHANGE, &ForwardedChange { change, permit })
+        self.request_change(leader, method::CHANGE, &ForwardedChange { change, permit })
             .await
     }
 
     /// Makes a change for another member, unless the network delayed it for so long that the operator may have moved on.
-    pub(super) async fn accept_change(&self, forwarded: ForwardedChange) -> Result<(), String> {
+    pub(super) async fn accept_change(&self, forwarded: ForwardedChange) -> Result<(), ChangeError> {
         if !self.proposer.permit_issuer.accepts(forwarded.permit, Instant::now()) {
-            return Err("the change reached the leader too late; repeat it".to_owned());
+            return Err(ChangeError::Expired);
         }
         self.change(forwarded.change).await
     }
 
     /// Checks a change. A new leader needs a moment to learn the state of the others.
-    async fn check(&self, change: ChangeRequest) -> Result<(), String> {
+    async fn check(&self, change: ChangeRequest) -> Result<(), ChangeError> {
         let start = Instant::now();
         loop {
             let rejection = match (check_change(&self.ask_members().await, change), change) {
-                (Err(rejection), _) => rejection.to_string(),
+                (Err(rejection), _) => ChangeError::Rejected(rejection),
                 // The engine rejects entries until a quorum has answered a new leader.
-                (Ok(()), _) if !self.raft.has_quorum() => "the leader has lost quorum; retry the change".to_owned(),
+                (Ok(()), _) if !self.raft.has_quorum() => ChangeError::NoQuorum,
                 // As a voter, it would delay all writes until it has received the data.
                 (Ok(()), ChangeRequest::Promote(added) | ChangeRequest::Replace(_, added))
                     if !self.raft.has_sent_state(added) =>
                 {
-                    format!("member {added} has not received the data yet; retry the change later")
+                    ChangeError::MissingData(added)
                 }
                 (Ok(()), _) => return Ok(()),
             };
@@ -152,7 +145,7 @@ impl ClusterMember {
     async fn hand_over_to(&self, next: MemberId, timeout: Duration) {
         match tokio::time::timeout(timeout, self.transfer(next)).await {
             Ok(Ok(())) => tracing::info!(member = %next, "another member is now the leader"),
-            Ok(Err(reason)) => tracing::warn!(reason, "cannot transfer leadership"),
+            Ok(Err(reason)) => tracing::warn!(%reason, "cannot transfer leadership"),
             Err(_elapsed) => tracing::warn!(member = %next, "the member has not taken over leadership"),
         }
     }
@@ -176,7 +169,7 @@ impl ClusterMember {
     }
 
     /// Makes another member the leader and waits until it leads.
-    pub(super) async fn transfer(&self, next: MemberId) -> Result<(), String> {
+    pub(super) async fn transfer(&self, next: MemberId) -> Result<(), ChangeError> {
         if next == self.member {
             return Ok(());
         }
@@ -186,9 +179,9 @@ impl ClusterMember {
             .wait_for(|leader| matches!(leader, Leadership::Other { .. }))
             .await;
         match changed.map(|leader| *leader) {
-            Ok(Leadership::Other { leader, .. }) if leader != next => Err(format!("member {leader} is now the leader")),
+            Ok(Leadership::Other { leader, .. }) if leader != next => Err(ChangeError::OtherLeader(leader)),
             Ok(_) => Ok(()),
-            Err(error) => Err(error.to_string()),
+            Err(_) => Err(ChangeError::Engine(CallError::Stopped)),
         }
     }
 }
@@ -222,7 +215,7 @@ pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
             && half == previous
             && let Err(reason) = member.raft.complete_change().await
         {
-            tracing::warn!(reason, "cannot complete a membership change, will retry");
+            tracing::warn!(%reason, "cannot complete a membership change, will retry");
         }
         previous = half;
     }
@@ -259,7 +252,7 @@ pub(super) async fn promote_learners(member: Arc<ClusterMember>) {
         };
         match member.change(change).await {
             Ok(()) => tracing::info!(member = %learner.member, "a new member was promoted to voter"),
-            Err(reason) => tracing::debug!(member = %learner.member, reason, "the member stays a learner"),
+            Err(reason) => tracing::debug!(member = %learner.member, %reason, "the member stays a learner"),
         }
     }
 }

@@ -296,7 +296,7 @@ async fn wait_for_process_end(mut link: watch::Receiver<LinkState>) -> Option<Co
         match &*link.borrow_and_update() {
             LinkState::Ended(reason) => (end, was_connected) = (Some(reason.clone()), true),
             LinkState::Connecting(error) if was_connected && error.is_refused_by_system() => {
-                return end.or(Some(ConnectionEnd::Broken("closed".to_owned())));
+                return end.or(Some(ConnectionEnd::Closed));
             }
             LinkState::Up(_) => (end, was_connected) = (None, true),
             LinkState::Connecting(_) => {}

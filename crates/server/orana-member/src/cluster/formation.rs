@@ -11,10 +11,11 @@ use tokio::sync::watch;
 
 use super::{CALL_TIMEOUT, ClusterMember, LEADER_RETRY_DELAY, decode, encode, timeout_of};
 use crate::cluster::membership::{
-    ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, decide_formation,
+    ChangeError, ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, WaitReason,
+    decide_formation,
 };
 use crate::error::StartError;
-use crate::peer::{CallResult, ClusterId, HandshakeRejection, MemberId, PeerError, PeerService};
+use crate::peer::{CallError, CallResult, ClusterId, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::{Leadership, method};
 use crate::recovery::restore::StartProgress;
 use crate::store::{MemberIdentity, StoreError};
@@ -61,6 +62,33 @@ pub(super) struct JoinRequest {
     addresses: MemberAddresses,
 }
 
+/// Why an attempt to form or join a cluster failed. The member logs it and tries again.
+#[derive(Debug, thiserror::Error)]
+enum FormationError {
+    #[error("this member belongs to no cluster; set `--peers` or `--join`")]
+    NoPeers,
+    #[error("set `--peer-address` to the address at which the others reach this member")]
+    NoPeerAddress,
+    #[error("{0}")]
+    Waiting(WaitReason),
+    #[error("{address} does not agree: {source}")]
+    NotAdopted { address: String, source: PeerError },
+    #[error("cannot join the cluster of {address}: {source}")]
+    NotJoined { address: String, source: ChangeError },
+    #[error("{}", describe_all(.0))]
+    Several(Vec<FormationError>),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Start(#[from] StartError),
+}
+
+fn describe_all(errors: &[FormationError]) -> String {
+    let mut messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    messages.dedup();
+    messages.join("; ")
+}
+
 impl ClusterMember {
     /// Sets the addresses that the others are told. An empty peer address is replaced by the one in the list
     /// of members that leads back to this member.
@@ -87,9 +115,9 @@ impl ClusterMember {
     pub(super) fn adopt(&self, new: &NewCluster) -> CallResult {
         let mut formation = self.formation.lock();
         if self.hello().cluster.is_some() || formation.seen != new.members {
-            return Err("this member belongs to a cluster or sees other members".to_owned());
+            return Err(CallError::FormationConflict);
         }
-        self.save_cluster(new.cluster).map_err(|error| error.to_string())?;
+        self.save_cluster(new.cluster).map_err(CallError::storage)?;
         formation.adopted = Some(new.cluster);
         Ok(Vec::new())
     }
@@ -116,22 +144,20 @@ impl ClusterMember {
         }
         // One id for all attempts. A busy member can try again before its engine reports that the last attempt has
         // succeeded, and another member would then adopt an id that the cluster does not have.
-        let new_cluster = ClusterId(getrandom::u64().map_err(|error| StartError::Raft(error.to_string()))?);
+        let new_cluster = ClusterId(getrandom::u64().map_err(StartError::Random)?);
         let mut last_reason = String::new();
         let mut logged = Instant::now();
         while !self.has_joined() && self.removal().is_none() {
-            let reason = match (join, self.ask_peers(peers).await) {
+            let attempt = match (join, self.ask_peers(peers).await) {
                 (Some(address), _) => self.join(address).await,
-                (None, peers) if peers.is_empty() => {
-                    Err("this member belongs to no cluster; set `--peers` or `--join`".to_owned())
-                }
+                (None, peers) if peers.is_empty() => Err(FormationError::NoPeers),
                 (None, peers) => match decide_formation(self.member, &peers) {
                     FormationDecision::Form(members) => self.form(new_cluster, members, &peers).await,
                     FormationDecision::Join { addresses, .. } => self.join_any(&addresses).await,
-                    FormationDecision::Wait(reason) => Err(reason.to_string()),
+                    FormationDecision::Wait(reason) => Err(FormationError::Waiting(reason)),
                 },
             };
-            if let Err(reason) = reason
+            if let Err(reason) = attempt.map_err(|error| error.to_string())
                 && (reason != last_reason || logged.elapsed() > WAITING_LOG_INTERVAL)
             {
                 let state = StartProgress::WaitingForMembers(reason.clone());
@@ -188,7 +214,7 @@ impl ClusterMember {
     async fn ask(&self, address: &str) -> Result<(MemberId, PeerStatus), PeerError> {
         let connection = self.links.open_address(address).await?;
         let status = connection.call(method::STATUS, Vec::new(), CALL_TIMEOUT).await?;
-        Ok((connection.peer().member, decode(&status).map_err(PeerError::Failed)?))
+        Ok((connection.peer().member, decode(&status)?))
     }
 
     /// Forms a cluster after all other members have agreed.
@@ -197,7 +223,7 @@ impl ClusterMember {
         cluster: ClusterId,
         members: BTreeSet<MemberId>,
         peers: &[ExpectedPeer],
-    ) -> Result<(), String> {
+    ) -> Result<(), FormationError> {
         let mut addresses = BTreeMap::from([(self.member, self.formation.lock().addresses.clone())]);
         let new = NewCluster {
             cluster,
@@ -209,20 +235,21 @@ impl ClusterMember {
             };
             let agreeing = async {
                 let connection = self.links.open_address(&peer.address).await?;
-                let body = encode(&new).map_err(PeerError::Failed)?;
+                let body = encode(&new)?;
                 connection.call(method::ADOPT, body, CALL_TIMEOUT).await?;
                 self.ask(&peer.address).await
             };
-            let (_, status) = agreeing
-                .await
-                .map_err(|error: PeerError| format!("{} does not agree: {error}", peer.address))?;
+            let (_, status) = agreeing.await.map_err(|source| FormationError::NotAdopted {
+                address: peer.address.clone(),
+                source,
+            })?;
             let mut reported = status.addresses;
             if reported.peer.is_empty() {
                 reported.peer.clone_from(&peer.address);
             }
             addresses.insert(*member, reported);
         }
-        self.save_cluster(cluster).map_err(|error| error.to_string())?;
+        self.save_cluster(cluster)?;
         self.formation.lock().adopted = Some(cluster);
         let others = addresses.iter().filter(|(member, _)| **member != self.member);
         let others = others
@@ -230,10 +257,10 @@ impl ClusterMember {
             .collect();
         self.links.set_members(&others);
         tracing::info!(%cluster, members = members.len(), "forming a new cluster");
-        self.raft.initialize(addresses).await.map_err(|error| error.to_string())
+        self.raft.initialize(addresses).await.map_err(FormationError::Start)
     }
 
-    async fn join_any(&self, addresses: &[String]) -> Result<(), String> {
+    async fn join_any(&self, addresses: &[String]) -> Result<(), FormationError> {
         let mut reasons = Vec::new();
         for address in addresses {
             match self.join(address).await {
@@ -241,28 +268,35 @@ impl ClusterMember {
                 Err(reason) => reasons.push(reason),
             }
         }
-        reasons.dedup();
-        Err(reasons.join("; "))
+        Err(FormationError::Several(reasons))
     }
 
-    async fn join(&self, address: &str) -> Result<(), String> {
+    async fn join(&self, address: &str) -> Result<(), FormationError> {
         let request = JoinRequest {
             member: self.member,
             addresses: self.formation.lock().addresses.clone(),
         };
         if request.addresses.peer.is_empty() {
-            return Err("set `--peer-address` to the address at which the others reach this member".to_owned());
+            return Err(FormationError::NoPeerAddress);
         }
-        let failed = |error: PeerError| format!("cannot join the cluster of {address}: {error}");
-        let connection = self.links.open_address(address).await.map_err(failed)?;
+        let failed = |source| FormationError::NotJoined {
+            address: address.to_owned(),
+            source,
+        };
+        let connection = self.links.open_address(address).await;
+        let connection = connection.map_err(ChangeError::Peer).map_err(failed)?;
         // Before the call, because this member receives the log even if the response is lost.
         if let Some(cluster) = connection.peer().cluster {
-            self.save_cluster(cluster).map_err(|error| error.to_string())?;
+            self.save_cluster(cluster)?;
             self.formation.lock().adopted = Some(cluster);
         }
         // The member may have to ask the leader.
-        let joining = connection.call(method::JOIN, encode(&request)?, CALL_TIMEOUT + timeout_of(method::JOIN));
-        joining.await.map(drop).map_err(failed)
+        let timeout = CALL_TIMEOUT + timeout_of(method::JOIN);
+        let joining = async {
+            let response = connection.call(method::JOIN, encode(&request)?, timeout).await?;
+            decode::<Result<(), ChangeError>>(&response)?
+        };
+        joining.await.map_err(failed)
     }
 
     /// Saves the cluster that this member belongs to.
@@ -277,7 +311,7 @@ impl ClusterMember {
         let cluster = match adopted.or(known) {
             Some(cluster) => cluster,
             // It was a cluster of one until now.
-            None => ClusterId(getrandom::u64().map_err(|error| StartError::Raft(error.to_string()))?),
+            None => ClusterId(getrandom::u64().map_err(StartError::Random)?),
         };
         self.save_cluster(cluster)?;
         self.links.set_cluster(Some(cluster));
@@ -296,14 +330,14 @@ impl ClusterMember {
 
     /// Adds a new member to the cluster, or changes the addresses of a member. A new one votes once it has
     /// received the log.
-    pub(super) async fn add(&self, request: JoinRequest) -> Result<(), String> {
-        self.hello().cluster.ok_or("this member has no cluster yet")?;
+    pub(super) async fn add(&self, request: JoinRequest) -> Result<(), ChangeError> {
+        self.hello().cluster.ok_or(ChangeError::NoCluster)?;
         // Without a leader, this member may need the vote of the other one before the list can change.
         self.links.set_address(request.member, &request.addresses.peer);
         match self.raft.leader() {
             Leadership::Own { .. } => {}
-            Leadership::Other { leader, .. } => return self.call_member(leader, method::JOIN, &request).await,
-            Leadership::Unknown => return Err("there is no leader at the moment".to_owned()),
+            Leadership::Other { leader, .. } => return self.request_change(leader, method::JOIN, &request).await,
+            Leadership::Unknown => return Err(ChangeError::NoLeader),
         }
         let JoinRequest { member, addresses } = request;
         match self.addresses_of(member) {
@@ -321,11 +355,11 @@ impl ClusterMember {
 
     /// Tells all other members the addresses of this one. They may have no leader until they can connect to
     /// this member, and this member does not know the leader until the leader can connect to it.
-    async fn add_through_others(&self, request: &JoinRequest) -> Result<(), String> {
+    async fn add_through_others(&self, request: &JoinRequest) -> Result<(), ChangeError> {
         let members = self.raft.members().into_iter().map(|(report, _)| report.member);
         let others = members.filter(|other| *other != self.member);
-        let responses = join_all(others.map(|other| self.call_member(other, method::JOIN, request)));
-        let no_member = Err("there is no other member".to_owned());
+        let responses = join_all(others.map(|other| self.request_change(other, method::JOIN, request)));
+        let no_member = Err(ChangeError::NoOtherMember);
         responses.await.into_iter().reduce(Result::or).unwrap_or(no_member)
     }
 
@@ -363,7 +397,7 @@ pub(super) async fn announce_addresses(member: Arc<ClusterMember>, peers: Vec<St
             _ => member.add_through_others(&request).await,
         };
         if let Err(reason) = announced {
-            tracing::debug!(reason, "the addresses of this member are not known to the others yet");
+            tracing::debug!(%reason, "the addresses of this member are not known to the others yet");
         }
         tokio::time::sleep(ANNOUNCEMENT_INTERVAL).await;
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterMember;
 use crate::cluster::membership::{MemberAddresses, MemberReport, MemberRole};
-use crate::peer::{ClusterId, ConnectionPurpose, MemberId};
+use crate::peer::{CallError, ClusterId, ConnectionPurpose, MemberId, PeerError};
 use crate::raft::{Leadership, method};
 
 /// Counts the open connections of clients at this member.
@@ -65,21 +65,21 @@ pub struct MemberResponse {
     /// The address under which the other members reach it; empty in a cluster of one.
     pub address: String,
     /// The encoded answer, or the reason why there is none.
-    pub result: Result<Vec<u8>, String>,
+    pub result: Result<Vec<u8>, PeerError>,
 }
 
 /// Answers questions about data that each member keeps for itself, such as its connections.
 pub trait MemberQueryHandler: Send + Sync {
     /// Returns the encoded answer, or the reason why there is none. May block.
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String>;
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError>;
 }
 
 impl ClusterMember {
     /// `query` begins with its topic and a space.
-    pub(super) async fn handle_query(&self, mut query: Vec<u8>) -> Result<Vec<u8>, String> {
+    pub(super) async fn handle_query(&self, mut query: Vec<u8>) -> Result<Vec<u8>, CallError> {
         let topic_bytes = query.iter().position(|byte| *byte == b' ');
         let topic: Vec<u8> = query
-            .drain(..=topic_bytes.ok_or("the question has no topic")?)
+            .drain(..=topic_bytes.ok_or_else(|| CallError::invalid_message("the query has no topic"))?)
             .collect();
         let topic = String::from_utf8_lossy(&topic);
         let handler = self
@@ -87,9 +87,9 @@ impl ClusterMember {
             .lock()
             .get(topic.trim_end())
             .and_then(std::sync::Weak::upgrade);
-        let handler = handler.ok_or("the member is starting")?;
+        let handler = handler.ok_or(CallError::Starting)?;
         let response = crate::runtime::blocking::spawn_blocking(move || handler.respond(&query)).await;
-        response.map_err(|error| error.to_string())?
+        response.map_err(CallError::internal)?
     }
 
     pub(crate) async fn query_members(&self, query: &[u8]) -> Vec<MemberResponse> {
@@ -105,13 +105,13 @@ impl ClusterMember {
         let (result, others) = tokio::join!(self.handle_query(query.to_vec()), join_all(calls));
         let own = MemberResponse {
             address: own_address,
-            result,
+            result: result.map_err(PeerError::Failed),
         };
         std::iter::once(own).chain(others).collect()
     }
 
     /// Asks one other member. Fails at once if it is not connected.
-    pub(crate) async fn query(&self, member: MemberId, topic: &str, query: &[u8]) -> Result<Vec<u8>, String> {
+    pub(crate) async fn query(&self, member: MemberId, topic: &str, query: &[u8]) -> Result<Vec<u8>, PeerError> {
         let message = [topic.as_bytes(), b" ", query].concat();
         self.query_member(member, String::new(), &message).await.result
     }
@@ -126,7 +126,7 @@ impl ClusterMember {
         let call = self
             .links
             .call(member, purpose, method::QUERY, query.to_vec(), super::CALL_TIMEOUT);
-        let result = call.await.map_err(|error| error.to_string());
+        let result = call.await;
         MemberResponse { address, result }
     }
 
@@ -154,16 +154,16 @@ impl ClusterMember {
     async fn ask_leader(&self, leader: MemberId) -> Option<Vec<MemberSummary>> {
         let response = self.call_member(leader, method::MEMBERS, &()).await;
         response
-            .inspect_err(|reason| tracing::debug!(%leader, reason, "the leader does not list the members"))
+            .inspect_err(|reason| tracing::debug!(%leader, %reason, "the leader does not list the members"))
             .ok()
     }
 
     /// The answer to [`method::MEMBERS`].
-    pub(super) async fn list_members(&self) -> Result<Vec<MemberSummary>, String> {
+    pub(super) async fn list_members(&self) -> Result<Vec<MemberSummary>, CallError> {
         if self.raft.leader().is_own() {
             Ok(self.summaries(true).await)
         } else {
-            Err("this member is not the leader".to_owned())
+            Err(CallError::NotLeader)
         }
     }
 

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::error::MemberError;
+use crate::error::{EngineError, MemberError};
 
 /// Upper bound for the size of a log entry with one small command, besides the command itself.
 const ENTRY_OVERHEAD_BYTES: u64 = 512;
@@ -31,7 +31,7 @@ pub(crate) struct DiskReserve {
     journal_reserve: AtomicU64,
     low: AtomicBool,
     /// Why the store is closed.
-    failure: Mutex<Option<String>>,
+    failure: Mutex<Option<EngineError>>,
     has_failed: AtomicBool,
 }
 
@@ -51,12 +51,12 @@ impl DiskReserve {
     }
 
     /// The reason for which the store is closed, or `None` once it is open again.
-    pub(crate) fn set_failure(&self, reason: Option<String>) {
+    pub(crate) fn set_failure(&self, reason: Option<EngineError>) {
         self.has_failed.store(reason.is_some(), Ordering::Release);
         *self.failure.lock() = reason;
     }
 
-    pub(crate) fn failure(&self) -> Option<String> {
+    pub(crate) fn failure(&self) -> Option<EngineError> {
         self.failure.lock().clone()
     }
 
@@ -169,8 +169,10 @@ mod tests {
     #[test]
     fn after_a_failure_only_essential_commands_wait_for_the_disk() {
         let disk = DiskReserve::new("d".into(), 0);
-        disk.set_failure(Some("no such device".to_owned()));
-        assert!(matches!(disk.admit(false, 0), Err(MemberError::DiskFailure(reason)) if reason == "no such device"));
+        disk.set_failure(Some(EngineError::storage("no such device")));
+        assert!(
+            matches!(disk.admit(false, 0), Err(MemberError::DiskFailure(reason)) if reason == EngineError::storage("no such device"))
+        );
         assert!(disk.admit(true, 0).is_ok());
         disk.set_failure(None);
         assert!(disk.admit(false, 0).is_ok());

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncWriteExt, BufReader, BufWriter, ReadHalf, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
+use super::call_error::CallError;
 use super::frame::{Frame, FrameKind};
 use super::handshake::{HandshakeRejection, PeerHello};
 use super::transport::{PeerStream, PeerTransport};
@@ -26,7 +28,7 @@ pub(super) const MAX_MESSAGE_BYTES: usize = 128 << 20;
 pub(super) const BUFFER_BYTES: usize = 64 << 10;
 
 /// Why a call to another member failed.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum PeerError {
     /// No connection to the address.
     #[error("cannot connect to {address}: {reason}")]
@@ -49,7 +51,10 @@ pub enum PeerError {
     TimedOut(Duration),
     /// The other member could not execute the call.
     #[error("the member responded: {0}")]
-    Failed(String),
+    Failed(CallError),
+    /// This member could not prepare the request or decode the response.
+    #[error(transparent)]
+    Local(#[from] CallError),
 }
 
 impl PeerError {
@@ -64,20 +69,20 @@ impl PeerError {
 pub enum ConnectionEnd {
     /// The other member stops.
     Goodbye,
-    /// The system has closed the connection, because the process ended or the network failed.
-    Broken(String),
+    /// The other host closed the connection without a goodbye, usually because the process exited.
+    Closed,
+    /// The other member stopped responding.
+    TimedOut,
+    /// Reading or writing failed, or the other member violated the protocol.
+    Broken(ErrorKind),
+    /// This member dropped the connection.
+    Dropped,
 }
-
-/// The reason of a connection that the other side has closed in an orderly way.
-const CLOSED: &str = "closed";
 
 impl ConnectionEnd {
     /// Whether the other host has ended the connection. After a timeout or a reset, the network may have.
     pub(super) fn is_orderly(&self) -> bool {
-        match self {
-            ConnectionEnd::Goodbye => true,
-            ConnectionEnd::Broken(reason) => reason == CLOSED,
-        }
+        matches!(self, ConnectionEnd::Goodbye | ConnectionEnd::Closed)
     }
 }
 
@@ -162,7 +167,7 @@ impl PeerConnection {
     /// # Errors
     /// [`PeerError`]
     pub async fn renew_hello(&self, hello: &PeerHello, timeout: Duration) -> Result<(), PeerError> {
-        let body = postcard::to_allocvec(hello).map_err(|error| PeerError::Failed(error.to_string()))?;
+        let body = postcard::to_allocvec(hello).map_err(CallError::invalid_message)?;
         self.call(HELLO_METHOD, body, timeout).await.map(drop)
     }
 
@@ -203,7 +208,7 @@ impl PeerConnection {
         let mut ended = self.ended.clone();
         match ended.wait_for(Option::is_some).await.as_deref() {
             Ok(Some(end)) => end.clone(),
-            _ => ConnectionEnd::Broken("the connection task has stopped".to_owned()),
+            _ => ConnectionEnd::Dropped,
         }
     }
 
@@ -247,18 +252,21 @@ async fn read_responses(reader: ReadHalf<Box<dyn PeerStream>>, pending: &Pending
     loop {
         let frame = match Frame::read(&mut reader, MAX_MESSAGE_BYTES).await {
             Ok(Some(frame)) => frame,
-            Ok(None) => return ConnectionEnd::Broken(CLOSED.to_owned()),
+            Ok(None) => return ConnectionEnd::Closed,
             // With TLS, a process that was killed ends its connections without the usual message.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
-                return ConnectionEnd::Broken(CLOSED.to_owned());
+                return ConnectionEnd::Closed;
             }
-            Err(error) => return ConnectionEnd::Broken(error.to_string()),
+            Err(error) => return ConnectionEnd::Broken(error.kind()),
         };
         let result = match frame.kind {
             FrameKind::Response => Ok(frame.body),
-            FrameKind::Failure => Err(PeerError::Failed(String::from_utf8_lossy(&frame.body).into_owned())),
+            FrameKind::Failure => match postcard::from_bytes(&frame.body) {
+                Ok(error) => Err(PeerError::Failed(error)),
+                Err(error) => Err(PeerError::Local(CallError::invalid_message(error))),
+            },
             FrameKind::Goodbye => return ConnectionEnd::Goodbye,
-            FrameKind::Request => return ConnectionEnd::Broken("received a request instead of a response".to_owned()),
+            FrameKind::Request => return ConnectionEnd::Broken(ErrorKind::InvalidData),
         };
         let caller = pending.lock().remove(&frame.number);
         if let Some(caller) = caller {
@@ -293,7 +301,7 @@ async fn write_calls(
         Ok::<(), Error>(())
     };
     match writing.await {
-        Ok(()) => ConnectionEnd::Broken("closed by this member".to_owned()),
-        Err(error) => ConnectionEnd::Broken(error.to_string()),
+        Ok(()) => ConnectionEnd::Dropped,
+        Err(error) => ConnectionEnd::Broken(error.kind()),
     }
 }

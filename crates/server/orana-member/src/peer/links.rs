@@ -288,9 +288,7 @@ async fn keep_connected(
                 state.send_replace(LinkState::Up(connection.clone()));
                 let end = tokio::select! {
                     end = connection.ended() => end,
-                    () = renew_handshakes(&connection, hello) => {
-                        ConnectionEnd::Broken(format!("no response for {MAX_IDLE_TIME:?}"))
-                    }
+                    () = renew_handshakes(&connection, hello) => ConnectionEnd::TimedOut,
                 };
                 if purpose == ConnectionPurpose::Control {
                     tracing::info!(%member, ?end, "the connection to a member was closed");
@@ -301,8 +299,7 @@ async fn keep_connected(
                 continue;
             }
             Err(error) => {
-                let is_new =
-                    !matches!(&*state.borrow(), LinkState::Connecting(last) if last.to_string() == error.to_string());
+                let is_new = !matches!(&*state.borrow(), LinkState::Connecting(last) if *last == error);
                 if is_new && purpose == ConnectionPurpose::Control {
                     tracing::warn!(%member, "cannot connect to a member, will retry: {error}");
                 }

@@ -7,6 +7,7 @@
 //!        └───────────────────────────────────────────┘
 //! ```
 
+mod call_error;
 mod connection;
 mod frame;
 mod handshake;
@@ -17,6 +18,7 @@ mod server;
 mod transport;
 mod warning_limiter;
 
+pub use call_error::CallError;
 pub use connection::{ConnectionEnd, PeerConnection, PeerError};
 pub use handshake::{ClusterId, ConnectionPurpose, HandshakeRejection, MemberId, PROTOCOL_VERSION, PeerHello};
 pub use links::{LinkState, PeerLinks};

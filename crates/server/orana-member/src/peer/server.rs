@@ -11,6 +11,7 @@ use tokio::io::{AsyncWriteExt, BufReader, BufWriter, ReadHalf};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
+use super::call_error::CallError;
 use super::connection::{BUFFER_BYTES, HELLO_METHOD, MAX_HANDSHAKE_BYTES, MAX_MESSAGE_BYTES};
 use super::frame::{Frame, FrameKind};
 use super::handshake::{HandshakeRejection, PeerHello};
@@ -32,7 +33,7 @@ const MAX_CONNECTIONS: usize = 192 + MAX_PENDING_HANDSHAKES;
 const MAX_CONCURRENT_CALLS: usize = 256;
 
 /// The result of a call: the response, or the reason why there is none.
-pub type CallResult = Result<Vec<u8>, String>;
+pub type CallResult = Result<Vec<u8>, CallError>;
 
 /// Executes the calls of other members.
 pub trait PeerService: Send + Sync + 'static {
@@ -222,7 +223,7 @@ async fn execute_calls(
                     }
                     let result: Pin<Box<dyn Future<Output = CallResult> + Send>> = if method == HELLO_METHOD {
                         let renewed = postcard::from_bytes(&body).map(|renewed| peer = renewed);
-                        let renewed = renewed.map(|()| Vec::new()).map_err(|error| error.to_string());
+                        let renewed = renewed.map(|()| Vec::new()).map_err(CallError::invalid_message);
                         Box::pin(std::future::ready(renewed))
                     } else {
                         service.clone().call(&peer, method, body)
@@ -247,7 +248,7 @@ async fn execute_calls(
             };
             let (kind, body) = match result {
                 Ok(body) => (FrameKind::Response, body),
-                Err(reason) => (FrameKind::Failure, reason.into_bytes()),
+                Err(error) => (FrameKind::Failure, postcard::to_allocvec(&error).map_err(Error::other)?),
             };
             let response = Frame {
                 kind,

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use super::{MAX_COMMAND_BYTES, Proposer, encoded_bytes};
+use crate::peer::CallError;
 use crate::proposer::forward_permit::{ForwardPermit, PermitIssuer};
 use crate::raft::{CommandBatch, Leadership};
 
@@ -24,38 +25,24 @@ pub(crate) struct ForwardRequest {
 /// A request that waits for the next log entry.
 pub(super) struct ForwardedBatch {
     pub(super) request: ForwardRequest,
-    pub(super) reply: oneshot::Sender<Result<(), String>>,
+    pub(super) reply: oneshot::Sender<Result<(), CallError>>,
     bytes: usize,
-}
-
-/// Why the leader does not write a forwarded batch.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ForwardRejection {
-    #[error("the batch was meant for another leader")]
-    OtherLeader,
-    #[error("the permit of the batch has expired")]
-    Expired,
 }
 
 impl ForwardRequest {
     /// Decides whether the batch may enter the log now. If not, its sender resends the commands that it still wants.
-    pub(super) fn check(
-        &self,
-        leader: Leadership,
-        issuer: &PermitIssuer,
-        now: Instant,
-    ) -> Result<(), ForwardRejection> {
+    pub(super) fn check(&self, leader: Leadership, issuer: &PermitIssuer, now: Instant) -> Result<(), CallError> {
         // The sender may have restarted since, and another leader may have written its new batches. The state would
         // take the first batch of the previous process for a further restart, and skip all new ones.
         if leader != (Leadership::Own { term: self.term }) {
-            return Err(ForwardRejection::OtherLeader);
+            return Err(CallError::NotLeader);
         }
         if issuer.accepts(self.permit, now) {
             Ok(())
         } else if issuer.has_issued(self.permit) {
-            Err(ForwardRejection::Expired)
+            Err(CallError::PermitExpired)
         } else {
-            Err(ForwardRejection::OtherLeader)
+            Err(CallError::NotLeader)
         }
     }
 }
@@ -63,12 +50,12 @@ impl ForwardRequest {
 impl Proposer {
     /// Queues a batch of another member for the next entry. The receiver gets an error if the batch was not
     /// written. It may be written anyway if the receiver gets nothing.
-    pub(crate) fn forward(&self, request: ForwardRequest) -> oneshot::Receiver<Result<(), String>> {
+    pub(crate) fn forward(&self, request: ForwardRequest) -> oneshot::Receiver<Result<(), CallError>> {
         let (reply, outcome) = oneshot::channel();
         let bytes = encoded_bytes(&request.batch);
         let mut queue = self.queue.lock();
         if queue.closed || queue.forwarded.len() >= MAX_FORWARDED_BATCHES {
-            let _ = reply.send(Err("the leader is busy or shutting down".to_owned()));
+            let _ = reply.send(Err(CallError::Busy));
             return outcome;
         }
         queue.forwarded.push(ForwardedBatch { request, reply, bytes });
@@ -106,16 +93,10 @@ mod tests {
         let foreign = PermitIssuer::new(8, start).issue(start);
         for (case, term, permit, delay_seconds, expected) in [
             ("on time", 5, own, 2, Ok(())),
-            ("delayed", 5, own, 240, Err(ForwardRejection::Expired)),
-            (
-                "permit of another process",
-                5,
-                foreign,
-                0,
-                Err(ForwardRejection::OtherLeader),
-            ),
-            ("earlier term", 4, own, 0, Err(ForwardRejection::OtherLeader)),
-            ("later term", 6, own, 0, Err(ForwardRejection::OtherLeader)),
+            ("delayed", 5, own, 240, Err(CallError::PermitExpired)),
+            ("permit of another process", 5, foreign, 0, Err(CallError::NotLeader)),
+            ("earlier term", 4, own, 0, Err(CallError::NotLeader)),
+            ("later term", 6, own, 0, Err(CallError::NotLeader)),
         ] {
             let batch = CommandBatch {
                 origin: BatchOrigin {

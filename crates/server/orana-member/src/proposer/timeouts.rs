@@ -16,7 +16,7 @@ use std::time::Instant;
 use orana_state::{Command, CommandAction, RejectionReason};
 
 use super::{PendingCommand, ProposalQueue, Proposer};
-use crate::error::MemberError;
+use crate::error::{MemberError, UnknownOutcome};
 use crate::raft::CommandBatch;
 use crate::replica::{Completion, PendingCompletion, fail_completions};
 
@@ -62,8 +62,7 @@ impl Proposer {
         let undecided = self.time_out_batches(&mut queue, cutoff, now);
         let rejected = take_late_commands(&mut queue, cutoff);
         drop(queue);
-        let reason = "no quorum confirmed the write in time; it may or may not take effect, and will not be resent";
-        fail_completions(undecided, &MemberError::OutcomeUnknown(reason.to_owned()));
+        fail_completions(undecided, &MemberError::OutcomeUnknown(UnknownOutcome::TimedOut));
         self.fail_pending(rejected, &MemberError::NoQuorum);
     }
 

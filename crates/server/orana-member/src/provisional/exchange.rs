@@ -16,7 +16,7 @@ use super::recent_actions::{ClientAction, RecentActions};
 use super::{TICK, WriteMode};
 use crate::cluster::MemberQueryHandler;
 use crate::local_member::LocalMember;
-use crate::peer::MemberId;
+use crate::peer::{CallError, MemberId};
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::clock::unix_ms;
 
@@ -181,15 +181,15 @@ impl Overlay {
 }
 
 impl MemberQueryHandler for LocalMember {
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String> {
-        let encoded = match postcard::from_bytes(query).map_err(|error| error.to_string())? {
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
+        let encoded = match postcard::from_bytes(query).map_err(CallError::invalid_message)? {
             Query::Changes(cursor) => {
                 postcard::to_allocvec(&self.provisional.read(|overlay| overlay.update_after(cursor)))
             }
             Query::Actions { subjects, leases } => postcard::to_allocvec(&self.statement(&subjects, leases)),
             Query::HasOverlay => postcard::to_allocvec(&self.provisional.has_overlay()),
         };
-        encoded.map_err(|error| error.to_string())
+        encoded.map_err(CallError::invalid_message)
     }
 }
 

@@ -9,7 +9,7 @@ use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationK
 
 use super::overlay::{Observers, Overlay, Subject, is_ending};
 use super::{ProvisionalStatus, WriteMode};
-use crate::error::MemberError;
+use crate::error::{MemberError, UnknownOutcome};
 use crate::local_member::LocalMember;
 use crate::member_handle::MemberHandle;
 use crate::replica::{Completion, IgnoreOutcome};
@@ -125,9 +125,9 @@ impl MemberHandle {
         };
         match (local.write_to_overlay_when_ready(&command).await, failure) {
             // A rejection would promise that the first attempt has no effect either.
-            (Some(Err(error)), first) if first.as_ref().is_none_or(MemberError::is_outcome_unknown) => Err(
-                MemberError::OutcomeUnknown(format!("quorum was lost during the write, and then: {error}")),
-            ),
+            (Some(Err(error)), first) if first.as_ref().is_none_or(MemberError::is_outcome_unknown) => {
+                Err(MemberError::OutcomeUnknown(UnknownOutcome::QuorumLost(Box::new(error))))
+            }
             (Some(result), _) => result,
             (None, Some(error)) => Err(error),
             (None, None) => proposal.await,

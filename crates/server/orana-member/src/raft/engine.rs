@@ -21,8 +21,8 @@ use super::network::RaftService;
 use super::running_engine::{EngineContext, RunningEngine};
 use super::state_machine::{StateMachine, current_snapshot};
 use super::{BatchOrigin, CommandEntry, TypeConfig};
-use crate::error::StartError;
-use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerLinks};
+use crate::error::{EngineError, LeaderError, StartError};
+use crate::peer::{CallError, CallResult, ConnectionPurpose, MemberId, PeerLinks};
 use crate::recovery::restore::StartProgress;
 use crate::replica::Replica;
 use crate::store::{DurableContent, MemberStore, StoreError};
@@ -41,16 +41,7 @@ pub(crate) struct RaftEngine {
     context: EngineContext,
     running: RwLock<RunningEngine>,
     /// Set if the engine has ended because of a fault of the program.
-    fault: watch::Sender<Option<String>>,
-}
-
-/// Why an engine has ended by itself.
-#[derive(Debug)]
-pub(crate) enum EngineEnd {
-    /// The store has failed.
-    Storage(String),
-    /// A fault of the program.
-    Fault(String),
+    fault: watch::Sender<Option<EngineError>>,
 }
 
 /// The leader, as this member knows it.
@@ -77,14 +68,6 @@ pub(crate) struct EngineStatus {
     pub(crate) lag: u64,
     /// `None` while this member does not lead.
     pub(crate) leading_for: Option<Duration>,
-}
-
-impl EngineEnd {
-    pub(crate) fn into_reason(self) -> String {
-        match self {
-            EngineEnd::Storage(reason) | EngineEnd::Fault(reason) => reason,
-        }
-    }
 }
 
 impl Leadership {
@@ -214,38 +197,40 @@ impl RaftEngine {
 
     /// Passes an entry to the engine of the leader. Entries are applied in the order of these calls. The
     /// returned future has the reason if the entry was rejected.
-    pub(crate) async fn propose(&self, entry: CommandEntry) -> BoxFuture<Result<(), String>> {
+    pub(crate) async fn propose(&self, entry: CommandEntry) -> BoxFuture<Result<(), CallError>> {
         let (responder, outcome) = ProgressResponder::complete_only();
         if let Err(error) = self.raft().client_write_ff(entry, Some(responder)).await {
-            return Box::pin(std::future::ready(Err(error.to_string())));
+            return Box::pin(std::future::ready(Err(CallError::internal(error))));
         }
         Box::pin(async move {
             match outcome.await {
                 Ok(Ok(_)) => Ok(()),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(_) => Err("the raft engine has stopped".to_owned()),
+                Ok(Err(error)) => Err(CallError::internal(error)),
+                Err(_) => Err(CallError::Stopped),
             }
         })
     }
 
     /// Sends a batch to the leader. The leader receives batches in the order of these calls.
-    pub(crate) async fn forward(&self, leader: MemberId, request: &impl Serialize) -> BoxFuture<Result<(), String>> {
+    pub(crate) async fn forward(
+        &self,
+        leader: MemberId,
+        request: &impl Serialize,
+    ) -> BoxFuture<Result<(), LeaderError>> {
         let sent = async {
-            let body = postcard::to_allocvec(request).map_err(|error| error.to_string())?;
-            let connection = self.context.links.connected(leader, ConnectionPurpose::Log);
-            let connection = connection.map_err(|error| error.to_string())?;
-            let response = connection.send(super::method::PROPOSE, body).await;
-            response.map_err(|error| error.to_string())
+            let body = postcard::to_allocvec(request).map_err(CallError::invalid_message)?;
+            let connection = self.context.links.connected(leader, ConnectionPurpose::Log)?;
+            connection.send(super::method::PROPOSE, body).await
         };
         match sent.await {
-            Ok(response) => Box::pin(async move { response.await.map(drop).map_err(|error| error.to_string()) }),
-            Err(reason) => Box::pin(std::future::ready(Err(reason))),
+            Ok(response) => Box::pin(async move { response.await.map(drop).map_err(LeaderError::Peer) }),
+            Err(error) => Box::pin(std::future::ready(Err(LeaderError::Peer(error)))),
         }
     }
 
     /// Executes a call of the engine of another member.
     pub(crate) async fn call(&self, method: u8, body: Vec<u8>) -> CallResult {
-        let service = self.service().map_err(|error| error.to_string())?;
+        let service = self.service().map_err(CallError::storage)?;
         service.call(method, body).await
     }
 
@@ -287,9 +272,9 @@ impl RaftEngine {
     ///
     /// # Errors
     /// The reason for which there is no answer.
-    pub(crate) async fn read_index(&self) -> Result<u64, String> {
+    pub(crate) async fn read_index(&self) -> Result<u64, CallError> {
         let linearizer = self.raft().get_read_linearizer(ReadPolicy::ReadIndex).await;
-        let linearizer = linearizer.map_err(|error| error.to_string())?;
+        let linearizer = linearizer.map_err(CallError::internal)?;
         Ok(linearizer.read_log_id().index())
     }
 
@@ -297,14 +282,14 @@ impl RaftEngine {
     ///
     /// # Errors
     /// The engine has stopped before.
-    pub(crate) async fn wait_for_applied(&self, index: u64) -> Result<(), String> {
+    pub(crate) async fn wait_for_applied(&self, index: u64) -> Result<(), CallError> {
         let mut metrics = self.raft().metrics();
         while metrics
             .borrow_watched()
             .last_applied
             .is_none_or(|applied| applied.index < index)
         {
-            metrics.changed().await.map_err(|error| error.to_string())?;
+            metrics.changed().await.map_err(|_| CallError::Stopped)?;
         }
         Ok(())
     }
@@ -360,7 +345,7 @@ impl RaftEngine {
     }
 
     /// Waits until the present engine ends by itself, for example because its log cannot be written.
-    pub(crate) async fn wait_for_end(&self) -> EngineEnd {
+    pub(crate) async fn wait_for_end(&self) -> EngineError {
         let raft = self.raft();
         // These metrics end with the engine, and rarely change before. The others change several times with
         // each entry, and every change would wake the caller.
@@ -370,20 +355,20 @@ impl RaftEngine {
         match state {
             // It was shut down. This is not a failure.
             Err(Fatal::Stopped) => std::future::pending().await,
-            Err(fatal @ Fatal::StorageError(_)) => EngineEnd::Storage(fatal.to_string()),
-            Err(fatal) => EngineEnd::Fault(fatal.to_string()),
-            Ok(()) => EngineEnd::Fault(Fatal::<TypeConfig>::Panicked.to_string()),
+            Err(fatal @ Fatal::StorageError(_)) => EngineError::storage(fatal),
+            Err(fatal) => EngineError::internal(fatal),
+            Ok(()) => EngineError::internal(Fatal::<TypeConfig>::Panicked),
         }
     }
 
     /// The engine has ended for a reason that a new one would not repair.
-    pub(crate) fn report_fault(&self, reason: String) {
+    pub(crate) fn report_fault(&self, reason: EngineError) {
         self.fault.send_replace(Some(reason));
     }
 
     /// Waits for a fault of the program in the engine, and returns its description. The process must end
     /// then.
-    pub(crate) async fn wait_for_fault(&self) -> String {
+    pub(crate) async fn wait_for_fault(&self) -> EngineError {
         let mut fault = self.fault.subscribe();
         let reported = fault
             .wait_for(Option::is_some)
@@ -444,5 +429,5 @@ pub(super) fn config() -> Config {
 }
 
 pub(super) fn start_error(error: impl std::fmt::Display) -> StartError {
-    StartError::Raft(error.to_string())
+    StartError::Raft(EngineError::internal(error))
 }

@@ -11,7 +11,7 @@ mod state_machine;
 
 pub(crate) use batch::{BatchOrigin, CommandBatch, CommandEntry};
 pub(crate) use chunks::JoinedBlocks;
-pub(crate) use engine::{EngineEnd, Leadership, RaftEngine};
+pub(crate) use engine::{Leadership, RaftEngine};
 pub(crate) use network::method;
 pub(crate) use new_cluster::{LogEnd, read_commands};
 pub(crate) use state_machine::read_meta;

@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use super::state_machine::{StateMachine, current_snapshot};
 use super::{LogId, TypeConfig, Vote};
 use crate::cluster::membership::MemberAddresses;
-use crate::peer::{CallResult, ConnectionPurpose, MemberId, PeerError, PeerLinks};
+use crate::peer::{CallError, CallResult, ConnectionPurpose, MemberId, PeerError, PeerLinks};
 use crate::store::{MemberStore, SnapshotReader, SnapshotWriter};
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
@@ -103,8 +103,8 @@ impl PeerClient {
             } else {
                 ENTRIES_CAPACITY
             };
-            let body = postcard::to_extend(request, Vec::with_capacity(capacity))
-                .map_err(|error| PeerError::Failed(error.to_string()))?;
+            let body =
+                postcard::to_extend(request, Vec::with_capacity(capacity)).map_err(CallError::invalid_message)?;
             let connection = self.links.connected(self.member, purpose)?;
             connection.send(method::APPEND_ENTRIES, body).await
         };
@@ -222,22 +222,22 @@ impl PeerClient {
         vote: Vote,
         snapshot: SnapshotOf<TypeConfig, SnapshotReader>,
     ) -> Result<SnapshotResponse<TypeConfig>, PeerError> {
-        let failed = |error: io::Error| PeerError::Failed(error.to_string());
+        let failed = |error: io::Error| PeerError::Local(CallError::invalid_message(error));
         let connection = self.links.open(self.member, ConnectionPurpose::Snapshot).await?;
         let (meta, mut blocks) = (snapshot.meta, snapshot.snapshot);
         let bytes = blocks.header().bytes;
         tracing::info!(member = %self.member, bytes, "sending a snapshot to a member that is too far behind");
-        let transfer = getrandom::u64().map_err(|error| PeerError::Failed(error.to_string()))?;
+        let transfer = getrandom::u64().map_err(CallError::internal)?;
         let body = with_transfer(transfer, encode(&meta).map_err(failed)?);
         connection.call(method::START_SNAPSHOT, body, BLOCK_TIMEOUT).await?;
         loop {
             let start = std::time::Instant::now();
             let (block, rest) = crate::runtime::blocking::spawn_blocking(move || (blocks.next(), blocks))
                 .await
-                .map_err(|error| PeerError::Failed(error.to_string()))?;
+                .map_err(CallError::internal)?;
             blocks = rest;
             let Some(block) = block else { break };
-            let block = with_transfer(transfer, block.map_err(|error| PeerError::Failed(error.to_string()))?);
+            let block = with_transfer(transfer, block.map_err(CallError::storage)?);
             connection.call(method::SNAPSHOT_BLOCK, block, BLOCK_TIMEOUT).await?;
             // Leaves disk and network to the writes of clients most of the time.
             tokio::time::sleep((3 * start.elapsed()).min(MAX_BLOCK_PAUSE)).await;
@@ -267,7 +267,7 @@ impl RaftService {
     /// Executes a call.
     ///
     /// # Errors
-    /// The reason for which it failed, as a text for the log of the other member.
+    /// The reason for which it failed.
     pub(super) async fn call(&self, method: u8, body: Vec<u8>) -> CallResult {
         match method {
             method::APPEND_ENTRIES => respond(self.raft.append_entries(request(&body)?).await),
@@ -298,7 +298,7 @@ impl RaftService {
                 let (transfer, vote) = split_transfer(body)?;
                 self.install(request(&vote)?, self.take_receiving(transfer)?).await
             }
-            _ => Err(format!("unknown method {method}")),
+            _ => Err(CallError::UnknownMethod(method)),
         }
     }
 
@@ -312,7 +312,7 @@ impl RaftService {
         // The next start would use a snapshot that the engine refuses, although the log no longer continues
         // it.
         if own_vote > vote || last_log_id <= applied {
-            return respond(Ok::<_, String>(SnapshotResponse::<TypeConfig>::new(own_vote)));
+            return respond(Ok::<_, CallError>(SnapshotResponse::<TypeConfig>::new(own_vote)));
         }
         let store = self.store.clone();
         let received = blocking(move || {
@@ -322,13 +322,13 @@ impl RaftService {
         let snapshot = received
             .await?
             .filter(|snapshot| snapshot.meta.last_log_id == last_log_id);
-        let snapshot = snapshot.ok_or("a snapshot of this member has replaced the received one; send it again")?;
+        let snapshot = snapshot.ok_or(CallError::SnapshotReplaced)?;
         respond(self.raft.install_full_snapshot(vote, snapshot).await)
     }
 
-    fn take_receiving(&self, transfer: u64) -> Result<IncomingSnapshot, String> {
+    fn take_receiving(&self, transfer: u64) -> Result<IncomingSnapshot, CallError> {
         let receiving = self.receiving.lock().take_if(|incoming| incoming.transfer == transfer);
-        receiving.ok_or_else(|| "another snapshot has replaced this one".to_owned())
+        receiving.ok_or(CallError::SnapshotReplaced)
     }
 }
 
@@ -338,9 +338,9 @@ fn with_transfer(transfer: u64, mut body: Vec<u8>) -> Vec<u8> {
     body
 }
 
-fn split_transfer(mut body: Vec<u8>) -> Result<(u64, Vec<u8>), String> {
+fn split_transfer(mut body: Vec<u8>) -> Result<(u64, Vec<u8>), CallError> {
     let Some((_, transfer)) = body.split_last_chunk() else {
-        return Err("invalid request: no number of the transfer".to_owned());
+        return Err(CallError::invalid_message("the transfer number is missing"));
     };
     let transfer = u64::from_be_bytes(*transfer);
     body.truncate(body.len() - size_of::<u64>());
@@ -349,18 +349,17 @@ fn split_transfer(mut body: Vec<u8>) -> Result<(u64, Vec<u8>), String> {
 
 async fn blocking<T: Send + 'static, E: std::fmt::Display + Send + 'static>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
-) -> Result<T, String> {
+) -> Result<T, CallError> {
     let done = crate::runtime::blocking::spawn_blocking(work).await;
-    done.map_err(|error| error.to_string())?
-        .map_err(|error| error.to_string())
+    done.map_err(CallError::internal)?.map_err(CallError::storage)
 }
 
-fn request<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    decode(body).map_err(|error| format!("invalid request: {error}"))
+fn request<T: DeserializeOwned>(body: &[u8]) -> Result<T, CallError> {
+    decode(body).map_err(CallError::invalid_message)
 }
 
 fn respond<T: Serialize, E: std::fmt::Display>(result: Result<T, E>) -> CallResult {
-    encode(&result.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
+    encode(&result.map_err(CallError::internal)?).map_err(CallError::invalid_message)
 }
 
 fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {

@@ -19,9 +19,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::cluster::ClusterMember;
-use crate::error::StartError;
+use crate::error::{EngineError, StartError};
 use crate::limits::disk_reserve::DiskReserve;
-use crate::raft::{EngineEnd, RaftEngine};
+use crate::raft::RaftEngine;
 use crate::store::{DurableContent, MemberStore, StoreOptions};
 
 /// Delay before the first attempt to open the store. It doubles up to [`MAX_RETRY_DELAY`].
@@ -47,8 +47,8 @@ impl DiskRecovery {
         loop {
             let started = Instant::now();
             let mut reason = match self.raft.wait_for_end().await {
-                EngineEnd::Storage(reason) => reason,
-                EngineEnd::Fault(reason) => return self.raft.report_fault(reason),
+                reason @ EngineError::Storage { .. } => reason,
+                reason @ EngineError::Internal { .. } => return self.raft.report_fault(reason),
             };
             // There, a disk never fails, so this is a fault of the program.
             #[cfg(test)]
@@ -57,7 +57,7 @@ impl DiskRecovery {
             }
             self.disk.set_failure(Some(reason.clone()));
             tracing::error!(
-                reason,
+                %reason,
                 "the disk of this member is failing: clients can read but not write here; the member will retry \
                  automatically"
             );
@@ -73,9 +73,9 @@ impl DiskRecovery {
                 let Err(error) = self.restart(&mut durable).await else {
                     break;
                 };
-                let latest = error.to_string();
+                let latest = EngineError::storage(error);
                 if latest != reason {
-                    tracing::warn!(reason = latest, "the disk of this member is still failing");
+                    tracing::warn!(reason = %latest, "the disk of this member is still failing");
                     self.disk.set_failure(Some(latest.clone()));
                     reason = latest;
                 }
@@ -94,7 +94,7 @@ impl DiskRecovery {
         let opening = move || MemberStore::reopen(&directory, StoreOptions::default(), &expected);
         let opened = crate::runtime::blocking::spawn_blocking(opening).await;
         // The report has nothing new: the failed write has left an incomplete tail.
-        let (store, _) = opened.map_err(|error| StartError::Raft(error.to_string()))??;
+        let (store, _) = opened.map_err(StartError::Interrupted)??;
         let store = Arc::new(store);
         let started = self.raft.restart(store.clone()).await;
         if started.is_err() {

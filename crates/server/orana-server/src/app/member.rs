@@ -45,7 +45,7 @@ impl MemberRuntime {
         let started = runtime
             .spawn(MemberHandle::start_member(config, cluster, progress))
             .await;
-        started.map_err(|error| StartError::Raft(error.to_string()))?
+        started.map_err(StartError::Interrupted)?
     }
 }
 

@@ -3,8 +3,10 @@
 
 mod addresses;
 mod change;
+mod error;
 mod formation;
 
 pub use addresses::MemberAddresses;
 pub use change::{ChangeRejection, ChangeRequest, MemberReport, MemberRole, check_change};
+pub use error::ChangeError;
 pub use formation::{ExpectedPeer, FormationDecision, PeerPhase, PeerResponse, WaitReason, decide_formation};

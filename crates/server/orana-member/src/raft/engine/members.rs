@@ -10,9 +10,9 @@ use openraft::raft::AppendEntriesRequest;
 use orana_state::EnsembleMember;
 
 use super::{MAX_QUORUM_SILENCE, RaftEngine, start_error};
-use crate::cluster::membership::{ChangeRequest, MemberAddresses, MemberReport, MemberRole};
+use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport, MemberRole};
 use crate::error::StartError;
-use crate::peer::MemberId;
+use crate::peer::{CallError, MemberId};
 use crate::raft::new_cluster::FIRST_LEADER;
 use crate::raft::state_machine::ensemble;
 use crate::raft::{LogId, RaftEntry, TypeConfig, Vote};
@@ -123,16 +123,16 @@ impl RaftEngine {
     ///
     /// # Errors
     /// The reason for which the change was not made.
-    pub(crate) async fn add_learner(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), String> {
+    pub(crate) async fn add_learner(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), ChangeError> {
         let added = self.raft().add_learner(member.0, addresses, false).await;
-        added.map(drop).map_err(|error| describe_change_error(&error))
+        added.map(drop).map_err(|error| change_error(&error))
     }
 
     /// Changes the addresses of a member.
     ///
     /// # Errors
     /// The reason for which the change was not made.
-    pub(crate) async fn set_addresses(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), String> {
+    pub(crate) async fn set_addresses(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), ChangeError> {
         let nodes = BTreeMap::from([(member.0, addresses)]);
         self.change_membership(ChangeMembers::SetNodes(nodes), true).await
     }
@@ -141,7 +141,7 @@ impl RaftEngine {
     ///
     /// # Errors
     /// The reason for which the change was not made.
-    pub(crate) async fn change_members(&self, change: ChangeRequest) -> Result<(), String> {
+    pub(crate) async fn change_members(&self, change: ChangeRequest) -> Result<(), ChangeError> {
         let voters: BTreeSet<u64> = self.metrics().membership_config.membership().voter_ids().collect();
         let change = match change {
             ChangeRequest::Promote(member) => ChangeMembers::AddVoterIds(BTreeSet::from([member.0])),
@@ -163,7 +163,7 @@ impl RaftEngine {
                     .trigger()
                     .transfer_leader(next.0)
                     .await
-                    .map_err(|error| error.to_string());
+                    .map_err(|error| ChangeError::Engine(CallError::internal(error)));
             }
         };
         self.change_membership(change, false).await
@@ -181,7 +181,7 @@ impl RaftEngine {
     ///
     /// # Errors
     /// The reason for which it was not made.
-    pub(crate) async fn complete_change(&self) -> Result<(), String> {
+    pub(crate) async fn complete_change(&self) -> Result<(), ChangeError> {
         self.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false)
             .await
     }
@@ -190,20 +190,18 @@ impl RaftEngine {
         &self,
         change: ChangeMembers<u64, MemberAddresses>,
         keeps_removed: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), ChangeError> {
         let changed = self.raft().change_membership(change, keeps_removed).await;
-        changed.map(drop).map_err(|error| describe_change_error(&error))
+        changed.map(drop).map_err(|error| change_error(&error))
     }
 }
 
-fn describe_change_error(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> String {
+fn change_error(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> ChangeError {
     match error.api_error() {
-        Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {
-            "another membership change is not complete yet; try again in a moment".to_owned()
-        }
+        Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => ChangeError::InProgress,
         Some(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
-            "the leader has changed or has lost quorum meanwhile; retry the command".to_owned()
+            ChangeError::LeaderChanged
         }
-        _ => error.to_string(),
+        _ => ChangeError::Engine(CallError::internal(error)),
     }
 }

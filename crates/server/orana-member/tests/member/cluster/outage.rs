@@ -1,7 +1,7 @@
 //! Members without quorum, and members that were removed: which clients can read, and which ones are told
 //! to try other members.
 
-use orana_member::membership::MemberAddresses;
+use orana_member::membership::{ChangeError, MemberAddresses};
 use orana_member::peer::{ConnectionPurpose, MemberId, PROTOCOL_VERSION, PeerConnection, PeerHello, TcpTransport};
 use orana_member::{MemberError, TrackedConnection};
 use orana_state::RejectionReason;
@@ -277,7 +277,7 @@ fn a_member_with_a_full_disk_does_not_lead() {
     let full = members[0].handle().status().member;
     let change = members[2].handle().change_members(ChangeRequest::Transfer(full));
     let rejected = runtime_of(&members[2]).block_on(change).expect_err("a full disk");
-    assert!(rejected.contains("free space"), "{rejected}");
+    assert_eq!(rejected, ChangeError::LowDiskSpace(full));
     eventually("the others read", || {
         members.iter().all(|member| member.has("/written"))
     });
@@ -357,11 +357,12 @@ fn a_learner_without_data_cannot_vote() {
         let connection = PeerConnection::open(&TcpTransport, &leader.address, &hello, limit).await;
         let request = postcard::to_allocvec(&(learner, addresses)).expect("a request");
         let joined = connection.expect("a connection").call(JOIN, request, limit).await;
+        let joined: Result<(), ChangeError> = postcard::from_bytes(&joined.expect("a response")).expect("a result");
         joined.expect("the learner is added");
         leader.handle().change_members(ChangeRequest::Promote(learner)).await
     });
     let rejected = rejected.expect_err("it would delay all writes");
-    assert!(rejected.contains("has not received the data"), "{rejected}");
+    assert!(matches!(rejected, ChangeError::MissingData(_)), "{rejected}");
 }
 
 #[test]

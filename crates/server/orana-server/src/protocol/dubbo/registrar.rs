@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_member::{MemberError, MemberHandle};
+use orana_member::{MemberError, MemberHandle, UnknownOutcome};
 use orana_state::{
     AclEntry, ClientIdentities, ClientIdentity, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId,
     NodeLifetime, RejectionReason, State, WriteOp,
@@ -65,7 +65,7 @@ impl RegistrationWriter {
         let outcome = self.propose(None, CommandAction::Grant { period_ms, secret }).await?;
         match outcome.result {
             Ok(CommandEffect::Granted(lease)) => Ok(lease),
-            Ok(_) => Err(MemberError::OutcomeUnknown("the grant returned no lease".into()).into()),
+            Ok(_) => Err(MemberError::OutcomeUnknown(UnknownOutcome::MissingLease).into()),
             Err(rejection) => Err(rejected_error("a lease", rejection)),
         }
     }

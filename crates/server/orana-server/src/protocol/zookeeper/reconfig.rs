@@ -190,7 +190,7 @@ impl MemberPlan {
         wait_for_change(|| member.read(|state| voters.iter().all(|voter| state.has_published_vote(voter.0)))).await?;
         for removed in others.into_iter().chain(own) {
             let changed = member.change_members(ChangeRequest::Remove(removed)).await;
-            changed.map_err(|reason| (ErrorCode::NewConfigNoQuorum, reason))?;
+            changed.map_err(|reason| (ErrorCode::NewConfigNoQuorum, reason.to_string()))?;
         }
         Ok(())
     }
@@ -204,7 +204,7 @@ async fn promote(member: &MemberHandle, promoted: MemberId) -> Result<(), Reconf
             return Ok(());
         };
         if start.elapsed() > PROMOTION_TIMEOUT {
-            return Err((ErrorCode::NewConfigNoQuorum, reason));
+            return Err((ErrorCode::NewConfigNoQuorum, reason.to_string()));
         }
         tokio::time::sleep(PROMOTION_RETRY_DELAY).await;
     }

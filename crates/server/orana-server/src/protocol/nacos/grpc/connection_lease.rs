@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_member::panic_policy::Mutex;
-use orana_member::{LeaseDeadline, LeaseHolder, MemberError, MemberHandle};
+use orana_member::{LeaseDeadline, LeaseHolder, MemberError, MemberHandle, UnknownOutcome};
 use orana_state::{Command, CommandEffect, LeaseId};
 
 /// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
@@ -68,7 +68,7 @@ impl ConnectionLease {
         let grant = self.member.instance_lease_grant(period_ms, secret, rand::random());
         let outcome = self.member.propose_for_instance(Command::of_server(grant)).await?;
         let Ok(CommandEffect::Granted(id)) = outcome.result else {
-            return Err(MemberError::OutcomeUnknown("the grant returned no lease".into()).into());
+            return Err(MemberError::OutcomeUnknown(UnknownOutcome::MissingLease).into());
         };
         let deadline = self.member.lease_deadline(id).ok_or(LeaseError::Closed)?;
         deadline.attach(Arc::downgrade(holder) as _);

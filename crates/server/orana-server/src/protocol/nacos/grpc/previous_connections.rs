@@ -10,6 +10,7 @@ use std::time::Duration;
 use orana_catalog::Author;
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
+use orana_member::peer::CallError;
 use orana_state::{LeaseId, RegistrationKey, State};
 use tokio::sync::Notify;
 
@@ -78,11 +79,11 @@ fn repeated_keys(state: &State, lease: LeaseId) -> Vec<RegistrationKey> {
 
 impl MemberQueryHandler for NacosGrpcAdapter {
     /// Returns those of the leases in the question that belong to a connection of this member.
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, String> {
-        let wanted: BTreeSet<LeaseId> = serde_json::from_slice(query).map_err(|error| error.to_string())?;
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
+        let wanted: BTreeSet<LeaseId> = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
         let connections = self.connections.all();
         let leases = connections.iter().filter_map(|connection| connection.lease());
         let connected: Vec<LeaseId> = leases.filter(|lease| wanted.contains(lease)).collect();
-        serde_json::to_vec(&connected).map_err(|error| error.to_string())
+        serde_json::to_vec(&connected).map_err(CallError::invalid_message)
     }
 }

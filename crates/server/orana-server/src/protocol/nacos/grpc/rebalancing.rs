@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_member::MemberQueryHandler;
+use orana_member::peer::CallError;
 use serde::{Deserialize, Serialize};
 
 use super::NacosGrpcAdapter;
@@ -87,13 +88,13 @@ async fn ask_members(adapter: &NacosGrpcAdapter) -> Option<Vec<ConnectionLoad>> 
 }
 
 impl MemberQueryHandler for ConnectionTable {
-    fn respond(&self, _query: &[u8]) -> Result<Vec<u8>, String> {
-        self.member.check_quorum().map_err(|error| error.to_string())?;
+    fn respond(&self, _query: &[u8]) -> Result<Vec<u8>, CallError> {
+        self.member.check_quorum().map_err(|_| CallError::NoQuorum)?;
         let load = ConnectionLoad {
             connections: self.len(),
             is_new: self.member.connected_for() < NEW_MEMBER_TIME,
         };
-        serde_json::to_vec(&load).map_err(|error| error.to_string())
+        serde_json::to_vec(&load).map_err(CallError::invalid_message)
     }
 }
 
