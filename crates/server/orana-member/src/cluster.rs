@@ -36,9 +36,9 @@ use crate::peer::{
 use crate::proposer::pause_guard::PauseGuard;
 use crate::proposer::{ForwardRequest, Proposer};
 use crate::raft::{Leadership, RaftEngine, method};
-use crate::recovery::restore::StartProgress;
 use crate::replica::Replica;
 use crate::runtime::panic_policy::Mutex;
+use crate::start_progress::StartProgress;
 
 pub(crate) use report::ConnectionCounter;
 pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};

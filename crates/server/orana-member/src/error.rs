@@ -96,7 +96,7 @@ impl MemberError {
 pub enum StartError {
     /// The list of the commands to skip cannot be read.
     #[error(transparent)]
-    Skip(#[from] crate::SkipError),
+    Skip(#[from] crate::recovery::command_position::SkipError),
     /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] crate::store::StoreError),

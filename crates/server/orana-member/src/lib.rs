@@ -6,6 +6,7 @@
 
 mod cluster;
 mod compression;
+mod config;
 mod error;
 mod leases;
 mod limits;
@@ -22,6 +23,8 @@ mod replica;
 mod runtime;
 #[cfg(test)]
 mod simulation;
+mod start_progress;
+mod startup;
 mod store;
 mod timings;
 mod watches;
@@ -29,23 +32,25 @@ mod watches;
 pub use cluster::membership;
 pub use cluster::shedding::TrackedConnection;
 pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
+pub use config::MemberConfig;
 pub use error::{EngineError, LeaderError, MemberError, SizeViolation, StartError, UnknownOutcome};
 pub use leases::mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use limits::state_limit::{StateLimits, StateUsage};
 pub use limits::subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget};
-pub use local_member::{MemberConfig, MemberStatus};
+pub use local_member::MemberStatus;
 pub use member_handle::MemberHandle;
 pub use provisional::ProvisionalStatus;
 pub use recovery::backup::{
     Backup, BackupChecker, BackupError, BackupHeader, create_data_directory, read_backup, restore_backup,
 };
-pub use recovery::restore::StartProgress;
-pub use recovery::skipped_commands::{CommandPosition, FailingCommand, LogExamination, SkipError, StoppedMember};
+pub use recovery::command_position::{CommandPosition, SkipError};
+pub use recovery::skipped_commands::{FailingCommand, LogExamination, StoppedMember};
 pub use recovery::surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};
 pub use replica::Completion;
 pub use runtime::clock::unix_ms;
 pub use runtime::panic_policy;
+pub use start_progress::StartProgress;
 pub use store::{DiskUsage, StoreError};
 pub use timings::{DurationCounts, DurationHistogram, WriteTimings};
 pub use watches::wakeup::{PendingWakeups, TaskNotify, WakeTarget};

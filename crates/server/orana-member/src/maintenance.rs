@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandAction};
 
+use crate::config::MemberConfig;
 use crate::leases::expiry::LeaseExpiry;
 use crate::leases::lock_fence;
-use crate::local_member::{LocalMember, MemberConfig};
+use crate::local_member::LocalMember;
 use crate::raft::Leadership;
 use crate::recovery::restore;
 use crate::replica::{Completion, IgnoreOutcome};
@@ -39,7 +40,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         let now = Instant::now();
         extend_leases_after_pause(&member, now.duration_since(last), interval, now);
         last = now;
-        lock_fence::disconnect_unconfirmed(&member, now);
+        lock_fence::disconnect_unconfirmed(&member.raft, &member.replica, now);
         let store = member.raft.store().ok();
         if let Some(store) = &store {
             measure_disk(&member, store);
@@ -55,7 +56,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         last_leader = leader;
         if let Leadership::Own { term } = leader {
             if member.raft.has_quorum() {
-                expiry.sweep(&member, term, now);
+                expiry.sweep(&member.proposer, term, now);
             } else {
                 // Other members cannot report renewals now.
                 member.replica.lease_deadlines.extend_all(interval, now);
@@ -63,7 +64,9 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         }
         report_disconnections(&member, config.lost_connection_grace, now);
         fail_late_commands(&member, config.write_timeout, now);
-        member.state_guard.review(&member, Instant::now());
+        member
+            .state_guard
+            .review(&member.proposer, member.raft.leader(), Instant::now());
         let next_log_format = member.cluster.next_log_format();
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_quorum()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");

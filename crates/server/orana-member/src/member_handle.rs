@@ -5,25 +5,22 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::Notify;
 
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport};
 use crate::cluster::shedding::TrackedConnection;
-use crate::cluster::{ClusterConfig, ClusterReport, MemberQueryHandler, MemberResponse};
-use crate::error::{EngineError, MemberError, StartError};
+use crate::cluster::{ClusterReport, MemberQueryHandler, MemberResponse};
+use crate::error::{EngineError, MemberError};
 use crate::leases::lease_claim;
 use crate::leases::lock_fence;
 use crate::leases::{LeaseDeadline, LeaseHolder};
 use crate::limits::state_limit::StateUsage;
 use crate::limits::subscription_budget::SubscriptionBudget;
-use crate::local_member::{LocalMember, MemberConfig, MemberStatus};
+use crate::local_member::{LocalMember, MemberStatus};
 use crate::peer::PeerService;
-use crate::proposer::pause_guard;
 use crate::recovery::backup::Backup;
-use crate::recovery::restore::StartProgress;
 use crate::replica::Completion;
 use crate::timings::WriteTimings;
-use crate::watches::wakeup::PendingWakeups;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
 /// A cloneable handle to the local member.
@@ -33,34 +30,6 @@ pub struct MemberHandle {
 }
 
 impl MemberHandle {
-    /// Starts a member and returns once it can serve requests. Reports the steps to `progress`.
-    ///
-    /// # Errors
-    /// [`StartError`] if the data directory is in use, corrupted or not writable.
-    pub async fn start(
-        config: MemberConfig,
-        progress: watch::Sender<StartProgress>,
-    ) -> Result<MemberHandle, StartError> {
-        LocalMember::start(config, None, progress).await
-    }
-
-    /// Starts a member of a cluster and returns once it can serve requests. Waits until the cluster has
-    /// formed.
-    ///
-    /// # Errors
-    /// [`StartError`] if the data directory is in use, corrupted or not writable.
-    pub async fn start_member(
-        config: MemberConfig,
-        cluster: ClusterConfig,
-        progress: watch::Sender<StartProgress>,
-    ) -> Result<MemberHandle, StartError> {
-        LocalMember::start(config, Some(cluster), progress).await
-    }
-
-    pub(crate) fn new(local: Arc<LocalMember>) -> MemberHandle {
-        MemberHandle { local }
-    }
-
     /// Submits a command and waits for its outcome. A submitted command takes effect even if the future is dropped.
     ///
     /// # Errors
@@ -250,24 +219,24 @@ impl MemberHandle {
         // A cluster of one has no other members, and `LeaseDeadline::attach` is enough, unless the client was
         // connected to a member that was removed.
         if attachments > 0 || self.local.raft.has_other_members() {
-            lease_claim::submit(&self.local, id, attachments);
+            lease_claim::submit(&self.local.proposer, id, attachments);
         }
     }
 
     /// Whether the lease may hold a lock that other members could give away. Its client must not be resumed
     /// before [`LeaseHolder::claimed`] then, even if there is no quorum.
     pub fn lease_needs_claim(&self, id: LeaseId) -> bool {
-        lock_fence::needs_confirmation(&self.local, id)
+        lock_fence::needs_confirmation(&self.local.raft, &self.local.replica, id)
     }
 
     /// False if the lease may hold a lock, and no leader with quorum has confirmed its renewals within a
     /// third of its period. The connection of its client must close without an answer then.
     pub fn may_serve_lease(&self, id: LeaseId, deadline: &LeaseDeadline, now: Instant) -> bool {
-        lock_fence::may_serve(&self.local, id, deadline, now)
+        lock_fence::may_serve(&self.local.raft, &self.local.replica, id, deadline, now)
     }
 
     /// The client of `holder` has disconnected without ending its lease. Its providers may leave the lists if it
-    /// does not return within [`MemberConfig::lost_connection_grace`].
+    /// does not return within [`MemberConfig::lost_connection_grace`](crate::MemberConfig::lost_connection_grace).
     pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
         let local = &self.local;
         if local.replica.lease_deadlines.release_holder(id, &holder) {
@@ -296,9 +265,7 @@ impl MemberHandle {
     /// # Errors
     /// [`MemberError`] if no quorum has answered in time.
     pub async fn catch_up(&self) -> Result<(), MemberError> {
-        let (sender, outcome) = oneshot::channel();
-        self.synchronize(Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender)))), 0);
-        outcome.await.unwrap_or(Err(MemberError::Stopping)).map(drop)
+        self.local.catch_up().await
     }
 
     /// Whether the cluster has more than one member.
@@ -389,52 +356,5 @@ impl MemberHandle {
     /// Rejects new commands, waits up to `timeout` for the submitted commands, and closes the store.
     pub async fn stop(&self, timeout: Duration) {
         self.local.stop(timeout).await;
-    }
-}
-
-impl LocalMember {
-    /// As [`MemberHandle::propose`].
-    pub(crate) async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
-        if pause_guard::is_guarded(&command) && self.cluster.pause_guard.lock().has_backlog(Instant::now()) {
-            return Err(MemberError::RecentlyPaused);
-        }
-        let (sender, outcome) = oneshot::channel();
-        let completion = Arc::new(OneshotCompletion(parking_lot::Mutex::new(Some(sender))));
-        let bytes = 256 + command.data_len();
-        self.submit(command, bytes, completion, 0);
-        outcome.await.unwrap_or(Err(MemberError::Stopping))
-    }
-
-    fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
-        match self.admit(&command) {
-            Ok(needed) => self.proposer.submit(command, bytes.max(needed), completion, tag),
-            Err(error) => {
-                let mut wakeups = PendingWakeups::default();
-                completion.failed(tag, &error, &mut wakeups);
-                wakeups.wake_all();
-            }
-        }
-    }
-}
-
-/// Sends one outcome to one waiting task.
-struct OneshotCompletion(parking_lot::Mutex<Option<oneshot::Sender<Result<CommandOutcome, MemberError>>>>);
-
-impl OneshotCompletion {
-    fn complete(&self, result: Result<CommandOutcome, MemberError>) {
-        if let Some(sender) = self.0.lock().take() {
-            // The receiver may be gone. The command takes effect anyway.
-            let _ = sender.send(result);
-        }
-    }
-}
-
-impl Completion for OneshotCompletion {
-    fn applied(&self, _tag: u64, _state: &State, outcome: CommandOutcome, _wakeups: &mut PendingWakeups) {
-        self.complete(Ok(outcome));
-    }
-
-    fn failed(&self, _tag: u64, error: &MemberError, _wakeups: &mut PendingWakeups) {
-        self.complete(Err(error.clone()));
     }
 }

@@ -109,6 +109,11 @@ impl Proposer {
         }
     }
 
+    /// The replica that applies the proposed commands.
+    pub(crate) fn replica(&self) -> &Arc<Replica> {
+        &self.replica
+    }
+
     /// Whether the disk of this member accepts writes.
     pub(crate) fn disk(&self) -> &DiskReserve {
         &self.disk

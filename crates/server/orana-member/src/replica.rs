@@ -23,9 +23,9 @@ use tokio::sync::watch;
 
 use crate::error::{MemberError, UnknownOutcome};
 use crate::leases::LeaseDeadlines;
-use crate::provisional::RecentActions;
+use crate::provisional::recent_actions::RecentActions;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
-use crate::recovery::skipped_commands::CommandPosition;
+use crate::recovery::command_position::CommandPosition;
 use crate::runtime::blocking::block_in_place;
 use crate::timings::WriteTimings;
 use crate::watches::WatchRegistry;

@@ -17,7 +17,7 @@ use crate::cluster::membership::{
 use crate::error::StartError;
 use crate::peer::{CallError, CallResult, ClusterId, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::{Leadership, method};
-use crate::recovery::restore::StartProgress;
+use crate::start_progress::StartProgress;
 use crate::store::{MemberIdentity, StoreError};
 
 /// Interval between two questions to the other members while a cluster forms.

@@ -1,12 +1,13 @@
-//! Sends clients away from a member without quorum, whichever protocol they use.
+//! Sheds client connections from a member that has lost quorum, for all protocols.
 //!
 //! ```text
-//!  no majority ─▶ each client is sent away once ─┬─▶ it finds the majority and stays there
-//!                                                └─▶ it comes back, and is served until the majority returns
-//!  the majority returns ─▶ each connection with a refused write is closed, so that its client registers again
+//!  quorum lost ─▶ each client is disconnected once ─┬─▶ it reconnects to a member that has quorum
+//!                                                   └─▶ it reconnects here, and is served for the rest of the outage
+//!  quorum restored ─▶ connections that had a write rejected are closed, so that their clients register again
 //! ```
 //!
-//! No client is sent away while too many other members are known to be down for a quorum. This file reads no clock.
+//! Nothing is shed while so many other members are known to be down that they cannot have quorum either. Callers pass
+//! in the current time.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
@@ -15,14 +16,14 @@ use std::time::{Duration, Instant};
 
 use crate::runtime::panic_policy::Mutex;
 
-/// Elections take less, and the shortest usual sessions (5 s) last longer.
+/// Longer than an election, but shorter than the shortest common session timeout (5 s).
 const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2500);
-/// Leaves time to notice the loss and to connect again within 15 s.
+/// Leaves a client enough time to detect the disconnect and reconnect within 15 s.
 const MAX_GRACE_PERIOD: Duration = Duration::from_secs(10);
 const GRACE_PERIOD_WITHOUT_LEASE: Duration = Duration::from_secs(5);
-/// Time in which a client has tried all other members.
+/// How long a shed client is remembered, which is long enough for it to try all other members.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(90);
-/// Further clients are sent away again when they come back.
+/// Caps the table of shed clients. A client that does not fit is treated as new when it reconnects.
 const MAX_EXPECTED_CLIENTS: usize = 200_000;
 
 /// Closes a connection. It must not block.
@@ -35,8 +36,8 @@ pub(crate) struct ConnectionTracker {
     hasher: ahash::RandomState,
 }
 
-/// A connection, or a request that waits. The member closes it when its client must move. Dropping the value ends
-/// that.
+/// A connection or long poll that the member closes when its client should fail over. Dropping this guard stops
+/// tracking the connection.
 pub struct TrackedConnection {
     connections: Arc<ConnectionTracker>,
     number: u64,
@@ -47,7 +48,7 @@ struct TrackedTable {
     /// Sorted, so that a simulated member closes them in the same order in each run.
     connections: BTreeMap<u64, TrackedEntry>,
     next_number: u64,
-    /// The clients that were sent away, by the hash of their name.
+    /// Shed clients that may reconnect, keyed by the hash of their identity.
     expected: HashMap<u64, ExpectedClients>,
     /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
     shed_at: Option<Instant>,
@@ -63,16 +64,16 @@ struct TrackedEntry {
     close: CloseFunction,
 }
 
-/// Several clients of one host can have the same name.
+/// Counts the shed clients with one identity, which several clients on a host can share.
 struct ExpectedClients {
     count: usize,
     since: Instant,
 }
 
-/// How long a client stays at a member without quorum.
+/// How long a connection stays open after its member has lost quorum.
 ///
-/// The leader of the others has received the last renewal at most a third of the period before the contact was
-/// lost. So if the client leaves after another third, it has a third to continue elsewhere.
+/// The leader received the last renewal at most a third of the lease period before the partition. Disconnecting the
+/// client after another third leaves it the final third to resume its session at another member.
 fn grace_period(lease_period: Option<Duration>) -> Duration {
     match lease_period {
         Some(period) => (period / 3).clamp(MIN_GRACE_PERIOD, MAX_GRACE_PERIOD),
@@ -117,8 +118,8 @@ impl ConnectionTracker {
         table.expect(client, now)
     }
 
-    /// The other members may have had quorum without this one since `since`. Closes the connections whose
-    /// time is over, and returns their number.
+    /// Closes the connections whose grace period has elapsed, and returns their number. `since` is the earliest time
+    /// at which the other members may have had quorum without this one.
     pub(crate) fn shed(&self, since: Instant, now: Instant) -> usize {
         let mut table = self.table.lock();
         table.shed_at = Some(now);
@@ -133,7 +134,7 @@ impl ConnectionTracker {
         close_all(&due)
     }
 
-    /// This member has quorum. Closes the connections with a rejected write, and returns their number.
+    /// Called once quorum is restored. Closes the connections that had a write rejected, and returns their number.
     pub(crate) fn end_shedding(&self) -> usize {
         let mut table = self.table.lock();
         if table.shed_at.is_none() && !table.has_rejected_writes {
@@ -189,7 +190,7 @@ impl TrackedTable {
 }
 
 impl TrackedConnection {
-    /// A write of the client was rejected for lack of a quorum.
+    /// Records that a write on this connection was rejected because quorum was lost.
     pub fn note_rejected_write(&self) {
         let mut table = self.connections.table.lock();
         if let Some(tracked) = table.connections.get_mut(&self.number) {
@@ -205,7 +206,7 @@ impl Drop for TrackedConnection {
         let Some(tracked) = table.connections.remove(&self.number) else {
             return;
         };
-        // The client has found no other member, so its next request is served, too.
+        // The client has already tried the other members, so its next connection is not shed either.
         if let Some(now) = table.shed_at
             && tracked.has_returned
         {

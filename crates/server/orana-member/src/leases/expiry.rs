@@ -12,11 +12,12 @@ use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RejectionReason, State, SuspicionCause};
 
+use crate::config::MemberConfig;
 use crate::error::MemberError;
 use crate::leases::instance_counter::ServiceLossWindows;
 use crate::leases::mass_expiry::MassExpiryDetector;
-use crate::local_member::{LocalMember, MemberConfig};
-use crate::replica::{Completion, IgnoreOutcome};
+use crate::proposer::Proposer;
+use crate::replica::{Completion, IgnoreOutcome, Replica};
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::clock::unix_ms;
 use crate::watches::wakeup::PendingWakeups;
@@ -44,30 +45,30 @@ impl LeaseExpiry {
     }
 
     /// The next sweep repeats a command that has failed.
-    pub(crate) fn sweep(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
-        self.end_expired(member, term, now);
-        if now >= self.next_review && member.replica.state.read().suspicions().len() > 0 {
+    pub(crate) fn sweep(&mut self, proposer: &Proposer, term: u64, now: Instant) {
+        self.end_expired(proposer, term, now);
+        if now >= self.next_review && proposer.replica().state.read().suspicions().len() > 0 {
             let started = Instant::now();
-            block_in_place(|| self.review_suspicions(member, term, now));
+            block_in_place(|| self.review_suspicions(proposer, term, now));
             self.next_review = now + started.elapsed() * REVIEW_PAUSE_FACTOR;
         }
         // All members show the instances of a silent client as unhealthy, and list those of a returned one.
-        for (lease, has_missed_heartbeats) in member.replica.lease_deadlines.changed_silences(now) {
+        for (lease, has_missed_heartbeats) in proposer.replica().lease_deadlines.changed_silences(now) {
             let action = CommandAction::ReportHeartbeatStatus {
                 lease,
                 has_missed_heartbeats,
                 term,
             };
-            submit(member, action, Arc::new(IgnoreOutcome));
+            submit(proposer, action, Arc::new(IgnoreOutcome));
         }
     }
 
-    fn end_expired(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
-        let expired = member.replica.lease_deadlines.start_expired_revocations(now);
+    fn end_expired(&mut self, proposer: &Proposer, term: u64, now: Instant) {
+        let expired = proposer.replica().lease_deadlines.start_expired_revocations(now);
         if expired.is_empty() {
             return;
         }
-        let held = self.select_held(member, &expired, now);
+        let held = self.select_held(proposer, &expired, now);
         if !held.is_empty() {
             tracing::warn!(
                 leases = held.len(),
@@ -92,17 +93,17 @@ impl LeaseExpiry {
             } else {
                 action
             };
-            submit(member, action, RevocationRetry::new(member, lease));
+            submit(proposer, action, RevocationRetry::new(proposer.replica(), lease));
         }
     }
 
-    fn select_held(&mut self, member: &LocalMember, expired: &[LeaseId], now: Instant) -> BTreeSet<LeaseId> {
-        let (late, clock_ms) = member.replica.lease_deadlines.late(now);
+    fn select_held(&mut self, proposer: &Proposer, expired: &[LeaseId], now: Instant) -> BTreeSet<LeaseId> {
+        let (late, clock_ms) = proposer.replica().lease_deadlines.late(now);
         if !self.detector.may_select(&late) {
             return BTreeSet::new();
         }
         block_in_place(|| {
-            let state = member.replica.state.read().clone();
+            let state = proposer.replica().state.read().clone();
             let mut held = self.detector.select(&state, expired, &late, clock_ms);
             let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
             held.retain(|lease| instance_counter.evaluate(*lease).is_needed);
@@ -110,10 +111,10 @@ impl LeaseExpiry {
         })
     }
 
-    fn review_suspicions(&mut self, member: &Arc<LocalMember>, term: u64, now: Instant) {
-        let deadlines = &member.replica.lease_deadlines;
+    fn review_suspicions(&mut self, proposer: &Proposer, term: u64, now: Instant) {
+        let deadlines = &proposer.replica().lease_deadlines;
         let (late, clock_ms) = deadlines.late(now);
-        let state = member.replica.state.read().clone();
+        let state = proposer.replica().state.read().clone();
         let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
         for (lease, suspicion) in state.suspicions() {
             let decision = instance_counter.evaluate(lease);
@@ -122,14 +123,14 @@ impl LeaseExpiry {
                 && deadlines.start_suspect_revocation(lease, hold, now)
             {
                 submit(
-                    member,
+                    proposer,
                     CommandAction::Expire { lease, term },
-                    RevocationRetry::new(member, lease),
+                    RevocationRetry::new(proposer.replica(), lease),
                 );
             } else if !decision.removable.is_empty() {
                 let directories = decision.removable;
                 submit(
-                    member,
+                    proposer,
                     CommandAction::Hide { lease, directories },
                     Arc::new(IgnoreOutcome),
                 );
@@ -138,22 +139,22 @@ impl LeaseExpiry {
     }
 }
 
-fn submit(member: &LocalMember, action: CommandAction, completion: Arc<dyn Completion>) {
+fn submit(proposer: &Proposer, action: CommandAction, completion: Arc<dyn Completion>) {
     let command = Command::of_server(action);
     let bytes = 256 + command.data_len();
-    member.proposer.submit(command, bytes, completion, 0);
+    proposer.submit(command, bytes, completion, 0);
 }
 
 /// Completion of a revocation. If the revocation fails, the next sweep proposes it again.
 struct RevocationRetry {
-    member: Weak<LocalMember>,
+    replica: Weak<Replica>,
     lease: LeaseId,
 }
 
 impl RevocationRetry {
-    fn new(member: &Arc<LocalMember>, lease: LeaseId) -> Arc<RevocationRetry> {
-        let member = Arc::downgrade(member);
-        Arc::new(RevocationRetry { member, lease })
+    fn new(replica: &Arc<Replica>, lease: LeaseId) -> Arc<RevocationRetry> {
+        let replica = Arc::downgrade(replica);
+        Arc::new(RevocationRetry { replica, lease })
     }
 }
 
@@ -165,8 +166,8 @@ impl Completion for RevocationRetry {
     }
 
     fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
-        if let Some(member) = self.member.upgrade() {
-            member.replica.lease_deadlines.cancel_revocation(self.lease);
+        if let Some(replica) = self.replica.upgrade() {
+            replica.lease_deadlines.cancel_revocation(self.lease);
         }
     }
 }

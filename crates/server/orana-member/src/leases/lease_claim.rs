@@ -9,16 +9,16 @@ use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, State};
 
 use crate::error::MemberError;
 use crate::leases::LeaseHolder;
-use crate::local_member::LocalMember;
+use crate::proposer::Proposer;
 use crate::replica::Completion;
 use crate::watches::wakeup::PendingWakeups;
 
 /// Sends a claim, unless one is on its way. Without quorum, it waits, and the client may connect again.
-pub(crate) fn submit(member: &Arc<LocalMember>, lease: LeaseId, attachments: u32) {
-    let Some(deadline) = member.replica.lease_deadlines.get(lease) else {
+pub(crate) fn submit(proposer: &Arc<Proposer>, lease: LeaseId, attachments: u32) {
+    let Some(deadline) = proposer.replica().lease_deadlines.get(lease) else {
         return;
     };
-    let Some(holder) = member.replica.lease_deadlines.holder(lease) else {
+    let Some(holder) = proposer.replica().lease_deadlines.holder(lease) else {
         return;
     };
     if deadline.is_claimed.swap(true, Ordering::AcqRel) {
@@ -34,42 +34,45 @@ pub(crate) fn submit(member: &Arc<LocalMember>, lease: LeaseId, attachments: u32
         },
     };
     let completion = ClaimCompletion {
-        member: Arc::downgrade(member),
+        proposer: Arc::downgrade(proposer),
         lease,
         holder,
         submitted: Instant::now(),
     };
-    member.proposer.submit(command, 256, Arc::new(completion), 0);
+    proposer.submit(command, 256, Arc::new(completion), 0);
 }
 
 /// Tells the holder that its claim is committed, or disconnects its client.
 struct ClaimCompletion {
-    member: Weak<LocalMember>,
+    proposer: Weak<Proposer>,
     lease: LeaseId,
     holder: Weak<dyn LeaseHolder>,
     submitted: Instant,
 }
 
 impl ClaimCompletion {
-    /// The claim is no longer on its way. Returns the member, and whether the lease has the same holder as
+    /// The claim is no longer on its way. Returns the proposer, and whether the lease has the same holder as
     /// before.
-    fn finish(&self) -> Option<(Arc<LocalMember>, bool)> {
-        let member = self.member.upgrade()?;
-        let deadlines = &member.replica.lease_deadlines;
+    fn finish(&self) -> Option<(Arc<Proposer>, bool)> {
+        let proposer = self.proposer.upgrade()?;
+        let deadlines = &proposer.replica().lease_deadlines;
         deadlines.get(self.lease)?.is_claimed.store(false, Ordering::Release);
         let holder = deadlines.holder(self.lease)?;
-        Some((member, holder.ptr_eq(&self.holder)))
+        Some((proposer, holder.ptr_eq(&self.holder)))
     }
 }
 
 impl Completion for ClaimCompletion {
     fn applied(&self, _tag: u64, state: &State, outcome: CommandOutcome, wakeups: &mut PendingWakeups) {
         match self.finish() {
-            Some((member, true)) if outcome.result.is_err() => {
-                member.replica.lease_deadlines.detach_holder(self.lease, &self.holder);
+            Some((proposer, true)) if outcome.result.is_err() => {
+                proposer
+                    .replica()
+                    .lease_deadlines
+                    .detach_holder(self.lease, &self.holder);
             }
-            Some((member, true)) => {
-                if let Some(deadline) = member.replica.lease_deadlines.get(self.lease) {
+            Some((proposer, true)) => {
+                if let Some(deadline) = proposer.replica().lease_deadlines.get(self.lease) {
                     deadline.confirm(self.submitted);
                 }
                 if let Some(holder) = self.holder.upgrade() {
@@ -77,14 +80,14 @@ impl Completion for ClaimCompletion {
                 }
             }
             // The client has connected again since.
-            Some((member, false)) => submit(&member, self.lease, state.attachments(self.lease)),
+            Some((proposer, false)) => submit(&proposer, self.lease, state.attachments(self.lease)),
             None => {}
         }
     }
 
     fn failed(&self, _tag: u64, _error: &MemberError, _wakeups: &mut PendingWakeups) {
-        if let Some((member, _)) = self.finish() {
-            member.replica.lease_deadlines.detach(self.lease);
+        if let Some((proposer, _)) = self.finish() {
+            proposer.replica().lease_deadlines.detach(self.lease);
         }
     }
 }

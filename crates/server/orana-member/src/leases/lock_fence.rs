@@ -17,23 +17,30 @@ use std::time::Instant;
 use orana_state::LeaseId;
 
 use crate::leases::LeaseDeadline;
-use crate::local_member::LocalMember;
+use crate::raft::RaftEngine;
+use crate::replica::Replica;
 
 /// Whether a lease may hold a lock that other members could give to another client.
-pub(crate) fn needs_confirmation(member: &LocalMember, lease: LeaseId) -> bool {
+pub(crate) fn needs_confirmation(raft: &RaftEngine, replica: &Replica, lease: LeaseId) -> bool {
     #[cfg(test)]
     if crate::simulation::has_bug(crate::simulation::Bug::UnfencedLock) {
         return false;
     }
-    member.raft.has_other_members() && member.replica.state.read().may_hold_lock(lease)
+    raft.has_other_members() && replica.state.read().may_hold_lock(lease)
 }
 
 /// Whether this member may answer the client of a lease now.
-pub(crate) fn may_serve(member: &LocalMember, lease: LeaseId, deadline: &LeaseDeadline, now: Instant) -> bool {
+pub(crate) fn may_serve(
+    raft: &RaftEngine,
+    replica: &Replica,
+    lease: LeaseId,
+    deadline: &LeaseDeadline,
+    now: Instant,
+) -> bool {
     if deadline.is_confirmed(now) {
         return true;
     }
-    if needs_confirmation(member, lease) {
+    if needs_confirmation(raft, replica, lease) {
         return false;
     }
     // The client gets a lock only by a later write, and the leader counts that write as a renewal.
@@ -42,10 +49,10 @@ pub(crate) fn may_serve(member: &LocalMember, lease: LeaseId, deadline: &LeaseDe
 }
 
 /// Closes the connections that [`may_serve`] refuses, without waiting for their next request.
-pub(crate) fn disconnect_unconfirmed(member: &LocalMember, now: Instant) {
+pub(crate) fn disconnect_unconfirmed(raft: &RaftEngine, replica: &Replica, now: Instant) {
     let mut clients = 0;
-    for held in member.replica.lease_deadlines.unconfirmed(now) {
-        if held.holder.vouches_for_locks() && !may_serve(member, held.id, &held.deadline, now) {
+    for held in replica.lease_deadlines.unconfirmed(now) {
+        if held.holder.vouches_for_locks() && !may_serve(raft, replica, held.id, &held.deadline, now) {
             held.holder.isolated();
             clients += 1;
         }

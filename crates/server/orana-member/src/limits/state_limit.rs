@@ -15,7 +15,8 @@ use orana_state::growth::{Growth, GrowthKind};
 use orana_state::{Command, CommandAction, State};
 
 use crate::error::MemberError;
-use crate::local_member::LocalMember;
+use crate::proposer::Proposer;
+use crate::raft::Leadership;
 use crate::replica::IgnoreOutcome;
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::panic_policy::Mutex;
@@ -135,8 +136,8 @@ impl StateGuard {
     }
 
     /// Warns, measures the namespaces, and at the leader frees memory.
-    pub(crate) fn review(&self, member: &LocalMember, now: Instant) {
-        let used = member.replica.memory_bytes();
+    pub(crate) fn review(&self, proposer: &Proposer, leader: Leadership, now: Instant) {
+        let used = proposer.replica().memory_bytes();
         let limit = self.limits.max_bytes;
         let is_nearly_full = StateUsage {
             bytes: used,
@@ -155,19 +156,19 @@ impl StateGuard {
                 tracing::info!(used, limit, "the state is below 80 % of `max-state-bytes` again");
             }
         }
-        let must_free = used >= percent_of(limit, CLEANUP_PERCENT) && member.raft.leader().is_own();
+        let must_free = used >= percent_of(limit, CLEANUP_PERCENT) && leader.is_own();
         let has_quotas = !self.limits.namespace_quotas.is_empty();
         if !(must_free || has_quotas) || now < *self.next_review.lock() {
             return;
         }
         block_in_place(|| {
-            let state = member.replica.state.read().clone();
+            let state = proposer.replica().state.read().clone();
             if has_quotas {
                 let measured = state.namespace_bytes();
                 *self.namespace_bytes.lock() = measured;
             }
             if must_free {
-                forget_deleted_configs(member, &state, used - percent_of(limit, WARNING_PERCENT));
+                forget_deleted_configs(proposer, &state, used - percent_of(limit, WARNING_PERCENT));
             }
         });
         let pause = MIN_REVIEW_INTERVAL.max(now.elapsed() * REVIEW_PAUSE_FACTOR);
@@ -176,7 +177,7 @@ impl StateGuard {
 }
 
 /// Otherwise the deletion of a configuration would free nothing. The largest histories go first.
-fn forget_deleted_configs(member: &LocalMember, state: &State, wanted_bytes: u64) {
+fn forget_deleted_configs(proposer: &Proposer, state: &State, wanted_bytes: u64) {
     let mut texts: Vec<_> = state.deleted_configs().collect();
     texts.sort_unstable_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
     let mut freed = 0;
@@ -186,9 +187,7 @@ fn forget_deleted_configs(member: &LocalMember, state: &State, wanted_bytes: u64
         }
         freed += bytes;
         let command = Command::of_server(CommandAction::ForgetDeletedConfig(path.into()));
-        member
-            .proposer
-            .submit(command, 256 + path.len(), Arc::new(IgnoreOutcome), 0);
+        proposer.submit(command, 256 + path.len(), Arc::new(IgnoreOutcome), 0);
     }
     if freed > 0 {
         tracing::warn!(

@@ -11,9 +11,10 @@ use orana_state::{LeaseId, State, Zxid};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::TICK;
 use super::overlay::{Change, Observers, Overlay, Subject, is_ending};
 use super::recent_actions::{ClientAction, RecentActions};
-use super::{TICK, WriteMode};
+use super::registry::WriteMode;
 use crate::cluster::MemberQueryHandler;
 use crate::local_member::LocalMember;
 use crate::peer::{CallError, MemberId};

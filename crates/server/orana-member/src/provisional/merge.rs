@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RejectionReason, State};
 
+use super::TICK;
 use super::exchange::{self, ClusterView};
 use super::overlay::{Overlay, Subject};
 use super::plan::{MergeStep, StepKind, repeated_ending, retirement};
-use super::{TICK, WriteMode};
+use super::registry::WriteMode;
 use crate::error::MemberError;
 use crate::local_member::LocalMember;
 use crate::runtime::blocking::block_in_place;

@@ -14,28 +14,27 @@ mod liveness;
 mod merge;
 mod overlay;
 mod plan;
-mod recent_actions;
+pub(crate) mod recent_actions;
+pub(crate) mod registry;
 mod requests;
 #[cfg(test)]
 mod tests;
 
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_state::{LeaseId, Zxid};
-use parking_lot::RwLock;
-use tokio::sync::watch;
 
 use self::liveness::{ReviewContext, suspect_orders};
 use self::overlay::{Observers, Overlay};
+use self::registry::WriteMode;
 use crate::local_member::LocalMember;
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::clock::unix_ms;
 use crate::watches::wakeup::PendingWakeups;
 
 pub(crate) use exchange::{TOPIC, wait_for_merges};
-pub(crate) use recent_actions::RecentActions;
 
 /// The time between two looks at the majority, and between two questions to another member.
 const TICK: Duration = Duration::from_millis(100);
@@ -63,62 +62,6 @@ pub struct ProvisionalStatus {
     pub deregistrations: usize,
     /// Leases from before the outage that are not renewed here.
     pub suspects: usize,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WriteMode {
-    /// Commands go to the log.
-    Replicated,
-    /// Commands for leased instances go to the overlay.
-    Provisional,
-    /// Commands for leased instances wait. Readers still get the overlay.
-    Merging,
-}
-
-/// The provisional registrations of one member.
-pub(crate) struct ProvisionalRegistry {
-    is_enabled: bool,
-    /// As in [`MassExpiryConfig::min_remaining_percent`](crate::MassExpiryConfig::min_remaining_percent).
-    min_remaining_percent: usize,
-    /// Its holder never waits for the state, so a reader of the state may lock it.
-    overlay: RwLock<Option<Overlay>>,
-    /// Whether there is an overlay, for readers that must not pay for its lock.
-    has_overlay: AtomicBool,
-    /// Changes only while `overlay` is locked for writing.
-    mode: watch::Sender<WriteMode>,
-    /// The time of the last fork that was dropped, in milliseconds since 1970.
-    last_fork_at: AtomicI64,
-    merged_commands: AtomicU64,
-}
-
-impl ProvisionalRegistry {
-    pub(crate) fn new(is_enabled: bool, min_remaining_percent: usize) -> ProvisionalRegistry {
-        ProvisionalRegistry {
-            is_enabled,
-            min_remaining_percent,
-            overlay: RwLock::default(),
-            has_overlay: AtomicBool::new(false),
-            mode: watch::Sender::new(WriteMode::Replicated),
-            last_fork_at: AtomicI64::new(0),
-            merged_commands: AtomicU64::new(0),
-        }
-    }
-
-    fn mode(&self) -> WriteMode {
-        *self.mode.borrow()
-    }
-
-    fn has_overlay(&self) -> bool {
-        self.has_overlay.load(Ordering::Acquire)
-    }
-
-    /// `None` if there is no overlay.
-    fn read<R>(&self, read: impl FnOnce(&Overlay) -> R) -> Option<R> {
-        if !self.has_overlay() {
-            return None;
-        }
-        self.overlay.read_recursive().as_ref().map(read)
-    }
 }
 
 /// Runs until its member stops.

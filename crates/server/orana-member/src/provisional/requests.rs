@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State};
 
+use super::ProvisionalStatus;
 use super::overlay::{Observers, Overlay, Subject, is_ending};
-use super::{ProvisionalStatus, WriteMode};
+use super::registry::WriteMode;
 use crate::error::{MemberError, UnknownOutcome};
 use crate::local_member::LocalMember;
 use crate::member_handle::MemberHandle;

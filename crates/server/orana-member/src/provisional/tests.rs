@@ -8,10 +8,10 @@ use orana_state::{
     RegistrationOwner, ServiceDirectory, State, Zxid,
 };
 
-use super::RecentActions;
 use super::exchange::Cursor;
 use super::liveness::{ReviewContext, suspect_orders};
 use super::overlay::Overlay;
+use super::recent_actions::RecentActions;
 
 const PERIOD_MS: i64 = 3000;
 /// The beginning of the outage.

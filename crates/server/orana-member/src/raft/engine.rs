@@ -23,8 +23,8 @@ use super::state_machine::{StateMachine, current_snapshot};
 use super::{BatchOrigin, CommandEntry, TypeConfig};
 use crate::error::{EngineError, LeaderError, StartError};
 use crate::peer::{CallError, CallResult, ConnectionPurpose, MemberId, PeerLinks};
-use crate::recovery::restore::StartProgress;
 use crate::replica::Replica;
+use crate::start_progress::StartProgress;
 use crate::store::{DurableContent, MemberStore, StoreError};
 
 /// Delay between two attempts to replace a lost leader. Each is drawn at random.

@@ -5,10 +5,9 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fmt, fs, thread};
+use std::{fs, thread};
 
 use orana_state::{Command, CommandAction, State, WriteOp};
 use tokio::sync::watch;
@@ -16,6 +15,7 @@ use tokio::sync::watch;
 use crate::leases::LeaseDeadlines;
 use crate::proposer::encoded_bytes;
 use crate::raft::{LogEnd, read_commands};
+use crate::recovery::command_position::{CommandPosition, SkipError};
 use crate::recovery::restore::restore_state;
 use crate::replica::Replica;
 use crate::store::{MemberStore, StoreError, StoreOptions};
@@ -26,15 +26,6 @@ use crate::watches::{EventWindows, WatchRegistry};
 const FILE_NAME: &str = "skipped-commands";
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MAX_SHOWN_PATH_BYTES: usize = 200;
-
-/// The place of a command in the log, which is the same on all members. It is written `ENTRY.COMMAND.CHECK`.
-/// The last part reveals a typing error, after which one member would skip another command than the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CommandPosition {
-    pub(crate) entry: u64,
-    /// From 1 on.
-    pub(crate) command: usize,
-}
 
 /// A command that a member cannot apply.
 #[derive(Clone, Debug)]
@@ -58,62 +49,10 @@ pub struct LogExamination {
     log_end: u64,
 }
 
-/// Why a command cannot be found or skipped.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum SkipError {
-    /// There is no data directory.
-    #[error("`{}` is not a data directory of a member; specify the directory that its server uses \
-             (`--data`)", .0.display())]
-    NoData(PathBuf),
-    /// A text is no position.
-    #[error("`{0}` is not a position of a command; copy it from the output of `orana cluster skip`")]
-    InvalidPosition(String),
-    /// The command has taken effect for good.
-    #[error("this member has applied the command {0} and has a later snapshot, so it cannot skip it")]
-    InSnapshot(CommandPosition),
-    /// The member has no reason to skip the command.
-    #[error("the command {0} does not stop this member; add `--force` if the other members skip it")]
-    NotFailing(CommandPosition),
-    /// The file with the positions cannot be used.
-    #[error("cannot use `{path}`: {1}", path = .0.display())]
-    File(PathBuf, io::Error),
-    /// The data directory cannot be used.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The operating system refused to start a thread.
-    #[error("cannot start a thread: {0}; raise the process limit (`ulimit -u`)")]
-    Threads(io::Error),
-}
-
 /// The data of a member that does not run. They are locked until this is dropped.
 pub struct StoppedMember {
     directory: PathBuf,
     store: Arc<MemberStore>,
-}
-
-impl fmt::Display for CommandPosition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A prime, so that each wrong digit and each exchange of two digits changes the remainder.
-        let check = (self.entry % 9973 * 1000 + self.command as u64 % 9973) % 9973;
-        write!(f, "{}.{}.{check:04}", self.entry, self.command)
-    }
-}
-
-impl FromStr for CommandPosition {
-    type Err = SkipError;
-
-    fn from_str(text: &str) -> Result<CommandPosition, SkipError> {
-        let parse = || {
-            let mut numbers = text.split('.');
-            Some(CommandPosition {
-                entry: numbers.next()?.parse().ok()?,
-                command: numbers.next()?.parse().ok().filter(|command| *command > 0)?,
-            })
-        };
-        let position = parse().filter(|position| position.to_string() == text);
-        position.ok_or_else(|| SkipError::InvalidPosition(text.to_owned()))
-    }
 }
 
 /// The commands that the member with this data directory skips.
