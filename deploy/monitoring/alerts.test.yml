@@ -205,6 +205,17 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="OranaSiteLinkDown", severity="warning", job="orana", site="west"}'}
 
+  - name: OranaTaskRestarts
+    interval: 1m
+    input_series:
+      - {series: 'orana_task_restarts_total{job="orana", instance="a", task="event-log"}', values: 0x9 1x10}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 12m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaTaskRestarts", severity="warning", job="orana", instance="a", task="event-log"}'}
+
   # A failure that the next attempt fixes is silent.
   - name: OranaBackupFails
     interval: 1m

@@ -127,6 +127,13 @@ groups:
           summary: 'The link to the site {{ $labels.site }} is down.'
           runbook: docs/operate/monitoring.md#oranasitelinkdown
 
+      - alert: OranaTaskRestarts
+        expr: increase(orana_task_restarts_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'The background task {{ $labels.task }} failed on member {{ $labels.instance }}.'
+          runbook: docs/operate/monitoring.md#oranataskrestarts
+
       - alert: OranaBackupFails
         expr: orana_scheduled_backup_failed == 1
         for: 15m

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
+use orana_member::supervisor::Supervisor;
 use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, Zxid};
 use tokio::sync::watch;
@@ -116,17 +117,26 @@ impl Catalog {
         self.index.listings(|_| true)
     }
 
-    /// Tells subscribers and listeners of changes, checks persistent instances, and removes what has outlived
-    /// its use. Runs until the server stops.
-    pub async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
-        tokio::select! {
-            () = self.watch_directories() => {}
-            () = self.watch_configs() => {}
-            () = self.update_index() => {}
-            () = self.check_instances() => {}
-            () = self.maintain() => {}
-            _ = stopping.wait_for(|stopping| *stopping) => {}
-        }
+    /// Spawns the tasks that notify subscribers and listeners, check persistent instances, and remove unused data.
+    pub fn spawn_tasks(self: &Arc<Self>, tasks: &Supervisor) {
+        // A restart would lose the notifications that these two tasks have already dequeued.
+        let catalog = self.clone();
+        tasks.spawn_critical(
+            "service-notifications",
+            async move { catalog.watch_directories().await },
+        );
+        let catalog = self.clone();
+        tasks.spawn_critical("config-notifications", async move { catalog.watch_configs().await });
+
+        tasks.spawn_restarting("catalog-index", self, |catalog| async move {
+            catalog.update_index().await;
+        });
+        tasks.spawn_restarting("health-checks", self, |catalog| async move {
+            catalog.check_instances().await;
+        });
+        tasks.spawn_restarting("catalog-cleanup", self, |catalog| async move {
+            catalog.maintain().await;
+        });
     }
 
     async fn watch_directories(&self) {

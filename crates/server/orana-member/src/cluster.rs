@@ -22,7 +22,6 @@ use orana_state::LeaseId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use self::contact::{QuorumContact, RenewalResponse};
 use self::formation::FormationStatus;
@@ -38,6 +37,7 @@ use crate::proposer::{ForwardRequest, Proposer};
 use crate::raft::{Leadership, RaftEngine, method};
 use crate::replica::Replica;
 use crate::runtime::panic_policy::Mutex;
+use crate::runtime::supervisor::Supervisor;
 use crate::start_progress::StartProgress;
 
 pub(crate) use report::ConnectionCounter;
@@ -342,19 +342,23 @@ impl ClusterMember {
     }
 
     /// Starts the tasks of a member.
-    pub(crate) fn start_tasks(
-        self: &Arc<Self>,
-        tasks: &mut JoinSet<()>,
-        renewal_interval: Duration,
-        peers: Vec<String>,
-    ) {
-        tasks.spawn(formation::announce_addresses(self.clone(), peers));
-        tasks.spawn(removal::watch_other_clusters(self.clone()));
-        tasks.spawn(contact::replace_lost_leaders(self.clone()));
-        tasks.spawn(contact::report_renewals(self.clone(), renewal_interval));
-        tasks.spawn(change::promote_learners(self.clone()));
-        tasks.spawn(change::complete_changes(self.clone()));
-        tasks.spawn(change::avoid_full_disk(self.clone()));
+    pub(crate) fn start_tasks(self: &Arc<Self>, tasks: &Supervisor, renewal_interval: Duration, peers: Vec<String>) {
+        tasks.spawn_once(
+            "peer-address-announcement",
+            formation::announce_addresses(self.clone(), peers),
+        );
+        tasks.spawn_once(
+            "cluster-conflict-detection",
+            removal::watch_other_clusters(self.clone()),
+        );
+        tasks.spawn_restarting("leader-failover", self, contact::replace_lost_leaders);
+        tasks.spawn_critical(
+            "lease-renewals",
+            contact::report_renewals(self.clone(), renewal_interval),
+        );
+        tasks.spawn_restarting("learner-promotion", self, change::promote_learners);
+        tasks.spawn_restarting("membership-completion", self, change::complete_changes);
+        tasks.spawn_restarting("full-disk-handover", self, change::avoid_full_disk);
     }
 }
 

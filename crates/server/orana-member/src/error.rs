@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use orana_state::growth::MAX_CREATED_DEPTH;
 
 use crate::peer::{CallError, HandshakeRejection, PeerError};
+use crate::runtime::supervisor::TaskFailure;
 
 /// The command could not be processed by this member.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -129,6 +130,17 @@ pub enum StartError {
     /// A step of the startup panicked or was canceled.
     #[error("startup was interrupted: {0}")]
     Interrupted(tokio::task::JoinError),
+}
+
+/// A bug that a running member cannot recover from.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MemberFailure {
+    /// The Raft engine stopped.
+    #[error("the Raft engine failed: {0}")]
+    Engine(EngineError),
+    /// A critical background task exited.
+    #[error(transparent)]
+    Task(TaskFailure),
 }
 
 /// The size limit that a command exceeds.

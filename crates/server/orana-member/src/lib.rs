@@ -33,7 +33,7 @@ pub use cluster::membership;
 pub use cluster::shedding::TrackedConnection;
 pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
 pub use config::MemberConfig;
-pub use error::{EngineError, LeaderError, MemberError, SizeViolation, StartError, UnknownOutcome};
+pub use error::{EngineError, LeaderError, MemberError, MemberFailure, SizeViolation, StartError, UnknownOutcome};
 pub use leases::mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use limits::state_limit::{StateLimits, StateUsage};
@@ -49,7 +49,7 @@ pub use recovery::skipped_commands::{FailingCommand, LogExamination, StoppedMemb
 pub use recovery::surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};
 pub use replica::Completion;
 pub use runtime::clock::unix_ms;
-pub use runtime::panic_policy;
+pub use runtime::{panic_policy, supervisor};
 pub use start_progress::StartProgress;
 pub use store::{DiskUsage, StoreError};
 pub use timings::{DurationCounts, DurationHistogram, WriteTimings};

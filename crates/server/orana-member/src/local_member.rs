@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 
 use orana_state::{Command, CommandOutcome, State, log_format};
 use parking_lot::Mutex;
-use tokio::sync::{oneshot, watch};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::sync::oneshot;
 
 use crate::cluster::ClusterMember;
 use crate::cluster::synchronizer::Synchronizer;
@@ -21,6 +20,7 @@ use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use, 
 use crate::provisional::registry::ProvisionalRegistry;
 use crate::raft::RaftEngine;
 use crate::replica::{Completion, Replica};
+use crate::runtime::supervisor::{Supervisor, TaskMonitor};
 use crate::store::DiskUsage;
 use crate::watches::wakeup::PendingWakeups;
 
@@ -63,6 +63,8 @@ pub struct MemberStatus {
 }
 
 pub(crate) struct LocalMember {
+    /// First, so that the tasks are aborted before the other parts are dropped.
+    pub(crate) tasks: MemberTasks,
     pub(crate) replica: Arc<Replica>,
     pub(crate) proposer: Arc<Proposer>,
     pub(crate) raft: Arc<RaftEngine>,
@@ -74,10 +76,29 @@ pub(crate) struct LocalMember {
     pub(crate) state_guard: StateGuard,
     pub(crate) subscriptions: Arc<SubscriptionBudget>,
     pub(crate) started: Instant,
-    pub(crate) stopping: watch::Sender<bool>,
-    pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
-    /// Tasks for the other members. They end when this member is dropped.
-    pub(crate) _peer_tasks: JoinSet<()>,
+}
+
+/// The background tasks of a member, in the order in which they stop.
+pub(crate) struct MemberTasks {
+    pub(crate) proposer: Supervisor,
+    pub(crate) maintenance: Supervisor,
+    pub(crate) peer_port: Supervisor,
+    /// Runs until the member is dropped, so that late requests still get a response.
+    pub(crate) cluster: Supervisor,
+    pub(crate) monitor: TaskMonitor,
+}
+
+impl MemberTasks {
+    pub(crate) fn new() -> MemberTasks {
+        let monitor = TaskMonitor::default();
+        MemberTasks {
+            proposer: Supervisor::new(&monitor),
+            maintenance: Supervisor::new(&monitor),
+            peer_port: Supervisor::new(&monitor),
+            cluster: Supervisor::new(&monitor),
+            monitor,
+        }
+    }
 }
 
 impl LocalMember {
@@ -200,23 +221,17 @@ impl LocalMember {
 
     pub(crate) async fn stop(&self, timeout: Duration) {
         self.cluster.hand_over(timeout).await;
+        // Signaled first, because closing the queue makes the proposer return.
+        self.tasks.proposer.signal_stop();
         self.proposer.close();
-        let tasks = std::mem::take(&mut *self.tasks.lock());
-        let mut tasks = tasks.into_iter();
-        if let Some(mut proposer_task) = tasks.next()
-            && tokio::time::timeout(timeout, &mut proposer_task).await.is_err()
-        {
+        if tokio::time::timeout(timeout, self.tasks.proposer.stop()).await.is_err() {
             tracing::warn!("shutdown timeout reached: some writes were not completed");
-            proposer_task.abort();
             self.proposer.wait_for_permit_expiry().await;
             self.proposer.fail_all(UnknownOutcome::Stopped);
         }
-        for task in tasks {
-            task.abort();
-            // It may be starting a new engine.
-            let _ = task.await;
-        }
-        self.stopping.send_replace(true);
+        // Awaited, because disk recovery may be starting a new engine.
+        self.tasks.maintenance.stop().await;
+        self.tasks.peer_port.signal_stop();
         self.raft.shut_down().await;
     }
 }

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport};
 use crate::cluster::shedding::TrackedConnection;
 use crate::cluster::{ClusterReport, MemberQueryHandler, MemberResponse};
-use crate::error::{EngineError, MemberError};
+use crate::error::{MemberError, MemberFailure};
 use crate::leases::lease_claim;
 use crate::leases::lock_fence;
 use crate::leases::{LeaseDeadline, LeaseHolder};
@@ -20,6 +20,7 @@ use crate::local_member::{LocalMember, MemberStatus};
 use crate::peer::PeerService;
 use crate::recovery::backup::Backup;
 use crate::replica::Completion;
+use crate::runtime::supervisor::TaskMonitor;
 use crate::timings::WriteTimings;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
@@ -344,8 +345,18 @@ impl MemberHandle {
 
     /// Waits until the member fails because of a fault of the program, and returns the reason. The process must
     /// end then. A disk that fails is no reason: the member continues when the disk works again.
-    pub async fn wait_for_failure(&self) -> EngineError {
-        self.local.raft.wait_for_fault().await
+    pub async fn wait_for_failure(&self) -> MemberFailure {
+        tokio::select! {
+            // Tasks exit when the engine fails, so its error is the root cause.
+            biased;
+            error = self.local.raft.wait_for_fault() => MemberFailure::Engine(error),
+            failure = self.task_monitor().wait_for_failure() => MemberFailure::Task(failure),
+        }
+    }
+
+    /// Reports on the background tasks of this member.
+    pub fn task_monitor(&self) -> &TaskMonitor {
+        &self.local.tasks.monitor
     }
 
     /// If this member leads, makes another one the leader, and waits up to `timeout` for that.

@@ -10,10 +10,8 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use orana_state::log_format;
-use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use crate::cluster::membership::MemberAddresses;
 use crate::cluster::synchronizer::Synchronizer;
@@ -25,7 +23,7 @@ use crate::leases::lost_connections::LostConnections;
 use crate::limits::disk_reserve::DiskReserve;
 use crate::limits::state_limit::StateGuard;
 use crate::limits::subscription_budget::SubscriptionBudget;
-use crate::local_member::LocalMember;
+use crate::local_member::{LocalMember, MemberTasks};
 use crate::maintenance::{self, sweep_interval};
 use crate::member_handle::MemberHandle;
 use crate::peer::{
@@ -125,8 +123,7 @@ async fn start(
         replica.clone(),
         links,
     ));
-    let (stopping, stop) = watch::channel(false);
-    let mut peer_tasks = JoinSet::new();
+    let tasks = MemberTasks::new();
     match cluster {
         None => start_alone(member, &raft).await?,
         Some(cluster) => {
@@ -135,13 +132,14 @@ async fn start(
                 client: cluster.client_address,
             });
             let listener = (cluster.listen)().map_err(StartError::PeerPort)?;
-            peer_tasks.spawn(peer::serve(listener, cluster_member.clone(), stop));
-            cluster_member.watch_removal(&mut peer_tasks)?;
+            let serving = peer::serve(listener, cluster_member.clone(), tasks.peer_port.stopping());
+            tasks.peer_port.spawn_graceful("peer-listener", serving);
+            cluster_member.watch_removal(&tasks.cluster)?;
             cluster_member
                 .find_cluster(&cluster.peers, cluster.join.as_deref(), &progress)
                 .await?;
             cluster_member.confirm_cluster()?;
-            cluster_member.start_tasks(&mut peer_tasks, sweep_interval(&config), cluster.peers);
+            cluster_member.start_tasks(&tasks.cluster, sweep_interval(&config), cluster.peers);
         }
     }
     if is_alone {
@@ -155,21 +153,9 @@ async fn start(
             .map_err(StartError::OtherCluster)?;
     }
     replica.lease_deadlines.reset(&replica.read_state(), Instant::now());
-    let synchronizer = Arc::new(Synchronizer::default());
-    {
-        let (synchronizer, member, replica) = (synchronizer.clone(), cluster_member.clone(), replica.clone());
-        let timeout = config.write_timeout;
-        peer_tasks.spawn(async move { synchronizer.run(&member, &replica, timeout).await });
-    }
-    let recovery = DiskRecovery {
-        directory: config.dir.clone(),
-        raft: raft.clone(),
-        disk: disk.clone(),
-        cluster: cluster_member.clone(),
-        is_alone,
-    };
     let local = Arc::new(LocalMember {
-        synchronizer,
+        tasks,
+        synchronizer: Arc::new(Synchronizer::default()),
         replica,
         proposer,
         raft,
@@ -183,29 +169,52 @@ async fn start(
         state_guard: StateGuard::new(config.state_limits.clone(), started),
         subscriptions: SubscriptionBudget::new(config.max_subscription_bytes),
         started,
-        stopping,
-        tasks: Mutex::default(),
-        _peer_tasks: peer_tasks,
     });
-    let proposer_task = {
-        let (proposer, raft) = (local.proposer.clone(), local.raft.clone());
-        tokio::spawn(async move { proposer.run(&raft).await })
-    };
-    let runtime = config.maintenance_runtime.clone().unwrap_or_else(Handle::current);
-    let maintenance_task = runtime.spawn(maintenance::run(Arc::downgrade(&local), config));
-    let recovery_task = tokio::spawn(recovery.run());
-    local
-        .tasks
-        .lock()
-        .extend([proposer_task, maintenance_task, recovery_task]);
+    spawn_tasks(&local, config, is_alone);
     if !is_alone {
         let handler = Arc::downgrade(&local) as Weak<dyn MemberQueryHandler>;
         local.cluster.query_handlers.lock().insert(provisional::TOPIC, handler);
-        let task = runtime.spawn(provisional::run(Arc::downgrade(&local)));
-        local.tasks.lock().push(task);
         provisional::wait_for_merges(&local).await;
     }
     Ok(MemberHandle { local })
+}
+
+/// Spawns the tasks of a member that has caught up. The member owns them, so they get its parts or a weak reference.
+fn spawn_tasks(local: &Arc<LocalMember>, config: MemberConfig, is_alone: bool) {
+    let tasks = &local.tasks;
+
+    let synchronizer = local.synchronizer.clone();
+    let cluster = local.cluster.clone();
+    let replica = local.replica.clone();
+    let timeout = config.write_timeout;
+    let synchronizing = async move { synchronizer.run(&cluster, &replica, timeout).await };
+    tasks.cluster.spawn_critical("read-synchronizer", synchronizing);
+
+    let proposer = local.proposer.clone();
+    let raft = local.raft.clone();
+    let proposing = async move { proposer.run(&raft).await };
+    tasks.proposer.spawn_graceful("proposer", proposing);
+
+    let recovery = DiskRecovery {
+        directory: config.dir.clone(),
+        raft: local.raft.clone(),
+        disk: local.disk.clone(),
+        cluster: local.cluster.clone(),
+        is_alone,
+    };
+    tasks.maintenance.spawn_critical("disk-recovery", recovery.run());
+
+    // The remaining tasks scan the state, which must not delay Raft heartbeats.
+    let runtime = config.maintenance_runtime.clone().unwrap_or_else(Handle::current);
+    let _entered = runtime.enter();
+    let maintaining = maintenance::run(Arc::downgrade(local), config);
+    tasks.maintenance.spawn_critical("member-maintenance", maintaining);
+    if !is_alone {
+        let registering = provisional::run(Arc::downgrade(local));
+        tasks
+            .maintenance
+            .spawn_critical("provisional-registrations", registering);
+    }
 }
 
 /// Makes the only member of a cluster of one its leader.

@@ -9,6 +9,7 @@ use orana_access::{AccessControl, Caller, ProtocolKind, Role};
 use orana_api::{ListRequest, ProblemCode};
 use orana_catalog::Catalog;
 use orana_member::panic_policy::spawn_blocking;
+use orana_member::supervisor::Supervisor;
 use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
@@ -115,17 +116,31 @@ impl Operations {
         operations
     }
 
-    /// Writes journal and statistics, and ends drains and temporary changes. Runs until the server stops.
-    pub async fn run(self: Arc<Self>) {
-        tokio::select! {
-            () = self.write_events() => {}
-            () = self.expire() => {}
-            () = self.follow_sites() => {}
-            () = self.report_to_sites() => {}
-            () = self.sample_metrics() => {}
-            () = self.watch_members() => {}
-            () = self.stopped() => {}
-        }
+    /// Spawns the tasks that write events and statistics, expire drains and temporary changes, and sync other sites.
+    pub fn spawn_tasks(self: &Arc<Self>, tasks: &Supervisor) {
+        tasks.spawn_restarting("event-log", self, |operations| async move {
+            operations.write_events().await;
+        });
+        tasks.spawn_restarting("change-expiry", self, |operations| async move {
+            operations.expire().await;
+        });
+        tasks.spawn_restarting("site-links", self, |operations| async move {
+            operations.follow_sites().await;
+        });
+        tasks.spawn_restarting("site-drain-reports", self, |operations| async move {
+            operations.report_to_sites().await;
+        });
+        tasks.spawn_restarting("metric-history", self, |operations| async move {
+            operations.sample_metrics().await;
+        });
+        tasks.spawn_restarting("member-problems", self, |operations| async move {
+            operations.watch_members().await;
+        });
+        tasks.spawn_graceful("shutdown-flush", self.clone().flush_at_shutdown());
+    }
+
+    async fn flush_at_shutdown(self: Arc<Self>) {
+        self.stopped().await;
         let saved = self.blocking(|operations| {
             operations.event_log.flush();
             operations.statistics.save();

@@ -199,6 +199,17 @@ fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
                 "`orana sites` shows how long its instances stay. `orana site update` changes the link."
             ),
         ),
+        OpenProblemKind::TaskFailed => (
+            message!(
+                "check-task-failed",
+                "Background tasks of this member failed recently: {reason}.",
+                reason = problem.reason.as_ref()?
+            ),
+            message!(
+                "hint-task-failed",
+                "They restart automatically. Please report this bug with the log of the member."
+            ),
+        ),
         OpenProblemKind::BackupFailed => (
             message!(
                 "check-backup-failed",

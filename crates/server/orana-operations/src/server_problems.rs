@@ -82,6 +82,15 @@ fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: 
                 ..OpenProblem::new(OpenProblemKind::CertificateExpiry, &member.name)
             });
         }
+        if let Some(tasks) = &member.load.failing_tasks
+            && !tasks.is_empty()
+        {
+            problems.push(OpenProblem {
+                count: Some(tasks.len()),
+                reason: Some(tasks.join(", ")),
+                ..OpenProblem::new(OpenProblemKind::TaskFailed, &member.name)
+            });
+        }
         if let Some(reason) = &member.load.backup_failure {
             problems.push(OpenProblem {
                 reason: Some(reason.clone()),
@@ -183,6 +192,27 @@ mod tests {
             (OpenProblemKind::CertificateExpiry, "a", None),
         ];
         assert_eq!(Vec::from_iter(found), expected);
+    }
+
+    #[test]
+    fn the_failing_tasks_of_a_member_are_one_problem_that_names_them() {
+        let problems = |tasks| {
+            let load = MemberLoad {
+                failing_tasks: Some(tasks),
+                ..MemberLoad::default()
+            };
+            find_problems(&[member("a", MemberState::Ok, load)], None, 0)
+        };
+        assert_eq!(problems(Vec::new()), []);
+        let expected = OpenProblem {
+            count: Some(2),
+            reason: Some("event-log, site-links".to_owned()),
+            ..OpenProblem::new(OpenProblemKind::TaskFailed, "a")
+        };
+        assert_eq!(
+            problems(vec!["event-log".to_owned(), "site-links".to_owned()]),
+            [expected]
+        );
     }
 
     #[test]

@@ -27,10 +27,10 @@ use std::time::{Duration, Instant};
 use futures_util::future::LocalBoxFuture;
 use orana_access::ProtocolKind;
 use orana_api::status::PortStatus;
-use orana_member::{EngineError, MemberHandle, StartError, StartProgress};
+use orana_member::supervisor::Supervisor;
+use orana_member::{MemberFailure, MemberHandle, StartError, StartProgress};
 use orana_tls::TlsError;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use self::adapters::Adapters;
 use self::certificates::load_identity;
@@ -89,17 +89,15 @@ pub enum ServerError {
     #[error(transparent)]
     Start(#[from] StartError),
     /// A fault of the program. After a failure of the disk, the server runs on.
-    #[error(
-        "server stopped because of a bug in its Raft engine: {0}; acknowledged writes are safe; restart the server"
-    )]
-    Failed(EngineError),
+    #[error("server stopped because of a bug: {0}; acknowledged writes are safe; restart the server")]
+    Failed(MemberFailure),
 }
 
 /// Runs the server until `shutdown` completes or the member fails. Calls `on_ready` with the line `ready …`, which
 /// names the addresses, once the server accepts connections.
 ///
 /// # Errors
-/// If the server cannot start, or if its member fails.
+/// If the server cannot start, or if its Raft engine or a critical task fails.
 pub async fn run(
     config: ServerConfig,
     shutdown: impl Future<Output = ()>,
@@ -130,17 +128,16 @@ async fn run_until_shutdown(
     let config = Arc::new(config);
     let admission = Admission::new(&config, raise_descriptor_limit());
     let mut member_runtime = MemberRuntime::default();
-    let (stop, stopping) = watch::channel(false);
-    let mut tasks = JoinSet::new();
+    let tasks = Supervisor::default();
 
     // Before the data directory is touched, so that an address in use is the only error.
     let preloaded = preload::read_files(&config)?;
-    let identity = load_identity(&config, &mut tasks, stopping.clone())?;
+    let identity = load_identity(&config, &tasks)?;
     let ports = BoundPorts::bind(&config, identity.as_ref(), &admission).await?;
     if config.dev {
         development::check_data_directory(&config.data)?;
     }
-    tasks.spawn(admission.clone().run(stopping.clone()));
+    tasks.spawn_restarting("login-timeouts", &admission, Admission::run);
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
     let mut http_ports = Vec::new();
@@ -152,31 +149,26 @@ async fn run_until_shutdown(
             &config,
             identity.clone(),
             starting.clone(),
-            stopping.clone(),
+            tasks.stopping(),
         );
-        tasks.spawn(http::serve(listener, port.site.clone(), SHUTDOWN_TIMEOUT));
+        tasks.spawn_graceful(
+            "http-listener",
+            http::serve(listener, port.site.clone(), SHUTDOWN_TIMEOUT),
+        );
         http_ports.push(port);
     }
 
     let member = tokio::select! {
         member = member_runtime.start_member(member_config(&config), cluster, progress) => member?,
+        failure = tasks.monitor().wait_for_failure() => return Err(ServerError::Failed(MemberFailure::Task(failure))),
         () = &mut shutdown => return Ok(()),
     };
-    let adapters = Adapters::start(
-        &member,
-        &config,
-        admission,
-        identity,
-        &http_ports,
-        &stopping,
-        &mut tasks,
-    )
-    .await;
+    let adapters = Adapters::start(&member, &config, admission, identity, &http_ports, &tasks).await;
     let operations = adapters.operations.clone();
     if let Some(file) = &config.first_administrator_password_file {
         if member.has_other_members() {
             let creating = first_administrator::create_in_background(member.clone(), operations.clone(), file.clone());
-            tasks.spawn(creating);
+            tasks.spawn_once("first-administrator", creating);
         } else {
             tokio::select! {
                 created = Box::pin(first_administrator::create(&member, &operations, file)) => created?,
@@ -185,7 +177,7 @@ async fn run_until_shutdown(
         }
     }
     if member.has_other_members() {
-        tasks.spawn(preload::load_in_background(operations, preloaded));
+        tasks.spawn_once("config-preload", preload::load_in_background(operations, preloaded));
     } else {
         // Before the `ready` line, so that the first client of a test finds them.
         tokio::select! {
@@ -194,7 +186,7 @@ async fn run_until_shutdown(
             () = &mut shutdown => return Ok(()),
         }
     }
-    let addresses = accept_clients(ports.reserved, &http_ports, &adapters, &config, &stopping, &mut tasks)?;
+    let addresses = accept_clients(ports.reserved, &http_ports, &adapters, &config, &tasks)?;
     if config.dev {
         development::log_banner(&config.data, &http_ports);
     }
@@ -203,16 +195,18 @@ async fn run_until_shutdown(
         on_ready(&format!("ready {addresses} in {}ms", started.elapsed().as_millis()));
     }
 
-    tokio::select! {
-        () = shutdown => {}
-        reason = member.wait_for_failure() => {
-            stop.send_replace(true);
-            tracing::error!(%reason, "server is stopping because of a bug in its Raft engine");
-            return Err(ServerError::Failed(reason));
+    let failure = tokio::select! {
+        biased;
+        failure = member.wait_for_failure() => failure,
+        failure = tasks.monitor().wait_for_failure() => MemberFailure::Task(failure),
+        () = shutdown => {
+            shut_down(&member, &tasks).await;
+            return Ok(());
         }
-    }
-    shut_down(&member, &stop, tasks).await;
-    Ok(())
+    };
+    tasks.signal_stop();
+    tracing::error!(%failure, "server is stopping because of a bug");
+    Err(ServerError::Failed(failure))
 }
 
 /// Opens the reserved ports, and gives the HTTP ports their routes. Returns the addresses for the `ready` line.
@@ -221,8 +215,7 @@ fn accept_clients(
     http_ports: &[HttpPort],
     adapters: &Adapters,
     config: &ServerConfig,
-    stopping: &watch::Receiver<bool>,
-    tasks: &mut JoinSet<()>,
+    tasks: &Supervisor,
 ) -> Result<String, ServerError> {
     let connected = &adapters.connected;
     let client_address = config
@@ -241,7 +234,10 @@ fn accept_clients(
             port: listener.address().port(),
             tls: config.zookeeper_tls != TlsMode::Off,
         });
-        tasks.spawn(zookeeper::serve(listener, protocol, stopping.clone(), SHUTDOWN_TIMEOUT));
+        tasks.spawn_graceful(
+            "zookeeper-listener",
+            zookeeper::serve(listener, protocol, tasks.stopping(), SHUTDOWN_TIMEOUT),
+        );
     } else {
         addresses.push("zookeeper=off".to_owned());
     }
@@ -265,7 +261,7 @@ fn accept_clients(
         addresses.push(format!("dubbo={}", listener.address()));
         let registry = dubbo::DubboListener::open(listener, connected.dubbo.clone());
         let registry = registry.map_err(|source| bound.error(source))?;
-        tasks.spawn(registry.run(stopping.clone(), SHUTDOWN_TIMEOUT));
+        registry.spawn_tasks(tasks, SHUTDOWN_TIMEOUT);
     }
     if let Some(port) = ports.monitor {
         let bound = port.bound;
@@ -274,11 +270,14 @@ fn accept_clients(
         let monitor = dubbo::rpc_server(&listener, config).map_err(|source| bound.error(source))?;
         let access = adapters.access.clone();
         let accepting =
-            RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, stopping.clone());
+            RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, tasks.stopping());
         let host = client_host.map_or(bound.address.ip().to_string(), str::to_owned);
         let service = orana_operations::serve_monitor(adapters.operations.clone(), monitor, &host);
         let service = service.map_err(|source| bound.error(source))?;
-        tasks.spawn(async move { drop(tokio::join!(accepting, service)) });
+        tasks.spawn_graceful(
+            "monitor-listener",
+            async move { drop(tokio::join!(accepting, service)) },
+        );
     }
     if let Some(port) = http_ports.iter().find(|port| port.protocol == ProtocolKind::Nacos) {
         let grpc = nacos::grpc::NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
@@ -289,7 +288,7 @@ fn accept_clients(
         })?;
         port.site.grpc.get_or_init(|| grpc.connection_server());
         let listener = ports.nacos_grpc.map(ReservedSocket::listen).transpose()?;
-        tasks.spawn(grpc.run(listener, stopping.clone(), SHUTDOWN_TIMEOUT));
+        grpc.spawn_tasks(listener, tasks, SHUTDOWN_TIMEOUT);
     }
 
     let nacos_address = HttpPort::address_of(http_ports, ProtocolKind::Nacos);
@@ -300,20 +299,17 @@ fn accept_clients(
         let announced = client_host
             .zip(bound)
             .map(|(host, bound)| format!("{host}:{}", bound.port()));
-        tasks.spawn(announce_address(
-            connected.member.clone(),
-            port,
-            announced,
-            stopping.clone(),
-        ));
+        tasks.spawn_once(
+            "client-address-announcement",
+            announce_address(connected.member.clone(), port, announced),
+        );
     }
     Ok(addresses.join(" "))
 }
 
-async fn shut_down(member: &MemberHandle, stop: &watch::Sender<bool>, mut tasks: JoinSet<()>) {
+async fn shut_down(member: &MemberHandle, tasks: &Supervisor) {
     member.hand_over(SHUTDOWN_TIMEOUT).await;
-    stop.send_replace(true);
-    while tasks.join_next().await.is_some() {}
+    tasks.stop().await;
     member.stop(SHUTDOWN_TIMEOUT).await;
 }
 

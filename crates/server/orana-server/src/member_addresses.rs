@@ -7,7 +7,6 @@ use orana_member::MemberHandle;
 use orana_member::peer::MemberId;
 use orana_state::{Area, Command, CommandAction, Record, State};
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -37,33 +36,22 @@ impl AdvertisedPort {
 }
 
 /// Records the address of this member, or removes an earlier one. Repeats that until there is a quorum.
-pub(crate) async fn announce_address(
-    member: MemberHandle,
-    port: AdvertisedPort,
-    address: Option<String>,
-    mut stopping: watch::Receiver<bool>,
-) {
+pub(crate) async fn announce_address(member: MemberHandle, port: AdvertisedPort, address: Option<String>) {
     let id = port.record_name(member.status().member);
     let write = match address {
         Some(address) => AdvertisedAddress(address).put(&[&id]),
         None => AdvertisedAddress::delete(&[&id]),
     };
-    let announce = async {
-        while member
-            .read(|state| state.record(Area::HttpAddresses, &[&id]).map(|record| record.data) != write.data.as_deref())
+    while member
+        .read(|state| state.record(Area::HttpAddresses, &[&id]).map(|record| record.data) != write.data.as_deref())
+    {
+        if let Err(error) = member
+            .propose(Command::of_server(CommandAction::WriteRecord(write.clone())))
+            .await
         {
-            if let Err(error) = member
-                .propose(Command::of_server(CommandAction::WriteRecord(write.clone())))
-                .await
-            {
-                tracing::debug!(%error, "cannot record the HTTP address of this member; retrying");
-            }
-            tokio::time::sleep(RETRY_DELAY).await;
+            tracing::debug!(%error, "cannot record the HTTP address of this member; retrying");
         }
-    };
-    tokio::select! {
-        () = announce => {}
-        _ = stopping.wait_for(|stopping| *stopping) => {}
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 

@@ -268,6 +268,8 @@ pub struct MemberLoad {
     pub certificate_expires_at: Option<i64>,
     /// Why its latest scheduled backup has failed; `null` if it has not.
     pub backup_failure: Option<String>,
+    /// The names of its background tasks that failed in the last five minutes. They restart automatically.
+    pub failing_tasks: Option<Vec<String>>,
 }
 
 /// Shows the main metrics of one member in the last hour. A member keeps them in its memory.

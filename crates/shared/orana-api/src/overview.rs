@@ -92,6 +92,8 @@ pub enum OpenProblemKind {
     NoAdministrator,
     /// The latest scheduled backup of a member has failed for a `reason`.
     BackupFailed,
+    /// `count` background tasks of a member failed in the last five minutes. `reason` lists their names.
+    TaskFailed,
     /// The link to another site does not follow, for a `reason`. Its `count` copies stay `until` a time.
     SiteLinkDown,
     /// A service had local instances, but now only `count` instances of the sites in `reason` serve its calls.

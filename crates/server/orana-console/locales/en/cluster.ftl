@@ -119,5 +119,7 @@ cluster-card-clients = { $count ->
    *[other] { $count } clients
   }
 cluster-card-storage = storage { $share }
+cluster-notice-task-failed = A background task failed on { $member }
+cluster-hint-task-failed = Affected tasks restart automatically: { $reason }. Please report this bug with the log of the member.
 cluster-notice-backup-failed = The scheduled backup of { $member } failed
 cluster-hint-backup-failed = Earlier backups are kept, and the member will retry. Reason: { $reason }.

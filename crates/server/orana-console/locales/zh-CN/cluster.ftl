@@ -101,5 +101,7 @@ cluster-open = 查看
 cluster-card-members = { $count } 个节点中 { $up } 个在线
 cluster-card-clients = { $count } 个客户端
 cluster-card-storage = 存储 { $share }
+cluster-notice-task-failed = { $member } 的后台任务发生故障
+cluster-hint-task-failed = 受影响的任务会自动重启：{ $reason }。请附上该节点的日志报告此缺陷。
 cluster-notice-backup-failed = { $member } 的定时备份失败
 cluster-hint-backup-failed = 之前的备份仍然保留，该节点会自动重试。原因：{ $reason }。

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::JoinSet;
-
 use super::{ClusterMember, RESPONSE_TIMEOUT, decode};
 use crate::error::StartError;
 use crate::peer::{ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::method;
 use crate::runtime::blocking::block_in_place;
+use crate::runtime::supervisor::Supervisor;
 
 /// Interval at which the rejections of other members are counted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,7 +22,7 @@ const OTHER_CLUSTER_GRACE: Duration = Duration::from_secs(10);
 
 impl ClusterMember {
     /// Starts to watch whether this member was removed while it did not run.
-    pub(crate) fn watch_removal(self: &Arc<Self>, tasks: &mut JoinSet<()>) -> Result<(), StartError> {
+    pub(crate) fn watch_removal(self: &Arc<Self>, tasks: &Supervisor) -> Result<(), StartError> {
         let hello = self.hello();
         if let (Some(cluster), Some((removed_from, since))) = (hello.cluster, self.raft.store()?.removal()?)
             && cluster.0 == removed_from
@@ -34,7 +33,7 @@ impl ClusterMember {
                 since,
             });
         }
-        tasks.spawn(watch_removal(self.clone()));
+        tasks.spawn_once("removal-detection", watch_removal(self.clone()));
         Ok(())
     }
 

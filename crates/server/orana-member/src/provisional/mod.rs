@@ -32,6 +32,7 @@ use self::registry::WriteMode;
 use crate::local_member::LocalMember;
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::clock::unix_ms;
+use crate::runtime::panic_policy::without_isolation;
 use crate::watches::wakeup::PendingWakeups;
 
 pub(crate) use exchange::{TOPIC, wait_for_merges};
@@ -152,7 +153,7 @@ impl LocalMember {
         let observers = self.replica.instance_observers.read().clone();
         let mut overlay = self.provisional.overlay.write();
         let overlay = overlay.as_mut()?;
-        let result = change(overlay, &observers);
+        let result = without_isolation(|| change(overlay, &observers));
         for id in overlay.newly_retained.drain(..) {
             if let Some(lease) = overlay.state.lease(id) {
                 self.replica.lease_deadlines.retain(id, lease.period_ms, Instant::now());

@@ -1,6 +1,7 @@
-//! What a member needs from its process: threads, the clock, memory, and a policy for panics.
+//! What a member needs from its process: threads, the clock, memory, task supervision, and a policy for panics.
 
 pub(crate) mod blocking;
 pub(crate) mod clock;
 pub mod panic_policy;
 pub(crate) mod resident_memory;
+pub mod supervisor;

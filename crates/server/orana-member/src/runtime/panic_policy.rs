@@ -1,21 +1,24 @@
 //! What a panic does to the server.
 //!
-//! A panic ends the process, also in a background task: a server that runs in part misleads its clients.
+//! A panic ends the process, also in a critical task: a server that runs in part misleads its clients.
 //! Acknowledged writes are on disk, and a new process continues from there.
 //!
-//! There is one exception. A protocol adapter runs the handler of a reading request inside [`isolate`], and a panic
-//! then ends only this request. But a read can update a cache or a table of watches, and a panic could leave half of
-//! that update. So the exception does not apply while the handler holds a [`Mutex`].
+//! There are two exceptions. A protocol adapter runs the handler of a read request inside [`isolate`], so a panic fails
+//! only that request. The supervisor likewise isolates the background tasks that it can restart. Both can update
+//! shared data, and a panic could leave such an update half done, so neither exception applies under a [`Mutex`].
 
 use std::any::Any;
 use std::cell::Cell;
 use std::future::poll_fn;
+use std::io::Write;
 use std::ops::{Deref, DerefMut};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use tokio::task::{JoinError, JoinHandle};
 
 type ErasedOutput = Box<dyn Any + Send>;
@@ -28,6 +31,11 @@ thread_local! {
     static HELD_LOCKS: Cell<usize> = const { Cell::new(0) };
     /// Inside [`isolate`]: the number of locks that the thread held when it entered.
     static ISOLATED_WITH_LOCKS: Cell<Option<usize>> = const { Cell::new(None) };
+}
+
+tokio::task_local! {
+    /// The name of the supervised task that is running.
+    static TASK_NAME: &'static str;
 }
 
 /// The handler of a request has panicked. The text is meant for the client.
@@ -48,6 +56,10 @@ pub fn end_process_on_panic() {
     std::panic::set_hook(Box::new(move |panic| {
         report(panic);
         if !is_isolated() {
+            if let Ok(task) = TASK_NAME.try_with(|name| *name) {
+                // Not through the logger, which may be what panicked, or may still be buffering at the abort.
+                let _ = writeln!(std::io::stderr(), "the server stops because the task `{task}` panicked");
+            }
             std::process::abort();
         }
     }));
@@ -62,10 +74,37 @@ fn is_isolated() -> bool {
 /// # Errors
 /// [`RequestPanicked`]. The caller must discard what the handler may have left under a lock of the caller.
 pub fn isolate<T>(request: &str, handler: impl FnOnce() -> T) -> Result<T, RequestPanicked> {
+    catch_isolated(handler).map_err(|_| report_panic(request))
+}
+
+fn catch_isolated<T>(work: impl FnOnce() -> T) -> std::thread::Result<T> {
     let outer = ISOLATED_WITH_LOCKS.replace(Some(HELD_LOCKS.get()));
-    let outcome = catch_unwind(AssertUnwindSafe(handler));
+    let outcome = catch_unwind(AssertUnwindSafe(work));
     ISOLATED_WITH_LOCKS.set(outer);
-    outcome.map_err(|_| report_panic(request))
+    outcome
+}
+
+/// Runs an update of shared data whose lock is not a [`Mutex`]. A panic ends the process even in an isolated caller.
+pub(crate) fn without_isolation<T>(update: impl FnOnce() -> T) -> T {
+    let outer = ISOLATED_WITH_LOCKS.take();
+    let output = update();
+    ISOLATED_WITH_LOCKS.set(outer);
+    output
+}
+
+/// Runs a background task that can be restarted, and returns its panic as an error.
+pub(super) async fn isolate_task(mut task: BoxFuture<'static, ()>) -> std::thread::Result<()> {
+    poll_fn(|context| match catch_isolated(|| task.as_mut().poll(context)) {
+        Ok(polled) => polled.map(Ok),
+        Err(panic) => Poll::Ready(Err(panic)),
+    })
+    .await
+}
+
+/// Runs a critical task. After [`end_process_on_panic`], a panic ends the process with a message that names the task.
+/// Otherwise it is returned as an error.
+pub(super) async fn catch_critical_task(name: &'static str, task: BoxFuture<'static, ()>) -> std::thread::Result<()> {
+    TASK_NAME.scope(name, AssertUnwindSafe(task).catch_unwind()).await
 }
 
 fn report_panic(request: &str) -> RequestPanicked {
@@ -178,7 +217,8 @@ mod tests {
         if let Ok(place) = std::env::var(PLACE) {
             end_process_on_panic();
             panic_in(&place).await;
-            assert_eq!(PANICKED_REQUESTS.load(Ordering::Relaxed), 1);
+            let is_request = place != "restarting task";
+            assert_eq!(PANICKED_REQUESTS.load(Ordering::Relaxed), u64::from(is_request));
             return;
         }
         for (place, survives) in [
@@ -191,6 +231,9 @@ mod tests {
             ("task of a read", false),
             ("blocking part of a write", false),
             ("background task", false),
+            ("critical task", false),
+            ("restarting task", true),
+            ("update without isolation", false),
         ] {
             let child = Command::new(std::env::current_exe().unwrap())
                 .arg("a_panic_ends_the_process_unless_a_request_only_reads")
@@ -213,6 +256,8 @@ mod tests {
         let shared = Mutex::new(());
         match place {
             "background task" => drop(tokio::spawn(async { fault() }).await),
+            "critical task" => drop(catch_critical_task("test", Box::pin(async { fault() })).await),
+            "restarting task" => assert!(isolate_task(Box::pin(async { fault() })).await.is_err()),
             "blocking part of a write" => drop(spawn_blocking(fault).await),
             "read under a lock of the front-end" => {
                 let _guard = shared.lock();
@@ -228,6 +273,7 @@ mod tests {
                             fault();
                         }
                         "blocking part of a read" => return assert!(spawn_blocking(fault).await.is_err()),
+                        "update without isolation" => without_isolation(fault),
                         "task of a read" => drop(tokio::spawn(async { fault() }).await),
                         _ => {}
                     }

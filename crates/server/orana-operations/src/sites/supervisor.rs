@@ -66,6 +66,8 @@ impl Operations {
 
     /// Runs until it is dropped, which ends the followers, too.
     pub(crate) async fn follow_sites(self: &Arc<Self>) {
+        // After a restart of this task, the followers of its previous run are gone.
+        self.sites.running.lock().clear();
         let mut tasks = JoinSet::new();
         loop {
             tokio::time::sleep(INTERVAL).await;

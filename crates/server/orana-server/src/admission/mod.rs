@@ -32,7 +32,6 @@ use std::time::{Duration, Instant};
 
 use orana_core::LogThrottle;
 use orana_member::panic_policy::Mutex;
-use tokio::sync::watch;
 
 use self::byte_budget::ByteBudget;
 pub(crate) use self::byte_budget::{ByteClaim, UNCOUNTED_BYTES};
@@ -161,11 +160,9 @@ impl Admission {
     }
 
     /// Closes the connections that do not log in, until the server stops.
-    pub(crate) async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
-        while tokio::time::timeout(SWEEP_INTERVAL, stopping.wait_for(|stop| *stop))
-            .await
-            .is_err()
-        {
+    pub(crate) async fn run(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
             self.sweep(Instant::now());
         }
     }

@@ -9,11 +9,10 @@ use orana_access::{AccessControl, ProtocolKind};
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_member::MemberHandle;
+use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig};
 use orana_operations::{ProtocolReport, ProtocolTraffic};
 use orana_tls::TlsIdentity;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use super::http_port::HttpPort;
 use super::{metrics, status};
@@ -49,6 +48,7 @@ pub(super) struct ConnectedAdapters {
     pub(super) identity: Option<Arc<TlsIdentity>>,
     pub(super) backups: Option<Arc<BackupScheduler>>,
     http_traffic: HttpTraffic,
+    task_monitor: TaskMonitor,
 }
 
 impl Adapters {
@@ -59,29 +59,31 @@ impl Adapters {
         admission: Arc<Admission>,
         identity: Option<Arc<TlsIdentity>>,
         http_ports: &[HttpPort],
-        stopping: &watch::Receiver<bool>,
-        tasks: &mut JoinSet<()>,
+        tasks: &Supervisor,
     ) -> Adapters {
         let access = AccessControl::new(member.clone(), config.access_policy());
         let catalog = Catalog::new(member.clone(), config.catalog());
-        tasks.spawn(catalog.clone().run(stopping.clone()));
+        catalog.spawn_tasks(tasks);
 
         let zookeeper = ZooKeeperAdapter::new(member.clone(), config.clone(), access.clone());
         catalog.add_source(Arc::downgrade(&zookeeper) as _);
-        tasks.spawn(zookeeper.clone().disconnect_changed_accounts(stopping.clone()));
+        // Critical, because revoked accounts would otherwise keep their sessions.
+        tasks.spawn_critical(
+            "zookeeper-account-checks",
+            zookeeper.clone().disconnect_changed_accounts(),
+        );
         let dubbo = DubboAdapter::new(member.clone(), config.clone(), access.clone());
         catalog.add_source(Arc::downgrade(&dubbo) as _);
-        let (nacos, task) = NacosAdapter::start(catalog.clone(), access.clone(), config.clone(), stopping.clone());
-        tasks.spawn(task);
-        let (eureka, task) = EurekaAdapter::start(catalog.clone(), stopping.clone());
-        tasks.spawn(task);
+        let nacos = NacosAdapter::start(catalog.clone(), access.clone(), config.clone(), tasks);
+        let eureka = EurekaAdapter::start(catalog.clone(), tasks);
         let streams = Arc::<OpenStreams>::default();
         catalog.add_source(Arc::downgrade(&streams) as _);
         let backups = BackupScheduler::new(member, config);
         if let Some(backups) = &backups {
-            tasks.spawn(backups.clone().run(stopping.clone()));
+            tasks.spawn_restarting("scheduled-backup", backups, BackupScheduler::run);
         }
         let connected = ConnectedAdapters {
+            task_monitor: tasks.monitor().clone(),
             backups,
             http_traffic: HttpTraffic {
                 nacos: nacos.grpc.traffic.clone(),
@@ -103,9 +105,9 @@ impl Adapters {
             access.clone(),
             operations_config(config, http_ports),
             Box::new(move || measured.report()),
-            stopping.clone(),
+            tasks.stopping(),
         );
-        tasks.spawn(operations.clone().run());
+        operations.spawn_tasks(tasks);
         let instances = Arc::new(InstanceApi {
             catalog,
             operations: operations.clone(),
@@ -116,7 +118,7 @@ impl Adapters {
                 nacos: nacos::imported_registration,
                 eureka: eureka::imported_registration,
             },
-            stopping: stopping.clone(),
+            stopping: tasks.stopping(),
         });
         Adapters {
             connected,
@@ -234,6 +236,12 @@ impl ConnectedAdapters {
         ports.iter().map(|port| self.admission.connections(*port)).sum()
     }
 
+    /// The health of the restarting tasks of the member and of the rest of the server.
+    pub(super) fn task_health(&self) -> Vec<TaskHealth> {
+        let now = tokio::time::Instant::now();
+        [self.member.task_monitor().health(now), self.task_monitor.health(now)].concat()
+    }
+
     fn report(&self) -> ProtocolReport {
         ProtocolReport {
             load: self.load(),
@@ -246,6 +254,7 @@ impl ConnectedAdapters {
         let zookeeper = &self.zookeeper.stats;
         let dubbo = &self.dubbo.stats;
         let (_, average, slowest) = zookeeper.latency.millis();
+        let failing = self.task_health().into_iter().filter(|health| health.is_failing);
         MemberLoad {
             zookeeper_connections: Some(self.zookeeper.connection_count()),
             nacos_connections: Some(self.nacos.grpc.connection_count()),
@@ -256,6 +265,7 @@ impl ConnectedAdapters {
             slowest_ms: Some(slowest as f64),
             certificate_expires_at: expiry.map(|seconds| seconds * 1_000),
             backup_failure: self.backups.as_ref().and_then(|backups| backups.failure()),
+            failing_tasks: Some(failing.map(|health| health.task.to_owned()).collect()),
             ..MemberLoad::default()
         }
     }

@@ -2,28 +2,20 @@
 
 use std::sync::Arc;
 
+use orana_member::supervisor::Supervisor;
 use orana_tls::{TlsError, TlsIdentity, TlsPolicy};
-use tokio::sync::watch;
 
 use super::ServerError;
 use crate::config::{ServerConfig, TlsMode};
 
 /// Loads the certificates, if there are any, and keeps them up to date until the server stops.
-pub(super) fn load_identity(
-    config: &ServerConfig,
-    tasks: &mut tokio::task::JoinSet<()>,
-    mut stopping: watch::Receiver<bool>,
-) -> Result<Option<Arc<TlsIdentity>>, TlsError> {
+pub(super) fn load_identity(config: &ServerConfig, tasks: &Supervisor) -> Result<Option<Arc<TlsIdentity>>, TlsError> {
     let Some(directory) = &config.certificates else {
         return Ok(None);
     };
     let identity = Arc::new(TlsIdentity::load(directory)?);
-    let reloading = identity.clone();
-    tasks.spawn(async move {
-        tokio::select! {
-            () = reloading.reload_changes() => {}
-            _ = stopping.wait_for(|stopping| *stopping) => {}
-        }
+    tasks.spawn_restarting("certificate-reload", &identity, |identity| async move {
+        identity.reload_changes().await;
     });
     Ok(Some(identity))
 }

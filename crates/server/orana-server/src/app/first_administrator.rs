@@ -47,12 +47,7 @@ pub(super) async fn create(member: &MemberHandle, operations: &Operations, file:
 
 /// For a member of a cluster, which must serve its clients also while it has no quorum.
 pub(super) async fn create_in_background(member: MemberHandle, operations: Arc<Operations>, file: PathBuf) {
-    tokio::select! {
-        created = create(&member, &operations, &file) => {
-            if let Err(error) = created {
-                tracing::error!(%error, "the server runs without an administrator");
-            }
-        }
-        () = operations.stopped() => {}
+    if let Err(error) = create(&member, &operations, &file).await {
+        tracing::error!(%error, "the server runs without an administrator");
     }
 }

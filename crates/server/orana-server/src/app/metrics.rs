@@ -50,7 +50,7 @@ pub(super) fn render(
         .gauge("lag_entries", status.lag);
     page.about("Seconds since the server started")
         .gauge("uptime_seconds", status.uptime.as_secs());
-    page.about("Read requests that failed because of a bug in Orana. Any other panic terminates the process")
+    page.about("Read requests and blocking steps of background tasks that failed because of a bug in Orana")
         .counter("request_panics", &PANICKED_REQUESTS);
     page.about("Term of the leader. Increases with each election")
         .gauge("raft_term", status.term);

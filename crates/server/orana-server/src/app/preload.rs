@@ -92,12 +92,7 @@ pub(super) async fn load(operations: Arc<Operations>, preloads: Vec<ConfigPreloa
 
 /// For a member of a cluster, which must serve its clients also while it has no quorum.
 pub(super) async fn load_in_background(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) {
-    tokio::select! {
-        loaded = load(operations.clone(), preloads) => {
-            if let Err(error) = loaded {
-                tracing::error!(%error, "the server runs without these configurations");
-            }
-        }
-        () = operations.stopped() => {}
+    if let Err(error) = load(operations, preloads).await {
+        tracing::error!(%error, "the server runs without these configurations");
     }
 }

@@ -14,7 +14,6 @@ use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::{MemberHandle, unix_ms};
 use orana_state::audit::scheduled_backup_record;
 use orana_state::{Command, CommandAction};
-use tokio::sync::watch;
 use tokio::time::sleep;
 
 use self::directory::BackupDirectory;
@@ -59,15 +58,8 @@ impl BackupScheduler {
         self.failure.lock().clone()
     }
 
-    /// Runs until the server stops.
-    pub(crate) async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
-        tokio::select! {
-            () = self.follow_schedule() => {}
-            _ = stopping.wait_for(|stopping| *stopping) => {}
-        }
-    }
-
-    async fn follow_schedule(self: &Arc<Self>) {
+    /// Writes each backup when it is due. Runs until it is canceled.
+    pub(crate) async fn run(self: Arc<Self>) {
         // The files are read only here: a script that moves them away must not cause further backups. If they cannot
         // be read, a backup is due, and reports the reason.
         let scheduler = self.clone();

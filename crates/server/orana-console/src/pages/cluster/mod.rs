@@ -130,6 +130,7 @@ fn notice(request: &PageRequest, problem: &OpenProblem) -> Option<MemberNotice> 
         OpenProblemKind::SlowDisk => (Level::Warn, "slow-disk"),
         OpenProblemKind::StorageNearLimit => (Level::Warn, "storage"),
         OpenProblemKind::BackupFailed => (Level::Warn, "backup-failed"),
+        OpenProblemKind::TaskFailed => (Level::Warn, "task-failed"),
         OpenProblemKind::CertificateExpiry if problem.until < Some(request.now) => (Level::Down, "expired"),
         OpenProblemKind::CertificateExpiry => (Level::Warn, "certificate"),
         _ => return None,

@@ -152,8 +152,17 @@ impl MetricsPage<'_> {
             .gauge("disk_slow", u64::from(timings.slow_flush(Instant::now()).is_some()));
     }
 
-    /// Certificates and backups.
+    /// Background tasks, certificates and backups.
     pub(super) fn add_maintenance(&mut self, server: &ConnectedAdapters) {
+        let tasks = server.task_health().into_iter();
+        let restarts = LabeledMetric {
+            label: "task",
+            series: tasks
+                .map(|health| (health.task, ConstCounter::new(health.restarts)))
+                .collect(),
+        };
+        self.about("Restarts of a background task after it panicked or exited unexpectedly")
+            .metric("task_restarts", restarts);
         if let Some(identity) = &server.identity {
             let expiry = identity.expiry();
             let times = [

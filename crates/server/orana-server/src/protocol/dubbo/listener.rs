@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_member::supervisor::Supervisor;
 use orana_rpc::ExportGuard;
 use orana_rpc::dubbo::{RpcServer, ServerOptions};
 use orana_wire::dubbo::url::JavaPackage;
@@ -50,18 +51,17 @@ impl DubboListener {
         })
     }
 
-    /// Serves until `stopping` becomes true, then closes all connections within about `timeout`.
-    pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>, timeout: Duration) {
+    /// Serves until `tasks` stops, then closes all connections within about `timeout`.
+    pub(crate) fn spawn_tasks(self, tasks: &Supervisor, timeout: Duration) {
+        let adapter = self.adapter.clone();
+        tasks.spawn_critical("dubbo-publisher", async move { adapter.publisher.run().await });
+        tasks.spawn_graceful("dubbo-listener", self.run(tasks.stopping(), timeout));
+    }
+
+    async fn run(self, stopping: watch::Receiver<bool>, timeout: Duration) {
         let server = self.server.connection_server();
         let access = self.adapter.access.clone();
-        let accepting = RpcSupervisor::serve_dubbo_port(self.listener, server, access, stopping.clone());
-        let publishing = async {
-            tokio::select! {
-                () = self.adapter.publisher.run() => {}
-                _ = stopping.wait_for(|stop| *stop) => {}
-            }
-        };
-        let (_connections, ()) = tokio::join!(accepting, publishing);
+        let _connections = RpcSupervisor::serve_dubbo_port(self.listener, server, access, stopping).await;
         self.adapter.close(timeout).await;
         self.server.stop(timeout).await;
         drop(self.exported);

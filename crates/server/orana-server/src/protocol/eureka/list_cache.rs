@@ -14,7 +14,6 @@ use bytes::Bytes;
 use orana_catalog::Catalog;
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
-use tokio::sync::watch;
 
 use super::application_list::{ApplicationList, DocumentStyle};
 use super::error::EurekaError;
@@ -136,13 +135,10 @@ impl ListCache {
     }
 
     /// Forgets the lists when no client reads them any more. Runs until the server stops.
-    pub(super) async fn run(&self, mut stopping: watch::Receiver<bool>) {
+    pub(super) async fn run(&self) {
         let mut sweep = tokio::time::interval(IDLE_TIMEOUT / 10);
         loop {
-            tokio::select! {
-                _ = sweep.tick() => {}
-                _ = stopping.wait_for(|stopping| *stopping) => return,
-            }
+            sweep.tick().await;
             if self.last_used.lock().elapsed() > IDLE_TIMEOUT {
                 let mut list = self.list.lock().await;
                 *list = ApplicationList::default();

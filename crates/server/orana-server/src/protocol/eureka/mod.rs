@@ -27,7 +27,7 @@ use axum::routing::any;
 use axum::{Extension, Router};
 use orana_access::{Caller, ProtocolKind, Role};
 use orana_catalog::Catalog;
-use tokio::sync::watch;
+use orana_member::supervisor::Supervisor;
 
 pub(crate) use instance_record::{imported_registration, renewal_interval};
 
@@ -56,17 +56,17 @@ pub(crate) struct EurekaAdapter {
 }
 
 impl EurekaAdapter {
-    /// Returns the protocol adapter and its task, which runs until the server stops.
-    pub(crate) fn start(
-        catalog: Arc<Catalog>,
-        stopping: watch::Receiver<bool>,
-    ) -> (Arc<EurekaAdapter>, impl Future<Output = ()>) {
+    /// Creates the protocol adapter and spawns its background task.
+    pub(crate) fn start(catalog: Arc<Catalog>, tasks: &Supervisor) -> Arc<EurekaAdapter> {
         let adapter = Arc::new(EurekaAdapter {
             lists: ListCache::new(catalog.clone()),
             catalog,
             started: Instant::now(),
         });
-        (adapter.clone(), async move { adapter.lists.run(stopping).await })
+        tasks.spawn_restarting("eureka-cache-eviction", &adapter, |adapter| async move {
+            adapter.lists.run().await;
+        });
+        adapter
     }
 
     pub(crate) fn routes(self: &Arc<Self>) -> Router {

@@ -19,6 +19,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_catalog::Catalog;
+use orana_member::supervisor::Supervisor;
 use orana_operations::Operations;
 use tokio::sync::watch;
 
@@ -62,13 +63,13 @@ pub(crate) struct NacosAdapter {
 }
 
 impl NacosAdapter {
-    /// Returns the protocol adapter and its task, which runs until the server stops.
+    /// Creates the protocol adapter and spawns its background task.
     pub(crate) fn start(
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: Arc<ServerConfig>,
-        stopping: watch::Receiver<bool>,
-    ) -> (Arc<NacosAdapter>, impl Future<Output = ()>) {
+        tasks: &Supervisor,
+    ) -> Arc<NacosAdapter> {
         let naming = NamingService::new(catalog.clone());
         let grpc = NacosGrpcAdapter::new(catalog.clone(), config, access.clone(), naming.clone());
         let budget = catalog.member().subscription_budget().clone();
@@ -79,9 +80,10 @@ impl NacosAdapter {
             access,
             naming,
             udp_pushes,
-            stopping: stopping.clone(),
+            stopping: tasks.stopping(),
         });
-        (adapter, push_task.run(stopping))
+        tasks.spawn_graceful("nacos-udp-push", push_task.run(tasks.stopping()));
+        adapter
     }
 
     /// `operations` makes imports and clones, so that they have the plan and the undo of those of the console.
@@ -139,12 +141,10 @@ mod tests {
         let member = member.expect("a member");
         let config = ServerConfig::default();
         let catalog = Catalog::new(member.clone(), config.catalog());
-        let (stop, stopping) = watch::channel(false);
-        let running = catalog.clone().run(stopping);
-        tokio::spawn(async move {
-            running.await;
-            drop(stop);
-        });
+        let tasks = Supervisor::default();
+        catalog.spawn_tasks(&tasks);
+        // Keeps the tasks running until the test drops its runtime.
+        tokio::spawn(async move { tasks.monitor().wait_for_failure().await });
         let access = AccessControl::new(member, config.access_policy());
         let caller = access.anonymous(config.origin(ProtocolKind::Nacos, ([127, 0, 0, 1], 1).into(), false));
         (catalog, access, caller)

@@ -15,7 +15,6 @@ use orana_wire::zookeeper::data::session_password;
 use orana_wire::zookeeper::request::AuthRequest;
 use orana_wire::zookeeper::response::token_body;
 use orana_wire::zookeeper::{ClientRequest, ErrorCode};
-use tokio::sync::watch;
 
 use super::adapter::ZooKeeperAdapter;
 use super::auth;
@@ -254,11 +253,9 @@ impl ZooKeeperAdapter {
 
     /// Ends the sessions of accounts that were removed or have a new password. If an account has only other rights,
     /// its clients lose their connections, keep their sessions and log in again. Runs until the server stops.
-    pub(crate) async fn disconnect_changed_accounts(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
-        while tokio::time::timeout(ACCOUNT_CHECK_INTERVAL, stopping.wait_for(|stopping| *stopping))
-            .await
-            .is_err()
-        {
+    pub(crate) async fn disconnect_changed_accounts(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(ACCOUNT_CHECK_INTERVAL).await;
             if !self.access.has_administrator() {
                 continue;
             }

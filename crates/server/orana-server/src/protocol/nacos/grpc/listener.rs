@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_member::supervisor::Supervisor;
 use orana_rpc::ExportGuard;
 use orana_rpc::dubbo::{ConnectionServer, RpcServer, ServerOptions};
 use orana_wire::nacos::MAX_MESSAGE_BYTES;
@@ -76,29 +77,34 @@ impl NacosGrpcListener {
         self.server.connection_server()
     }
 
-    /// Serves until `stopping` becomes true, then closes all connections within about `timeout`. `listener` is the
+    /// Serves until `tasks` stops, then closes all connections within about `timeout`. `listener` is the
     /// own port, if there is one.
-    pub(crate) async fn run(
-        self,
-        listener: Option<ClientListener>,
-        stopping: watch::Receiver<bool>,
-        timeout: Duration,
-    ) {
+    pub(crate) fn spawn_tasks(self, listener: Option<ClientListener>, tasks: &Supervisor, timeout: Duration) {
+        let adapter = self.adapter.clone();
+        tasks.spawn_critical("nacos-keepalive", async move { adapter.connections.supervise().await });
+        tasks.spawn_restarting("nacos-fuzzy-watch", &self.adapter, |adapter| async move {
+            super::fuzzy_watch::watch_changes(&adapter).await;
+        });
+        tasks.spawn_restarting("nacos-rebalancing", &self.adapter, |adapter| async move {
+            super::rebalancing::move_surplus(&adapter).await;
+        });
+        tasks.spawn_restarting("nacos-reconnect-cleanup", &self.adapter, |adapter| async move {
+            super::previous_connections::remove_repeated_registrations(&adapter).await;
+        });
+        tasks.spawn_graceful("nacos-grpc-listener", self.run(listener, tasks.stopping(), timeout));
+    }
+
+    async fn run(self, listener: Option<ClientListener>, stopping: watch::Receiver<bool>, timeout: Duration) {
         let server = self.connection_server();
         let serve = move |connection| RpcSupervisor::serve_grpc(&server, connection, None);
         let accepting = async { Some(listener?.accept_until(stopping.clone(), serve).await) };
-        let (_connections, ()) = tokio::join!(accepting, self.maintain(stopping.clone()));
+        let (_connections, ()) = tokio::join!(accepting, self.disconnect_at_shutdown(stopping.clone()));
         self.server.stop(timeout).await;
     }
 
-    async fn maintain(&self, mut stopping: watch::Receiver<bool>) {
-        tokio::select! {
-            () = self.adapter.connections.supervise() => {}
-            () = super::fuzzy_watch::watch_changes(&self.adapter) => {}
-            () = super::rebalancing::move_surplus(&self.adapter) => {}
-            () = super::previous_connections::remove_repeated_registrations(&self.adapter) => {}
-            _ = stopping.wait_for(|stop| *stop) => {}
-        }
+    async fn disconnect_at_shutdown(&self, mut stopping: watch::Receiver<bool>) {
+        // An error means that the server has stopped, too.
+        let _ = stopping.wait_for(|stop| *stop).await;
         self.adapter.connections.stop();
     }
 }
