@@ -297,7 +297,7 @@ impl Proposer {
                     // If this was the last entry, it never becomes durable.
                     proposed = None;
                     if unapplied.iter().any(|batch| batch.batch.origin.number == rejected) {
-                        tracing::debug!(batch = rejected, %reason, "a batch of commands was rejected and is sent again");
+                        tracing::debug!(batch = rejected, %reason, "a batch of commands was rejected; resending it");
                         let later = unapplied.iter_mut().filter(|batch| batch.batch.origin.number >= rejected);
                         later.for_each(|batch| batch.is_sent = false);
                         retry_at = Some(Instant::now() + RETRY_DELAY);

@@ -169,10 +169,9 @@ mod tests {
     #[test]
     fn after_a_failure_only_essential_commands_wait_for_the_disk() {
         let disk = DiskReserve::new("d".into(), 0);
-        disk.set_failure(Some(EngineError::storage("no such device")));
-        assert!(
-            matches!(disk.admit(false, 0), Err(MemberError::DiskFailure(reason)) if reason == EngineError::storage("no such device"))
-        );
+        let failure = EngineError::storage("no such device");
+        disk.set_failure(Some(failure.clone()));
+        assert!(matches!(disk.admit(false, 0), Err(MemberError::DiskFailure(reason)) if reason == failure));
         assert!(disk.admit(true, 0).is_ok());
         disk.set_failure(None);
         assert!(disk.admit(false, 0).is_ok());

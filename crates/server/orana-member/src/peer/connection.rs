@@ -1,6 +1,7 @@
 //! A connection to another member: the handshake, then calls whose responses may arrive in any order.
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::io::{Error, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,12 +75,21 @@ pub enum ConnectionEnd {
     /// The other member stopped responding.
     TimedOut,
     /// Reading or writing failed, or the other member violated the protocol.
-    Broken(ErrorKind),
+    Broken {
+        /// The message of the underlying error, for display only.
+        detail: String,
+    },
     /// This member dropped the connection.
     Dropped,
 }
 
 impl ConnectionEnd {
+    fn broken(error: impl Display) -> ConnectionEnd {
+        ConnectionEnd::Broken {
+            detail: error.to_string(),
+        }
+    }
+
     /// Whether the other host has ended the connection. After a timeout or a reset, the network may have.
     pub(super) fn is_orderly(&self) -> bool {
         matches!(self, ConnectionEnd::Goodbye | ConnectionEnd::Closed)
@@ -257,7 +267,7 @@ async fn read_responses(reader: ReadHalf<Box<dyn PeerStream>>, pending: &Pending
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
                 return ConnectionEnd::Closed;
             }
-            Err(error) => return ConnectionEnd::Broken(error.kind()),
+            Err(error) => return ConnectionEnd::broken(error),
         };
         let result = match frame.kind {
             FrameKind::Response => Ok(frame.body),
@@ -266,7 +276,7 @@ async fn read_responses(reader: ReadHalf<Box<dyn PeerStream>>, pending: &Pending
                 Err(error) => Err(PeerError::Local(CallError::invalid_message(error))),
             },
             FrameKind::Goodbye => return ConnectionEnd::Goodbye,
-            FrameKind::Request => return ConnectionEnd::Broken(ErrorKind::InvalidData),
+            FrameKind::Request => return ConnectionEnd::broken("received a request instead of a response"),
         };
         let caller = pending.lock().remove(&frame.number);
         if let Some(caller) = caller {
@@ -302,6 +312,6 @@ async fn write_calls(
     };
     match writing.await {
         Ok(()) => ConnectionEnd::Dropped,
-        Err(error) => ConnectionEnd::Broken(error.kind()),
+        Err(error) => ConnectionEnd::broken(error),
     }
 }

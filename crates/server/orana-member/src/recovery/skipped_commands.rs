@@ -18,7 +18,7 @@ use crate::raft::{LogEnd, read_commands};
 use crate::recovery::command_position::{CommandPosition, SkipError};
 use crate::recovery::restore::restore_state;
 use crate::replica::Replica;
-use crate::store::{MemberStore, StoreError, StoreOptions};
+use crate::store::{MemberStore, StoreOptions};
 use crate::watches::fan_out::FanOutPool;
 use crate::watches::{EventWindows, WatchRegistry};
 

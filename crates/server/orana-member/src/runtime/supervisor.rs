@@ -238,7 +238,7 @@ async fn restart_forever(
         }
         let delay = backoff.next_delay();
         monitor.record_restart(name, Instant::now());
-        tracing::error!(task = name, %exit, ?delay, "a background task failed and will restart; please report this bug");
+        tracing::error!(task = name, %exit, ?delay, "a background task failed and will restart; report this bug");
         tokio::time::sleep(delay).await;
     }
 }

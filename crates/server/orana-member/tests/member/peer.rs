@@ -200,7 +200,7 @@ async fn a_member_that_has_joined_another_cluster_since_is_disconnected() {
     connection.renew_hello(&hello(2, Some(8)), TIMEOUT).await.unwrap();
     let ended = tokio::time::timeout(TIMEOUT, connection.ended()).await;
     assert!(
-        matches!(ended, Ok(ConnectionEnd::Closed | ConnectionEnd::Broken(_))),
+        matches!(ended, Ok(ConnectionEnd::Closed | ConnectionEnd::Broken { .. })),
         "{ended:?}"
     );
 }
@@ -223,7 +223,7 @@ async fn an_orderly_stop_differs_from_a_lost_process() {
     peer.serving.abort();
     assert!(matches!(
         connection.ended().await,
-        ConnectionEnd::Closed | ConnectionEnd::Broken(_)
+        ConnectionEnd::Closed | ConnectionEnd::Broken { .. }
     ));
     let _ = peer.serving.await;
     let caller = hello(2, None);
