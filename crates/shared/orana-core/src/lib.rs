@@ -1,9 +1,12 @@
 //! The common vocabulary of Orana: service URLs and keys, governance rules, calls and their results.
 //!
 //! The types are plain immutable values without I/O, clocks or protocols. The only text forms defined here
-//! are those that all protocols use unchanged: service URLs, service keys and ZooKeeper node names.
+//! are those that all protocols use unchanged: service URLs, service keys and ZooKeeper node names. The `audit`
+//! feature adds the audit events that the server shares with its API clients.
 
 mod attachments;
+#[cfg(feature = "audit")]
+pub mod audit;
 mod backoff;
 mod callback;
 mod error;

@@ -1,0 +1,142 @@
+//! Renders events as English text for the CLI, exports, logs and full-text search. Code must match on the event
+//! instead of comparing or parsing this text.
+
+use std::fmt;
+
+use super::{AuditEvent, AuditedService, ConfigName, SitePolicy};
+
+impl AuditEvent {
+    /// Returns a short verb phrase, such as `drain` or `add user`.
+    pub fn action(&self) -> &str {
+        match self {
+            Self::ConfigPublished(_) | Self::ConfigNodeWritten { .. } => "write",
+            Self::ConfigsDeleted(_) | Self::ConfigNodeDeleted { .. } => "delete",
+            Self::ConfigRolledBack(_) => "roll back",
+            Self::ConfigRestored(_) => "restore",
+            Self::ConfigsImported { .. } => "import",
+            Self::ConfigsCloned { .. } => "clone",
+            Self::ConfigsExported { .. } => "export",
+            Self::CanaryStarted(_) => "canary release",
+            Self::CanaryStopped(_) => "end canary release",
+            Self::CanaryPromoted(_) => "promote canary release",
+            Self::RuleEnabled(_) => "enable rule",
+            Self::RuleDisabled(_) => "disable rule",
+            Self::ChangeUndone(_) => "undo",
+            Self::ChangeReverted(_) | Self::RevertFailed { .. } => "revert",
+            Self::DrainStarted(_) | Self::DrainDenied(_) => "drain",
+            Self::DrainEnded(_) => "end drain",
+            Self::InstanceAdded(_) => "add instance",
+            Self::InstanceRemoved(_) => "remove instance",
+            Self::InstanceEnabled(_) => "enable instance",
+            Self::InstanceDisabled(_) => "disable instance",
+            Self::InstanceUpdated(_) => "change instance",
+            Self::MethodCalled { .. } => "call",
+            Self::ServiceUpdated(_) => "change service",
+            Self::ServiceRemoved(_) => "remove service",
+            Self::SuspectsReleased { .. } => "release suspects",
+            Self::NamespaceCreated { .. } => "create namespace",
+            Self::NamespaceUpdated { .. } => "change namespace",
+            Self::NamespaceDeleted { .. } => "delete namespace",
+            Self::SiteAdded { .. } => "add site",
+            Self::SiteUpdated { .. } => "change site",
+            Self::SiteRemoved { .. } => "remove site",
+            Self::FollowerForgotten { .. } => "forget follower",
+            Self::MetadataCopied { .. } => "copy metadata",
+            Self::LoggedIn { .. } | Self::LoginFailed { .. } => "log in",
+            Self::PasswordChanged(_) => "change password",
+            Self::SetupCompleted(_) => "set up",
+            Self::UserAdded(_) => "add user",
+            Self::UserUpdated(_) => "change user",
+            Self::UserRemoved(_) => "remove user",
+            Self::TokenAdded(_) => "add token",
+            Self::TokenRemoved(_) => "remove token",
+            Self::AclSet { .. } => "set ACL",
+            Self::BackupStarted { .. } => "back up",
+            Self::StatsImported { .. } => "import stats",
+            Self::RuleTemplateApplied { template, .. } => template.name(),
+            Self::SitePolicySet { policy, .. } => match policy {
+                SitePolicy::Fallback => "site policy fallback",
+                SitePolicy::Both => "site policy both",
+                SitePolicy::Local => "site policy local",
+            },
+            Self::RequestDenied { operation, .. } => operation,
+        }
+    }
+
+    /// Returns the object of the action, such as `10.0.0.7:8080 of shop`.
+    pub fn subject(&self) -> String {
+        match self {
+            Self::ConfigPublished(config)
+            | Self::ConfigRolledBack(config)
+            | Self::ConfigRestored(config)
+            | Self::RuleEnabled(config)
+            | Self::RuleDisabled(config) => config.data_id.clone(),
+            Self::CanaryStarted(config) | Self::CanaryStopped(config) | Self::CanaryPromoted(config) => {
+                format!("{}/{}/{}", config.namespace, config.group, config.data_id)
+            }
+            Self::ConfigsExported { namespace }
+            | Self::NamespaceCreated { namespace }
+            | Self::NamespaceUpdated { namespace }
+            | Self::NamespaceDeleted { namespace } => namespace.clone(),
+            Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => drain.to_string(),
+            Self::InstanceAdded(instance)
+            | Self::InstanceRemoved(instance)
+            | Self::InstanceEnabled(instance)
+            | Self::InstanceDisabled(instance)
+            | Self::InstanceUpdated(instance) => format!("{} of {}", instance.address, instance.service.id),
+            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) => service.id.clone(),
+            Self::SiteAdded { site }
+            | Self::SiteUpdated { site }
+            | Self::SiteRemoved { site }
+            | Self::FollowerForgotten { site } => site.clone(),
+            Self::PasswordChanged(account)
+            | Self::SetupCompleted(account)
+            | Self::UserAdded(account)
+            | Self::UserUpdated(account)
+            | Self::UserRemoved(account)
+            | Self::TokenAdded(account)
+            | Self::TokenRemoved(account) => format!("{} ({})", account.name, account.role),
+            Self::ConfigsDeleted(configs) => join_data_ids(configs),
+            Self::ConfigNodeWritten { path } | Self::ConfigNodeDeleted { path } => {
+                path.rsplit('/').next().unwrap_or_default().to_owned()
+            }
+            Self::ConfigsImported { namespace } => namespace.as_deref().unwrap_or("all namespaces").to_owned(),
+            Self::ConfigsCloned { from, to } => format!("{from} → {to}"),
+            Self::RuleTemplateApplied {
+                application, services, ..
+            } => application.clone().unwrap_or_else(|| join_service_ids(services)),
+            Self::ChangeUndone(change) | Self::ChangeReverted(change) => join_data_ids(&change.configs),
+            Self::RevertFailed { revision } => revision.to_string(),
+            Self::MethodCalled { instance, method } => {
+                format!("{} {method} at {}", instance.service.id, instance.address)
+            }
+            Self::SuspectsReleased { service, .. } => match service {
+                Some(service) => service.id.clone(),
+                None => "all services".to_owned(),
+            },
+            Self::SitePolicySet { services, .. } => join_service_ids(services),
+            Self::MetadataCopied { path } | Self::AclSet { path } => path.clone(),
+            Self::LoggedIn { account, .. } => account.clone(),
+            Self::LoginFailed { account } => account.clone().unwrap_or_default(),
+            Self::BackupStarted { revision } => format!("up to revision {revision}"),
+            Self::StatsImported { source } => source.clone(),
+            Self::RequestDenied { resource, .. } => resource.clone(),
+        }
+    }
+}
+
+impl fmt::Display for AuditEvent {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {}", self.action(), self.subject())
+    }
+}
+
+fn join_data_ids(configs: &[ConfigName]) -> String {
+    let data_ids: Vec<&str> = configs.iter().map(|config| config.data_id.as_str()).collect();
+    data_ids.join(", ")
+}
+
+fn join_service_ids(services: &[AuditedService]) -> String {
+    let ids: Vec<&str> = services.iter().map(|service| service.id.as_str()).collect();
+    ids.join(", ")
+}

@@ -1,0 +1,113 @@
+//! Bounds the size of an event. Clients choose most of its names, and a ZooKeeper path alone can be a megabyte long.
+
+use super::{AuditEvent, AuditedInstance, AuditedService, ConfigName};
+
+const MAX_TEXT_BYTES: usize = 1024;
+const MAX_LIST_ITEMS: usize = 32;
+
+impl AuditEvent {
+    /// Cuts each string to 1,024 bytes followed by an ellipsis, and each list to its first 32 items.
+    pub fn truncate(&mut self) {
+        match self {
+            Self::ConfigPublished(config)
+            | Self::ConfigRolledBack(config)
+            | Self::ConfigRestored(config)
+            | Self::CanaryStarted(config)
+            | Self::CanaryStopped(config)
+            | Self::CanaryPromoted(config)
+            | Self::RuleEnabled(config)
+            | Self::RuleDisabled(config) => truncate_config(config),
+            Self::ConfigNodeWritten { path }
+            | Self::ConfigNodeDeleted { path }
+            | Self::MetadataCopied { path }
+            | Self::AclSet { path } => truncate_text(path),
+            Self::ConfigsExported { namespace }
+            | Self::NamespaceCreated { namespace }
+            | Self::NamespaceUpdated { namespace }
+            | Self::NamespaceDeleted { namespace } => truncate_text(namespace),
+            Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => {
+                truncate_text(&mut drain.address);
+                drain.namespace.iter_mut().for_each(truncate_text);
+            }
+            Self::InstanceAdded(instance)
+            | Self::InstanceRemoved(instance)
+            | Self::InstanceEnabled(instance)
+            | Self::InstanceDisabled(instance)
+            | Self::InstanceUpdated(instance) => truncate_instance(instance),
+            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) => truncate_service(service),
+            Self::SiteAdded { site }
+            | Self::SiteUpdated { site }
+            | Self::SiteRemoved { site }
+            | Self::FollowerForgotten { site } => truncate_text(site),
+            Self::PasswordChanged(account)
+            | Self::SetupCompleted(account)
+            | Self::UserAdded(account)
+            | Self::UserUpdated(account)
+            | Self::UserRemoved(account)
+            | Self::TokenAdded(account)
+            | Self::TokenRemoved(account) => truncate_text(&mut account.name),
+            Self::ConfigsDeleted(configs) => truncate_list(configs, truncate_config),
+            Self::ConfigsImported { namespace } => namespace.iter_mut().for_each(truncate_text),
+            Self::ConfigsCloned { from, to } => {
+                truncate_text(from);
+                truncate_text(to);
+            }
+            Self::RuleTemplateApplied {
+                application, services, ..
+            } => {
+                application.iter_mut().for_each(truncate_text);
+                truncate_list(services, truncate_service);
+            }
+            Self::ChangeUndone(change) | Self::ChangeReverted(change) => {
+                truncate_list(&mut change.configs, truncate_config)
+            }
+            Self::MethodCalled { instance, method } => {
+                truncate_instance(instance);
+                truncate_text(method);
+            }
+            Self::SuspectsReleased { service, namespace } => {
+                service.iter_mut().for_each(truncate_service);
+                namespace.iter_mut().for_each(truncate_text);
+            }
+            Self::SitePolicySet { services, .. } => truncate_list(services, truncate_service),
+            Self::LoggedIn { account, .. } => truncate_text(account),
+            Self::LoginFailed { account } => account.iter_mut().for_each(truncate_text),
+            Self::StatsImported { source } => truncate_text(source),
+            Self::RequestDenied { operation, resource } => {
+                truncate_text(operation);
+                truncate_text(resource);
+            }
+            Self::RevertFailed { .. } | Self::BackupStarted { .. } => {}
+        }
+    }
+}
+
+fn truncate_text(text: &mut String) {
+    if text.len() > MAX_TEXT_BYTES {
+        text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
+        text.push('…');
+        text.shrink_to_fit();
+    }
+}
+
+fn truncate_list<T>(items: &mut Vec<T>, truncate_item: fn(&mut T)) {
+    items.truncate(MAX_LIST_ITEMS);
+    items.iter_mut().for_each(truncate_item);
+}
+
+fn truncate_config(config: &mut ConfigName) {
+    truncate_text(&mut config.namespace);
+    truncate_text(&mut config.group);
+    truncate_text(&mut config.data_id);
+}
+
+fn truncate_service(service: &mut AuditedService) {
+    truncate_text(&mut service.id);
+    truncate_text(&mut service.name);
+    truncate_text(&mut service.namespace);
+}
+
+fn truncate_instance(instance: &mut AuditedInstance) {
+    truncate_service(&mut instance.service);
+    truncate_text(&mut instance.address);
+}
