@@ -3,13 +3,14 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_state::audit::{USER_SCHEME, describe_client};
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
 use crate::account::{Account, AccountKind, AccountStatus, Role};
-use crate::control::{AccessControl, audit_command};
+use crate::control::{AccessControl, audit_command, shorten};
 use crate::resources::{self, DirectoryEntry};
 use crate::scopes::AccessScopes;
 
@@ -325,19 +326,29 @@ impl Caller {
         self.scopes().is_none_or(|scopes| scopes.include_namespace(namespace))
     }
 
-    /// Writes a rejection to the audit log, and returns it.
+    /// Audits a denied request and returns the denial. `action` and `subject` are only displayed.
     pub fn reject(&self, action: &str, subject: &str, denial: AccessDenied) -> AccessDenied {
-        self.0.control.audit_rejection(self, action, subject, &denial);
+        self.reject_with(denial, || AuditEvent::RequestDenied {
+            operation: shorten(action).to_owned(),
+            resource: shorten(subject).to_owned(),
+        })
+    }
+
+    /// Audits a rejection that has its own event, and returns the denial. `event` is not called while the client's
+    /// rejections are being throttled.
+    pub fn reject_with(&self, denial: AccessDenied, event: impl FnOnce() -> AuditEvent) -> AccessDenied {
+        self.0.control.audit_rejection(self, &denial, event);
         denial
     }
 
     /// Writes an action that changes nothing to the audit log. It is also logged, because a member without quorum
     /// cannot write.
-    pub fn audit(&self, action: &str, subject: &str) {
+    pub fn audit(&self, event: AuditEvent) {
+        let (action, subject) = (event.action(), event.subject());
         tracing::info!(by = self.name(), client = %self.origin().address, subject, "{action}");
         let member = &self.0.control.member;
         if member.has_quorum() {
-            member.submit_and_forget(audit_command(self, action, subject, "", false));
+            member.submit_and_forget(audit_command(self, event, None));
         }
     }
 

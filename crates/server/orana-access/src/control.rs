@@ -8,9 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use orana_core::LogThrottle;
+use orana_core::audit::{AuditEvent, LoginMethod};
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
-use orana_state::audit::{AuditNote, AuditedChange, LOG_IN};
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, Role};
@@ -84,7 +85,7 @@ impl AccessControl {
     pub fn identify(self: &Arc<Self>, origin: ClientOrigin, certificate: Option<&str>) -> Caller {
         let user = certificate.and_then(|name| self.user(name));
         match user.filter(|user| user.by_certificate) {
-            Some(user) => self.accept(origin, user, "certificate", false),
+            Some(user) => self.accept(origin, user, LoginMethod::Certificate, false),
             None => self.anonymous(origin),
         }
     }
@@ -124,24 +125,36 @@ impl AccessControl {
     }
 
     /// Completes a login. That of a person is always audited, that of an application once an hour for each address
-    /// and protocol adapter. `method` names the proof.
+    /// and protocol adapter.
     pub(crate) fn accept(
         self: &Arc<Self>,
         origin: ClientOrigin,
         account: Account,
-        method: &str,
+        method: LoginMethod,
         is_person: bool,
     ) -> Caller {
         let caller = Caller::new(self.clone(), origin, Some(account.role), Some(account));
         let now = Instant::now();
         let is_news = self.limiter.lock().record_login(origin, caller.name(), now);
         if (is_news || is_person) && self.logins.lock().admit(origin.address, now).is_some() {
-            self.write_if_possible(audit_command(&caller, LOG_IN, caller.name(), method, false));
+            let sends_secret = matches!(method, LoginMethod::Password | LoginMethod::Token);
+            let plaintext = sends_secret && !origin.is_encrypted && !self.policy.is_local(origin);
+            let reason = if plaintext {
+                format!("{method} without TLS")
+            } else {
+                method.to_string()
+            };
+            let event = AuditEvent::LoggedIn {
+                account: caller.name().to_owned(),
+                method,
+                plaintext,
+            };
+            self.write_if_possible(audit_command(&caller, event, Some(&reason)));
         }
         caller
     }
 
-    pub(crate) fn audit_rejection(&self, caller: &Caller, action: &str, subject: &str, denial: &AccessDenied) {
+    pub(crate) fn audit_rejection(&self, caller: &Caller, denial: &AccessDenied, event: impl FnOnce() -> AuditEvent) {
         let client = caller.origin().address;
         let Some(withheld) = self.rejections.lock().admit(client, Instant::now()) else {
             return;
@@ -150,8 +163,10 @@ impl AccessControl {
             0 => denial.to_string(),
             _ => format!("{denial} (after {withheld} rejections that were not recorded)"),
         };
-        tracing::debug!(%client, action, subject = shorten(subject), reason = shorten(&reason), "request rejected");
-        self.write_if_possible(audit_command(caller, action, subject, &reason, true));
+        let event = event();
+        let reason = shorten(&reason);
+        tracing::debug!(%client, action = event.action(), subject = event.subject(), reason, "request rejected");
+        self.write_if_possible(audit_command(caller, event, Some(reason)));
     }
 
     pub(crate) fn write_if_possible(&self, command: Command) {
@@ -161,20 +176,14 @@ impl AccessControl {
     }
 }
 
-fn shorten(text: &str) -> &str {
+pub(crate) fn shorten(text: &str) -> &str {
     text.split_at(text.floor_char_boundary(MAX_NOTE_BYTES)).0
 }
 
 /// A command that writes nothing but an entry of the audit log.
-pub(crate) fn audit_command(caller: &Caller, action: &str, subject: &str, reason: &str, is_rejection: bool) -> Command {
-    let note = AuditNote {
-        action: shorten(action).to_owned(),
-        subject: shorten(subject).to_owned(),
-        reason: shorten(reason).to_owned(),
-        is_rejection,
-    };
+pub(crate) fn audit_command(caller: &Caller, event: AuditEvent, reason: Option<&str>) -> Command {
     caller.command(CommandAction::Audited(Box::new(AuditedChange {
-        note,
+        note: Some(AuditNote::new(event, reason)),
         ..AuditedChange::default()
     })))
 }

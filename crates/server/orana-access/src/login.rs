@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_core::audit::{AuditEvent, LoginMethod};
 use orana_member::unix_ms;
-use orana_state::audit::{LOG_IN, WITHOUT_TLS};
 use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
@@ -117,7 +117,7 @@ impl AccessControl {
             proved.ok_or_else(|| self.record_failure(origin.address, name))
         });
         let (user, proof) = checked.map_err(|denial| self.reject_login(origin, name, denial))?;
-        Ok((self.accept(origin, user, "DIGEST-MD5", false), proof))
+        Ok((self.accept(origin, user, LoginMethod::DigestMd5, false), proof))
     }
 
     /// Returns the session token with its account, if the text is a valid session token.
@@ -173,10 +173,8 @@ impl AccessControl {
         if !self.policy.accepts_secrets(origin) {
             return Err(reject(AccessDenied::PlainText(origin.protocol)));
         }
-        let is_private = origin.is_encrypted || self.policy.is_local(origin);
-        let transport = if is_private { "" } else { WITHOUT_TLS };
         if let Some(token) = self.check_token(secret) {
-            return Ok(self.accept(origin, token, &format!("token{transport}"), is_person));
+            return Ok(self.accept(origin, token, LoginMethod::Token, is_person));
         }
         let Some(name) = name else {
             // The login was audited when it got this session token.
@@ -186,7 +184,7 @@ impl AccessControl {
         };
         let started = tokio::time::Instant::now();
         match self.check_password(origin.address, name, secret).await {
-            Ok(user) => Ok(self.accept(origin, user, &format!("password{transport}"), is_person)),
+            Ok(user) => Ok(self.accept(origin, user, LoginMethod::Password, is_person)),
             Err(denial) => {
                 let denial = reject(denial);
                 tokio::time::sleep_until(started + FAILURE_DELAY).await;
@@ -203,8 +201,10 @@ impl AccessControl {
     ) -> AccessDenied {
         *self.failed_logins.lock().entry(origin.protocol).or_default() += 1;
         // An unknown name may be a password in the wrong field.
-        let subject = if self.user(name).is_some() { name } else { "" };
-        self.anonymous(origin).reject(LOG_IN, subject, denial)
+        let event = || AuditEvent::LoginFailed {
+            account: self.user(name).map(|_| name.to_owned()),
+        };
+        self.anonymous(origin).reject_with(denial, event)
     }
 
     fn admit(&self, address: IpAddr, name: &str) -> Result<(), AccessDenied> {

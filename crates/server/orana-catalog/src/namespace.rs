@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use orana_access::{Caller, ProtocolKind, Role};
+use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, State, Zxid};
@@ -112,7 +113,10 @@ impl Catalog {
         let is_on_open_port = caller.account().is_none() && caller.origin().protocol == ProtocolKind::Nacos;
         let role = if is_on_open_port { Role::Client } else { Role::Operator };
         let write = label.to_creation(id);
-        match self.write_namespace(caller, role, "create namespace", id, write).await {
+        let event = AuditEvent::NamespaceCreated {
+            namespace: id.to_owned(),
+        };
+        match self.write_namespace(caller, role, event, id, write).await {
             Err(CatalogError::Rejected(RejectionReason::BadVersion)) => Err(exists()),
             written => written,
         }
@@ -124,8 +128,10 @@ impl Catalog {
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn label_namespace(&self, caller: &Caller, id: &str, label: &NamespaceLabel) -> Result<(), CatalogError> {
         let write = label.put(&[id]);
-        self.write_namespace(caller, Role::Operator, "change namespace", id, write)
-            .await
+        let event = AuditEvent::NamespaceUpdated {
+            namespace: id.to_owned(),
+        };
+        self.write_namespace(caller, Role::Operator, event, id, write).await
     }
 
     /// Removes the record of a namespace, if it has one. Its services and configurations stay.
@@ -134,10 +140,10 @@ impl Catalog {
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn delete_namespace(&self, caller: &Caller, id: &str) -> Result<(), CatalogError> {
         let write = NamespaceLabel::delete(&[id]);
-        match self
-            .write_namespace(caller, Role::Operator, "delete namespace", id, write)
-            .await
-        {
+        let event = AuditEvent::NamespaceDeleted {
+            namespace: id.to_owned(),
+        };
+        match self.write_namespace(caller, Role::Operator, event, id, write).await {
             Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(()),
             written => written,
         }
@@ -147,18 +153,14 @@ impl Catalog {
         &self,
         caller: &Caller,
         role: Role,
-        action: &str,
+        event: AuditEvent,
         id: &str,
         write: RecordWrite,
     ) -> Result<(), CatalogError> {
-        caller.require(role, action, id)?;
+        caller.require(role, event.action(), id)?;
         caller.check_path("*", "/")?;
         let change = AuditedChange {
-            note: AuditNote {
-                action: action.to_owned(),
-                subject: id.to_owned(),
-                ..AuditNote::default()
-            },
+            note: Some(AuditNote::new(event, None)),
             records: vec![write],
             ..AuditedChange::default()
         };

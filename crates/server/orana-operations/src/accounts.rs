@@ -12,11 +12,12 @@ use orana_api::accounts::{
     LogIn, LogOut, Login, NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
 };
 use orana_api::message;
+use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_member::unix_ms;
-use orana_state::audit::{AuditedChange, CHANGE_PASSWORD};
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
 
-use crate::operations::{audit_note, record_change};
+use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -115,6 +116,13 @@ fn set_permissions(account: &mut Account, role: Option<api::Role>, scopes: Optio
     Ok(())
 }
 
+fn audited(account: &Account) -> AuditedAccount {
+    AuditedAccount {
+        name: account.name.clone(),
+        role: account.role.name().to_owned(),
+    }
+}
+
 impl Operations {
     /// Lists the users.
     pub async fn list_users(self: &Arc<Self>, _: &Caller, request: ListUsers) -> OperationResult<UserList> {
@@ -136,7 +144,7 @@ impl Operations {
         } else {
             (user, _) = self.set_password(user, request.password, request.digest_md5).await?;
         }
-        self.store_account(caller, "add user", request.reason, &user, user.save())
+        self.store_account(caller, AuditEvent::UserAdded, request.reason, &user, user.save())
             .await?;
         Ok(describe_user(&user))
     }
@@ -154,7 +162,7 @@ impl Operations {
                 message!("digest-needs-password", "a change needs the password"),
             ));
         }
-        self.store_account(caller, "change user", request.reason, &user, user.save())
+        self.store_account(caller, AuditEvent::UserUpdated, request.reason, &user, user.save())
             .await?;
         Ok(describe_user(&user))
     }
@@ -178,7 +186,7 @@ impl Operations {
         let user = proved.account().filter(|account| account.kind == AccountKind::User);
         let user = user.ok_or_else(wrong)?.clone();
         let (user, key) = self.set_password(user, request.password, None).await?;
-        self.store_account(caller, CHANGE_PASSWORD, None, &user, user.save())
+        self.store_account(caller, AuditEvent::PasswordChanged, None, &user, user.save())
             .await?;
         Ok(new_login(&user, key.issue(&user, unix_ms())))
     }
@@ -186,7 +194,7 @@ impl Operations {
     /// Removes a user.
     pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> OperationResult<User> {
         let user = self.stored_account(AccountKind::User, &request.name)?;
-        self.store_account(caller, "remove user", request.reason, &user, user.remove())
+        self.store_account(caller, AuditEvent::UserRemoved, request.reason, &user, user.remove())
             .await?;
         Ok(describe_user(&user))
     }
@@ -207,7 +215,7 @@ impl Operations {
         set_permissions(&mut account, request.role, request.scopes)?;
         account.expires_at = request.duration.map(|lifetime| unix_ms() + lifetime.millis());
         let token = account.draw_token().map_err(OperationError::internal)?;
-        self.store_account(caller, "add token", request.reason, &account, account.save())
+        self.store_account(caller, AuditEvent::TokenAdded, request.reason, &account, account.save())
             .await?;
         Ok(NewToken {
             account: describe_token(&account),
@@ -223,7 +231,7 @@ impl Operations {
             expected: None,
             ..token.remove()
         };
-        self.store_account(caller, "remove token", request.reason, &token, removal)
+        self.store_account(caller, AuditEvent::TokenRemoved, request.reason, &token, removal)
             .await?;
         Ok(describe_token(&token))
     }
@@ -253,7 +261,8 @@ impl Operations {
         self.member.check_writable()?;
         // Of two requests with the same secret, only one can remove the file.
         std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
-        self.store_account(caller, "set up", None, &user, user.save()).await?;
+        self.store_account(caller, AuditEvent::SetupCompleted, None, &user, user.save())
+            .await?;
         tracing::info!(administrator = user.name, "setup is complete. {SETUP_NOTICE}");
         Ok(Login {
             notice: Some(SETUP_NOTICE.to_owned()),
@@ -313,7 +322,7 @@ impl Operations {
         user.role = Role::Admin;
         let (user, _) = self.set_password(user, password, None).await?;
         let change = AuditedChange {
-            note: audit_note("set up", &format!("{name} ({})", user.role.name()), None),
+            note: Some(AuditNote::new(AuditEvent::SetupCompleted(audited(&user)), None)),
             ..record_change([user.save()])
         };
         let command = Command::of_server(CommandAction::Audited(Box::new(change)));
@@ -394,7 +403,7 @@ impl Operations {
     async fn store_account(
         &self,
         caller: &Caller,
-        action: &str,
+        event: fn(AuditedAccount) -> AuditEvent,
         reason: Option<String>,
         account: &Account,
         write: RecordWrite,
@@ -411,7 +420,7 @@ impl Operations {
                 name = name
             )));
         }
-        let note = audit_note(action, &format!("{name} ({})", account.role.name()), reason.as_deref());
+        let note = AuditNote::new(event(audited(account)), reason.as_deref());
         match self.commit(caller, note, record_change([write])).await? {
             Ok(_) => Ok(()),
             Err(RejectionReason::BadVersion) => Err(OperationError::conflict(message!(

@@ -6,11 +6,10 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAudit, ListChanges};
-use orana_api::service_id::ServiceIdParts;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::ConfigId;
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
-use orana_state::audit::{AuditEntry, SET_ACL};
+use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
 
 use crate::governance::{ChangedLines, describe_config_id};
@@ -55,36 +54,14 @@ pub(crate) fn configs_of(entry: &AuditEntry) -> impl Iterator<Item = ConfigId> {
     entry.configs.iter().filter_map(|path| ConfigId::of_path(path))
 }
 
-pub(crate) fn is_drain(entry: &AuditEntry) -> bool {
-    matches!(&*entry.note.action, "drain" | "end drain")
-}
-
 /// In `public`, such a write has no entry at all. That of an operator is never routine.
 fn is_routine(entry: &AuditEntry) -> bool {
     entry.protocol != "http" && !entry.configs.is_empty() && configs_of(entry).all(|id| id.is_generated())
 }
 
-/// The namespace that the subject of an action names.
-fn namespace_of_subject<'a>(action: &str, subject: &'a str) -> Option<&'a str> {
-    let of_service = |id: &'a str| ServiceIdParts::of(id).namespace.unwrap_or(DEFAULT_NAMESPACE);
-    match action {
-        "create namespace" | "change namespace" | "delete namespace" | "export" => Some(subject),
-        "canary release" | "end canary release" => Some(subject.split_once('/')?.0),
-        "disable instance" | "enable instance" | "change instance" | "remove service" | "change service"
-        | "create service" => Some(of_service(subject)),
-        "add instance" | "remove instance" => Some(of_service(subject)),
-        "drain" | "end drain" => orana_state::drain::split_name(subject).1,
-        "site policy fallback" | "site policy both" | "site policy local" => subject.split(", ").next().map(of_service),
-        "call" => subject.split(' ').next().map(of_service),
-        _ => None,
-    }
-}
-
 fn namespaces_of(entry: &AuditEntry) -> BTreeSet<String> {
     let mut namespaces: BTreeSet<String> = configs_of(entry).map(|id| id.namespace.to_string()).collect();
-    if !entry.note.is_rejection {
-        namespaces.extend(namespace_of_subject(&entry.note.action, &entry.note.subject).map(str::to_owned));
-    }
+    namespaces.extend(entry.note.event.namespace().map(str::to_owned));
     namespaces
 }
 
@@ -99,11 +76,12 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         protocol: unless_empty(&entry.protocol),
         client: unless_empty(&entry.address),
         session: entry.session.map(|session| session.to_string()),
-        action: entry.note.action.clone(),
-        subject: entry.note.subject.clone(),
+        event: Some(entry.note.event.clone()),
+        action: entry.note.event.action().to_owned(),
+        subject: entry.note.event.subject(),
         namespaces: Vec::from_iter(namespaces_of(entry)),
         reason: unless_empty(&entry.note.reason),
-        result: if entry.note.is_rejection {
+        result: if entry.note.event.is_rejection() {
             AuditResult::Rejected
         } else {
             AuditResult::Done
@@ -111,6 +89,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         configs: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
         clauses: lines.as_ref().ok().and_then(|lines| lines.clauses.clone()),
         created: lines.as_ref().is_ok_and(|lines| lines.creates),
+        changed_values: lines.as_ref().map(ChangedLines::values).unwrap_or_default(),
         change: match lines {
             Ok(lines) => lines.summary(),
             Err(corrupt) => Some(corrupt.to_string()),
@@ -120,10 +99,10 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
 
 /// The name of a node in a protected directory can be the address of an instance.
 fn names_hidden_node(state: &State, entry: &AuditEntry) -> bool {
-    if entry.note.action != SET_ACL {
+    let AuditEvent::AclSet { path: node_path } = &entry.note.event else {
         return false;
-    }
-    let directory = state.node(path::parent(&entry.note.subject));
+    };
+    let directory = state.node(path::parent(node_path));
     directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
 }
 
@@ -153,8 +132,8 @@ impl AuditQuery {
             let parts = [
                 &*entry.user,
                 &entry.address,
-                &note.action,
-                &note.subject,
+                note.event.action(),
+                &note.event.subject(),
                 &note.reason,
                 &entry.configs.join(" "),
             ];
@@ -171,7 +150,8 @@ impl AuditQuery {
         // A drain without a namespace holds in all.
         let is_in_namespace = |entry: &AuditEntry| {
             self.namespace.as_ref().is_none_or(|name| {
-                (is_drain(entry) && namespaces_of(entry).is_empty()) || namespaces_of(entry).contains(name)
+                let drain = entry.note.event.drain();
+                drain.is_some_and(|drain| drain.namespace.is_none()) || namespaces_of(entry).contains(name)
             })
         };
         let matches = |entry: &AuditEntry| {
@@ -271,24 +251,5 @@ impl Operations {
             })
         })
         .await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::namespace_of_subject;
-
-    #[test]
-    fn the_subject_of_an_action_names_its_namespace() {
-        for (action, subject, expected) in [
-            ("disable instance", "h:1 of shop@G@dev", Some("dev")),
-            ("remove service", "shop", Some("public")),
-            ("call", "a.B::@DEFAULT_GROUP@dev find at h:1", Some("dev")),
-            ("canary release", "dev/G/shop.yaml", Some("dev")),
-            ("create namespace", "dev", Some("dev")),
-            ("add user", "a@b@c (viewer)", None),
-        ] {
-            assert_eq!(namespace_of_subject(action, subject), expected, "{action}");
-        }
     }
 }

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
 
-use crate::drains::{DrainRecord, drain_change};
+use crate::drains::{DrainRecord, drain_change, drain_id};
 use crate::governance::drafts;
 use crate::governance::undo::plan_undo;
-use crate::operations::{audit_note, record_change};
+use crate::operations::record_change;
 use crate::{OperationError, OperationResult, Operations};
 
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -97,7 +98,8 @@ impl Operations {
             if let Some(reason) = self.drain_end_reason(drain, now).await? {
                 let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);
                 let mut change = drain_change(&self.catalog.snapshot().await?, &drain.id(), vec![removal]);
-                change.note = audit_note("end drain", &drain.id(), Some(reason));
+                let event = AuditEvent::DrainEnded(drain_id(&drain.id()));
+                change.note = Some(AuditNote::new(event, Some(reason)));
                 // A rejection means that an operator has just changed or ended the drain.
                 self.member
                     .propose(Command::of_server(CommandAction::Audited(change.into())))
@@ -116,13 +118,13 @@ impl Operations {
 
     async fn revert(&self, timer: &Timer) -> OperationResult<()> {
         let mut plan = ConfigPlan::default();
-        let subject = {
+        let event = {
             let state = self.member.clone_state();
-            let undo = plan_undo(&state, timer.created)?;
+            let undo = plan_undo(&state, timer.created, AuditEvent::ChangeReverted)?;
             undo.add_to(&mut plan, &state, &[], Author::Server)?;
-            undo.subject
+            undo.event
         };
-        let note = audit_note("revert", &subject, Some("its duration has elapsed"));
+        let note = AuditNote::new(event, Some("its duration has elapsed"));
         match self.catalog.commit(Author::Server, note, plan).await {
             // A text has just changed. The next round plans the revert again.
             Ok(_) | Err(CatalogError::Replaced(_)) => Ok(()),
@@ -135,10 +137,8 @@ impl Operations {
         let id = timer.created.0;
         tracing::warn!(change = id, reason = %error, "a temporary change was not reverted");
         let mut change = record_change([timer.removal]);
-        change.note = AuditNote {
-            is_rejection: true,
-            ..audit_note("revert", &id.to_string(), Some(&error.to_string()))
-        };
+        let event = AuditEvent::RevertFailed { revision: id };
+        change.note = Some(AuditNote::new(event, Some(&error.to_string())));
         self.member
             .propose(Command::of_server(CommandAction::Audited(change.into())))
             .await?;

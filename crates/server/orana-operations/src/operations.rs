@@ -23,7 +23,7 @@ use crate::monitor::SeriesStore;
 use crate::paging::PageSelector;
 use crate::server_problems::ProblemStarts;
 use crate::sites::SiteLinks;
-use crate::{OperationError, OperationResult, members, shorten};
+use crate::{OperationError, OperationResult, members};
 
 /// How often the event log is asked whether it has enough to write.
 const EVENTS_INTERVAL: Duration = Duration::from_millis(50);
@@ -211,19 +211,13 @@ impl Operations {
         note: AuditNote,
         change: AuditedChange,
     ) -> OperationResult<Result<Zxid, RejectionReason>> {
-        let action = CommandAction::Audited(Box::new(AuditedChange { note, ..change }));
+        let action = CommandAction::Audited(Box::new(AuditedChange {
+            note: Some(note),
+            ..change
+        }));
         self.member.wait_for_capacity().await;
         let outcome = self.member.propose(caller.command(action)).await?;
         Ok(outcome.result.map(|_| outcome.zxid))
-    }
-}
-
-pub(crate) fn audit_note(action: &str, subject: &str, reason: Option<&str>) -> AuditNote {
-    AuditNote {
-        action: action.to_owned(),
-        subject: shorten(&subject),
-        reason: shorten(&reason.unwrap_or_default()),
-        is_rejection: false,
     }
 }
 

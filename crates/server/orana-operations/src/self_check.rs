@@ -8,9 +8,9 @@ use orana_access::{AccessPolicy, Account, AccountKind, Caller, ProtocolKind};
 use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck, OpenProblem, OpenProblemKind, SelfCheck};
 use orana_api::{Message, message};
 use orana_catalog::Snapshot;
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_state::State;
-use orana_state::audit::{LOG_IN, WITHOUT_TLS};
 use orana_wire::zookeeper::data::session_password;
 
 use crate::audit::{AuditQuery, configs_of};
@@ -245,8 +245,8 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
         );
     }
     let recent = state.audit_log().take_while(|entry| entry.at >= now - RECENT_MS);
-    let logins = recent.filter(|entry| entry.protocol == subject && entry.note.action == LOG_IN);
-    let plain = logins.filter(|entry| !entry.note.is_rejection && entry.note.reason.ends_with(WITHOUT_TLS));
+    let of_protocol = recent.filter(|entry| entry.protocol == subject);
+    let plain = of_protocol.filter(|entry| matches!(entry.note.event, AuditEvent::LoggedIn { plaintext: true, .. }));
     let accounts: BTreeSet<String> = plain.map(|entry| entry.user).collect();
     if accounts.is_empty() {
         let text = message!(

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspect, SuspectList, SuspicionCause};
 use orana_catalog::{Health, Service, health};
+use orana_core::audit::AuditEvent;
 use orana_member::MemberError;
-use orana_state::audit::AuditedChange;
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
 
 use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
-use crate::operations::audit_note;
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
 
@@ -101,6 +101,11 @@ impl Operations {
                 services
             }
         };
+        let named_service = services.first().filter(|_| request.service.is_some());
+        let event = AuditEvent::SuspectsReleased {
+            service: named_service.map(|service| service.id.audited()),
+            namespace: request.namespace.clone(),
+        };
         let suspects = self
             .blocking(move |_| Ok(find_suspects(&snapshot.state, &services)))
             .await?;
@@ -111,8 +116,7 @@ impl Operations {
             released += 1;
         }
         if released > 0 {
-            let subject = request.service.as_deref().unwrap_or("all services");
-            let note = audit_note("release suspects", subject, request.reason.as_deref());
+            let note = AuditNote::new(event, request.reason.as_deref());
             self.commit(caller, note, AuditedChange::default()).await??;
         }
         let hiding = by_lease.into_iter().map(|(lease, directories)| {

@@ -337,7 +337,12 @@ mod tests {
     #[test]
     fn the_audit_log_does_not_count() {
         let mut state = State::new();
-        let command = Command::of_server(CommandAction::Audited(Box::default()));
+        let event = orana_core::audit::AuditEvent::BackupStarted { revision: 1 };
+        let change = crate::audit::AuditedChange {
+            note: Some(crate::audit::AuditNote::new(event, None)),
+            ..Default::default()
+        };
+        let command = Command::of_server(CommandAction::Audited(change.into()));
         state.apply_command(&command, &mut Vec::new());
         let before = state.memory_bytes();
         for _ in 0..100 {

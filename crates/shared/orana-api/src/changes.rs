@@ -1,36 +1,11 @@
 //! Changes of rules and configurations: intents, their effect, undo, and the audit log.
 
-use serde::{Deserialize, Serialize};
+pub use orana_core::audit::{AuditEvent, RuleTemplateKind};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::configs::ConfigName;
 use crate::rules::{CallerEffect, RuleChange, ShareEffect};
 use crate::{ExportFormat, ListOptions, ListRequest, Message, PointInTime, TextList, TimeSpan};
-
-/// What an operator wants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum RuleTemplateKind {
-    /// Gives the selected instances a `weight`.
-    Weight,
-    /// Gives the selected instances `percent` of the calls.
-    Share,
-    /// Sets the load balancer `balance`.
-    Balance,
-    /// Sets the `timeout` of calls.
-    Timeout,
-    /// Sets the number of `retries`.
-    Retries,
-    /// Disables the selected instances.
-    Disable,
-    /// Lets only the hosts in `allow` call, or all but those in `deny`.
-    Access,
-    /// Gives the selected instances a `tag`.
-    Tag,
-    /// Sends the calls that match `when` to the providers that match `then`.
-    Route,
-}
-display_as_name!(RuleTemplateKind);
 
 /// A load balancer of Dubbo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -286,9 +261,12 @@ pub struct AuditEntry {
     pub client: Option<String>,
     /// The session of a ZooKeeper client.
     pub session: Option<String>,
-    /// Such as `write`, `drain` or `add user`.
+    /// What happened, with structured fields. Programs should use this instead of `action` and `subject`.
+    #[serde(default, deserialize_with = "known_event")]
+    pub event: Option<AuditEvent>,
+    /// The event's verb for display and search, such as `write`, `drain` or `add user`.
     pub action: String,
-    /// What the action concerns.
+    /// The object of the action, for display and search.
     pub subject: String,
     /// The namespaces that it concerns; empty if it concerns the server as a whole.
     pub namespaces: Vec<String>,
@@ -303,8 +281,56 @@ pub struct AuditEntry {
     pub created: bool,
     /// The changed values, as `OLD -> NEW`. Secrets are masked for all users.
     pub change: Option<String>,
+    /// The same values as in `change`, with structured fields.
+    #[serde(default)]
+    pub changed_values: Vec<ValueChange>,
     /// What it has changed in its first rule, if that can be said briefly.
     pub clauses: Option<RuleChange>,
+}
+
+/// One item in the summary of a change. Secrets are masked, and long text ends with an ellipsis.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum ValueChange {
+    /// Lines were only added.
+    Added {
+        /// The first added lines, separated by commas.
+        new: String,
+    },
+    /// Lines were only removed.
+    Removed {
+        /// The first removed lines, separated by commas.
+        old: String,
+    },
+    /// The value of a secret changed.
+    Secret {
+        /// The name of the property.
+        name: String,
+    },
+    /// The value of a property changed.
+    Value {
+        /// The name of the property.
+        name: String,
+        /// The previous value.
+        old: String,
+        /// The new value.
+        new: String,
+    },
+    /// Lines were replaced with lines that do not set the same properties.
+    Lines {
+        /// The first removed lines, separated by commas.
+        old: String,
+        /// The first added lines, separated by commas.
+        new: String,
+    },
+}
+
+/// Reads an event that this version does not know as `None`, so that an older client can still show the text of a
+/// newer server's entries.
+pub(crate) fn known_event<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<AuditEvent>, D::Error> {
+    let json = serde_json::Value::deserialize(deserializer)?;
+    Ok(serde_json::from_value(json).ok())
 }
 
 /// Declares a request that searches the audit log.
@@ -424,3 +450,17 @@ pub struct UndoChange {
     pub reason: Option<String>,
 }
 endpoint!(UndoChange => ChangeResult, POST "/v1/changes/{id}/undo", Json, path(id), dry_run(dry_run));
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_event_from_a_newer_server_does_not_fail_the_response() {
+        let known = known_event(json!({"site_added": {"site": "west"}})).unwrap();
+        assert_eq!(known, Some(AuditEvent::SiteAdded { site: "west".into() }));
+        assert_eq!(known_event(json!({"site_renamed": {"site": "west"}})).unwrap(), None);
+    }
+}

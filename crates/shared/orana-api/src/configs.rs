@@ -4,6 +4,7 @@
 mod canary;
 mod drafts;
 
+pub use orana_core::audit::ConfigName;
 use serde::{Deserialize, Serialize};
 
 pub use self::canary::{
@@ -11,24 +12,12 @@ pub use self::canary::{
     StartCanaryRelease,
 };
 pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
-use crate::changes::ChangeResult;
+use crate::changes::{ChangeResult, ValueChange};
 use crate::rules::RuleClause;
 use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpan};
 
 /// The largest content of a configuration, for all protocols.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;
-
-/// The name of a configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct ConfigName {
-    /// Such as `public`.
-    pub namespace: String,
-    /// Such as `DEFAULT_GROUP` or `dubbo`.
-    pub group: String,
-    /// The data ID.
-    pub data_id: String,
-}
 
 /// The configuration that a request concerns.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +104,8 @@ pub struct VersionSummary {
     pub id: Option<String>,
     /// The action of that change, such as `write` or `undo`.
     pub action: Option<String>,
+    /// How that change brought back earlier content; `null` if it wrote new content.
+    pub reversal: Option<VersionReversal>,
     /// Its author.
     pub user: Option<String>,
     /// The protocol of the author.
@@ -125,6 +116,20 @@ pub struct VersionSummary {
     pub reason: Option<String>,
     /// The changed values, as `OLD -> NEW` with masked secrets. Only the list of versions has them.
     pub change: Option<String>,
+    /// The same values as in `change`, with structured fields.
+    #[serde(default)]
+    pub changed_values: Vec<ValueChange>,
+}
+
+/// How a version brought back earlier content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum VersionReversal {
+    /// A deleted configuration was restored.
+    Restore,
+    /// The configuration was rolled back, or a change was undone.
+    Rollback,
 }
 
 /// A configuration with its current version.

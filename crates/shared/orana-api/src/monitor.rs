@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::audit::AuditEvent;
 use serde::{Deserialize, Serialize};
 
 use crate::{Page, PointInTime, Side, TextList, TimeSpan};
@@ -126,6 +127,9 @@ pub struct SeriesMark {
     pub kind: String,
     /// The host, or the subject in the audit log.
     pub subject: String,
+    /// The event in the audit log; `null` for a release.
+    #[serde(default, deserialize_with = "crate::changes::known_event")]
+    pub event: Option<AuditEvent>,
 }
 
 list_request! {

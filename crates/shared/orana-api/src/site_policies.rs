@@ -1,24 +1,10 @@
 //! When the clients of a service get the instances of other sites, and why they do or do not get them now.
 
+pub use orana_core::audit::SitePolicy;
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
 use crate::sites::LinkState;
-
-/// When clients get the instances of other sites.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum SitePolicy {
-    /// While no local instance is serving.
-    #[default]
-    Fallback,
-    /// Always, beside the local ones.
-    Both,
-    /// Never.
-    Local,
-}
-display_as_name!(SitePolicy);
 
 /// Shows the policy of a service, and its instances at each site.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -45,11 +45,14 @@ fn logins_backups_and_acls_are_audited_and_streamed() {
             "log in, http, ann",
             "log in, zookeeper, ann",
             "log in, zookeeper, -",
-            "set access list, zookeeper, ann",
+            "set ACL, zookeeper, ann",
             "back up, http, root",
         ];
         ensure!(found == expected, "{found:#?}");
         ensure!(entries[4]["result"] == "rejected" && entries[5]["reason"] == "digest:stranger:rwcda");
+        ensure!(entries[0]["event"]["logged_in"]["account"] == "ann");
+        ensure!(entries[4]["event"]["login_failed"]["account"] == "ann");
+        ensure!(entries[5]["event"]["acl_set"]["path"] == "/own");
 
         let rest = fixture
             .root

@@ -17,6 +17,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use orana_access::subject_of_key;
+use orana_core::audit::ConfigName;
 use orana_state::history::{ATTRIBUTE_AREA_PATH, CONFIG_AREA_PATH};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Area, State, path};
@@ -113,6 +114,15 @@ impl ConfigId {
             self.dubbo_key()
         } else {
             self.data_id.to_string()
+        }
+    }
+
+    /// Returns the name that the API and the audit log show.
+    pub fn to_name(&self) -> ConfigName {
+        ConfigName {
+            namespace: self.namespace.to_string(),
+            group: self.group.to_string(),
+            data_id: self.display_data_id(),
         }
     }
 

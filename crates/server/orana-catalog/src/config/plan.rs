@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, Role};
+use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{
     AclEntry, Area, CommandAction, CommandEffect, NodeLifetime, Permission, Record, RecordWrite, RejectionReason,
@@ -317,13 +318,13 @@ impl Publication {
         }))
     }
 
-    /// The verb for the audit log.
-    fn action(&self) -> &'static str {
+    fn audit_event(&self, id: &ConfigId) -> AuditEvent {
+        let config = id.to_name();
         match (&self.audience, &self.version) {
-            (None, Some(_)) => "write",
-            (None, None) => "delete",
-            (Some(_), Some(_)) => "canary release",
-            (Some(_), None) => "end canary release",
+            (None, Some(_)) => AuditEvent::ConfigPublished(config),
+            (None, None) => AuditEvent::ConfigsDeleted(vec![config]),
+            (Some(_), Some(_)) => AuditEvent::CanaryStarted(config),
+            (Some(_), None) => AuditEvent::CanaryStopped(config),
         }
     }
 }
@@ -335,7 +336,12 @@ impl Catalog {
     /// If the caller may not write it, the version is too large, the text is not the one to replace, or this
     /// member cannot write.
     pub async fn publish(&self, caller: &Caller, id: &ConfigId, publication: &Publication) -> Result<(), CatalogError> {
-        caller.require(Role::Client, publication.action(), &id.data_id)?;
+        let operation = if publication.version.is_some() {
+            "write"
+        } else {
+            "delete"
+        };
+        caller.require(Role::Client, operation, &id.data_id)?;
         for _ in 0..MAX_ATTEMPTS {
             let mut plan = ConfigPlan::default();
             {
@@ -347,15 +353,7 @@ impl Catalog {
                     None => return Ok(()),
                 }
             }
-            let note = AuditNote {
-                action: publication.action().to_owned(),
-                // The entry of a canary release names no text, so its subject has the namespace.
-                subject: publication
-                    .audience
-                    .as_ref()
-                    .map_or_else(|| id.display_data_id(), |_| id.to_string()),
-                ..AuditNote::default()
-            };
+            let note = AuditNote::new(publication.audit_event(id), None);
             match self.commit(Author::Client(caller), note, plan).await {
                 Err(CatalogError::Replaced(_)) => self.member.catch_up().await?,
                 committed => return committed.map(drop),
@@ -371,11 +369,14 @@ impl Catalog {
     /// [`CatalogError::Replaced`] if another client has changed one of the configurations since the plan was
     /// made. Also if an ACL rejects a write, or this member cannot write.
     pub async fn commit(&self, author: Author<'_>, note: AuditNote, plan: ConfigPlan) -> Result<Zxid, CatalogError> {
-        let subject = note.subject.clone();
+        let subject = note.event.subject();
         let is_routine =
             matches!(author, Author::Client(caller) if caller.origin().protocol != orana_access::ProtocolKind::Http);
         let action = if plan.needs_audit || !is_routine {
-            CommandAction::Audited(Box::new(AuditedChange { note, ..plan.change }))
+            CommandAction::Audited(Box::new(AuditedChange {
+                note: Some(note),
+                ..plan.change
+            }))
         } else {
             self.unaudited(plan.change)
                 .ok_or_else(|| CatalogError::Replaced(subject.clone()))?

@@ -1,5 +1,6 @@
 //! Plans, applied to a state, and what readers and the history then say.
 
+use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Area, CommandAction, RecordWrite};
 
@@ -32,7 +33,7 @@ impl Fixture {
         let mut plan = ConfigPlan::default();
         plan.add(&self.state, &[], Author::Server, &write).expect("a plan");
         self.apply(CommandAction::Audited(Box::new(AuditedChange {
-            note: AuditNote::default(),
+            note: Some(AuditNote::new(AuditEvent::ConfigPublished(id.to_name()), None)),
             ..plan.change
         })));
     }

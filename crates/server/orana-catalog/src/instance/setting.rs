@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orana_access::Caller;
+use orana_core::audit::{AuditEvent, AuditedInstance};
 use orana_member::unix_ms;
 use orana_state::audit::AuditNote;
 use orana_state::setting::{
@@ -110,8 +111,7 @@ impl SettingChange {
     }
 }
 
-/// The verb for the audit log.
-fn action(before: &InstanceSetting, after: &InstanceSetting) -> &'static str {
+fn audit_event(instance: AuditedInstance, before: &InstanceSetting, after: &InstanceSetting) -> AuditEvent {
     let status = |setting: &InstanceSetting| {
         setting
             .status_override
@@ -119,9 +119,9 @@ fn action(before: &InstanceSetting, after: &InstanceSetting) -> &'static str {
             .map(|status_override| status_override.status)
     };
     match status(after) {
-        same if same == status(before) => "change instance",
-        None | Some(ServingStatus::Up) => "enable instance",
-        Some(_) => "disable instance",
+        same if same == status(before) => AuditEvent::InstanceUpdated(instance),
+        None | Some(ServingStatus::Up) => AuditEvent::InstanceEnabled(instance),
+        Some(_) => AuditEvent::InstanceDisabled(instance),
     }
 }
 
@@ -174,12 +174,8 @@ impl Catalog {
                 return Ok(self.revision());
             }
             super::register::check_metadata_size(&directory.path, &after.metadata, 0)?;
-            let note = AuditNote {
-                action: action(&before, &after).to_owned(),
-                subject: subject.clone(),
-                reason: change.reason.clone(),
-                is_rejection: false,
-            };
+            let event = audit_event(service.audited_instance(&key.address()), &before, &after);
+            let note = AuditNote::new(event, Some(&change.reason));
             let write = SettingWrite {
                 directory: directory.clone(),
                 instance: key.clone(),

@@ -13,6 +13,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
+use orana_core::audit::{AuditedInstance, AuditedService};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -158,6 +159,23 @@ impl ServiceId {
                 parts.map(Option::unwrap_or_default).join(":").into()
             }
             None => Cow::Borrowed(&self.name),
+        }
+    }
+
+    /// Identifies this service in an audit event.
+    pub fn audited(&self) -> AuditedService {
+        AuditedService {
+            id: self.to_string(),
+            name: self.short_name().into_owned(),
+            namespace: self.namespace.to_string(),
+        }
+    }
+
+    /// Identifies the instance of this service at `address` in an audit event.
+    pub fn audited_instance(&self, address: &impl fmt::Display) -> AuditedInstance {
+        AuditedInstance {
+            service: self.audited(),
+            address: address.to_string(),
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
 use orana_core::Category;
+use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::site::SitePolicy;
 use orana_state::{CommandAction, RejectionReason, ServiceDirectory, State};
@@ -124,13 +125,9 @@ impl Catalog {
         for directory in directories {
             self.remove_directory(author, directory).await?;
         }
+        let event = AuditEvent::ServiceRemoved(service.audited());
         let audited = AuditedChange {
-            note: AuditNote {
-                action: "remove service".to_owned(),
-                subject: service.to_string(),
-                reason: reason.to_owned(),
-                is_rejection: false,
-            },
+            note: Some(AuditNote::new(event, Some(reason))),
             records: Vec::from_iter(
                 has_settings.then(|| ServiceSettings::default().to_write(service, settings_changed)),
             ),

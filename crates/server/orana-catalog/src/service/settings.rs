@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_access::Caller;
+use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
 use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
@@ -231,11 +232,7 @@ impl Catalog {
                 self.note_author_of_checks(caller, directory).await?;
             }
             let audited = AuditedChange {
-                note: AuditNote {
-                    action: "change service".to_owned(),
-                    subject: service.to_string(),
-                    ..AuditNote::default()
-                },
+                note: Some(AuditNote::new(AuditEvent::ServiceUpdated(service.audited()), None)),
                 records: vec![settings.to_write(service, changed)],
                 ..AuditedChange::default()
             };

@@ -216,7 +216,10 @@ fn describe_command(command: &Command) -> String {
             format!("a multi of {} writes, the first to `{first}`", writes.len())
         }
         CommandAction::Register(registration) => format!("a registration in `{}`", registration.key.directory),
-        CommandAction::Audited(change) => format!("the change `{} {}`", change.note.action, change.note.subject),
+        CommandAction::Audited(change) => match &change.note {
+            Some(note) => format!("the change `{}`", note.event),
+            None => "a change".to_owned(),
+        },
         other => {
             let text = format!("{other:?}");
             format!("the command `{}`", text.split([' ', '(']).next().unwrap_or_default())

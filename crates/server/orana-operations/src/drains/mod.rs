@@ -28,13 +28,14 @@ use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, 
 use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan};
 use orana_catalog::Snapshot;
+use orana_core::audit::{AuditEvent, DrainId};
 use orana_member::unix_ms;
-use orana_state::audit::AuditedChange;
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainScope;
 use orana_state::{Area, InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
-use crate::operations::{audit_note, record_change};
+use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 use forecast::DrainForecast;
@@ -77,10 +78,22 @@ pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWri
     }
 }
 
+/// Converts the name of a drain's record to the ID in its audit events.
+pub(crate) fn drain_id(record_name: &str) -> DrainId {
+    let (address, namespace) = drain::split_name(record_name);
+    DrainId {
+        address: address.to_owned(),
+        namespace: namespace.map(str::to_owned),
+    }
+}
+
 /// Audits a rejection, except that of an unknown address, and returns it.
 fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> OperationError {
     let detail = rejection.explain(address);
-    let audit = || caller.reject("drain", address, AccessDenied::Forbidden(detail.text.clone()));
+    let audit = || {
+        let denial = AccessDenied::Forbidden(detail.text.clone());
+        caller.reject_with(denial, || AuditEvent::DrainDenied(drain_id(address)))
+    };
     match rejection {
         DrainRejection::NoInstance => OperationError::not_found(detail),
         DrainRejection::BeyondScopes | DrainRejection::OutlivesProcess => audit().into(),
@@ -133,10 +146,8 @@ impl Operations {
             let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
             let change = drain_change(&snapshot, &address, vec![record.save(), next]);
             drop(snapshot);
-            match self
-                .commit(caller, audit_note("drain", &address, request.reason.as_deref()), change)
-                .await?
-            {
+            let note = AuditNote::new(AuditEvent::DrainStarted(drain_id(&address)), request.reason.as_deref());
+            match self.commit(caller, note, change).await? {
                 Ok(_) => break,
                 Err(RejectionReason::BadVersion) => {}
                 Err(rejection) => return Err(rejection.into()),
@@ -192,7 +203,7 @@ impl Operations {
         }
         let change = drain_change(&snapshot, &address, vec![DrainRecord::removal(&address)]);
         drop(snapshot);
-        let note = audit_note("end drain", &address, request.reason.as_deref());
+        let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, change).await??;
         Ok(EndedDrain {
             namespace: address.split_once('@').map(|(_, namespace)| namespace.to_owned()),

@@ -18,7 +18,9 @@ use orana_api::{Message, TextList, message};
 use orana_catalog::{
     Access, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, Version,
 };
+use orana_core::audit::AuditEvent;
 use orana_state::State;
+use orana_state::audit::AuditNote;
 
 use super::configs::next_version;
 use super::planned_change::PlannedChange;
@@ -27,7 +29,6 @@ use super::{describe_config_id, validation};
 use crate::audit::unless_empty;
 use crate::inventory::describe_protocol_kind;
 use crate::masking::{find_added_mask, sees_secrets};
-use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 1_000;
@@ -313,7 +314,7 @@ impl Operations {
         let mut revision = snapshot.state.zxid().0;
         let plan = plan_writes(snapshot, caller, &writes)?;
         if !request.dry_run {
-            let note = audit_note("canary release", &id.to_string(), request.reason.as_deref());
+            let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
             revision = self.catalog.commit(Author::Client(caller), note, plan).await?.0;
         }
         Ok(CanaryResult {
@@ -343,7 +344,7 @@ impl Operations {
         let plan = plan_writes(snapshot, caller, &endings(&config))?;
         let mut receivers = self.describe_listeners(&config).await;
         receivers.retain(|listener| listener.canary);
-        let note = audit_note("end canary release", &id.to_string(), request.reason.as_deref());
+        let note = AuditNote::new(AuditEvent::CanaryStopped(id.to_name()), request.reason.as_deref());
         Ok(CanaryResult {
             revision: self.catalog.commit(Author::Client(caller), note, plan).await?.0,
             warnings: Vec::new(),

@@ -4,6 +4,8 @@
 use std::collections::HashMap;
 
 use orana_access::Caller;
+use orana_api::MASK;
+use orana_api::changes::ValueChange;
 use orana_api::rules::RuleChange;
 use orana_catalog::{ConfigId, CorruptRecord, recorded_writes};
 use orana_state::State;
@@ -14,6 +16,7 @@ use super::versions::text_of;
 use crate::masking::mask_text;
 
 const MAX_SHOWN_BYTES: usize = 80;
+const SEPARATOR: &str = ", ";
 /// A larger rule is described by its lines only.
 const MAX_PARSED_BYTES: usize = 32 << 10;
 const MAX_SHOWN_CLAUSES: usize = 3;
@@ -58,6 +61,49 @@ fn changed_clauses(id: &ConfigId, before: &str, after: &str) -> Option<RuleChang
     is_readable.then_some(RuleChange { added, removed })
 }
 
+/// Returns the first distinct lines that have a value, as many as fit on one side of a summary.
+fn shown_lines(lines: &[String]) -> Vec<String> {
+    let mut shown = Vec::new();
+    let mut remaining_bytes = MAX_SHOWN_BYTES;
+    for line in lines {
+        if line.is_empty() || line.ends_with(':') || shown.contains(line) {
+            continue;
+        }
+        if line.len() > remaining_bytes {
+            let (start, _) = line.split_at(line.floor_char_boundary(remaining_bytes));
+            shown.push(format!("{start}…"));
+            break;
+        }
+        remaining_bytes = remaining_bytes.saturating_sub(line.len() + SEPARATOR.len());
+        shown.push(line.clone());
+    }
+    shown
+}
+
+/// Splits a line of YAML, JSON or a properties file that sets a single property.
+fn name_and_value(line: &str) -> Option<(&str, &str)> {
+    let (name, value) = line.trim_end_matches(',').split_once([':', '='])?;
+    let has_other_properties = value.contains(", ") && value.contains([':', '=']);
+    (!has_other_properties).then_some((name.trim_matches([' ', '"']), value.trim()))
+}
+
+/// Returns `None` unless the two lines set the same property to different values.
+fn changed_property(old_line: &str, new_line: &str) -> Option<ValueChange> {
+    let (name, old) = name_and_value(old_line)?;
+    let (new_name, new) = name_and_value(new_line)?;
+    if name != new_name {
+        return None;
+    }
+    if old == MASK && new == MASK {
+        return Some(ValueChange::Secret { name: name.to_owned() });
+    }
+    (old != new).then(|| ValueChange::Value {
+        name: name.to_owned(),
+        old: old.to_owned(),
+        new: new.to_owned(),
+    })
+}
+
 impl ChangedLines {
     /// Reads the kept versions, without the texts that the client may not see. The entry must be visible to the
     /// client.
@@ -93,32 +139,79 @@ impl ChangedLines {
 
     /// `OLD -> NEW`, with the first values of each side.
     pub(crate) fn summary(&self) -> Option<String> {
-        let show = |lines: &[String]| {
-            let mut text = String::new();
-            for line in lines.iter().filter(|line| !line.is_empty() && !line.ends_with(':')) {
-                if !text.split(", ").any(|shown| shown == line) {
-                    text.extend([if text.is_empty() { "" } else { ", " }, line]);
-                }
-                if text.len() > MAX_SHOWN_BYTES {
-                    text.truncate(text.floor_char_boundary(MAX_SHOWN_BYTES));
-                    return Some(text + "…");
-                }
+        let old = shown_lines(&self.removed).join(SEPARATOR);
+        let new = shown_lines(&self.added).join(SEPARATOR);
+        match (old.is_empty(), new.is_empty()) {
+            (true, true) => None,
+            (true, false) => Some(format!("(none) -> {new}")),
+            (false, true) => Some(format!("{old} -> (none)")),
+            (false, false) => Some(format!("{old} -> {new}")),
+        }
+    }
+
+    /// Returns the summary in structured form, with one item per property if both sides set the same properties.
+    pub(crate) fn values(&self) -> Vec<ValueChange> {
+        let removed = shown_lines(&self.removed);
+        let added = shown_lines(&self.added);
+        if removed.len() == added.len() {
+            let pairs = removed.iter().zip(&added);
+            let properties: Option<Vec<_>> = pairs.map(|(old, new)| changed_property(old, new)).collect();
+            if let Some(properties) = properties {
+                return properties;
             }
-            (!text.is_empty()).then_some(text)
-        };
-        let sides = [show(&self.removed), show(&self.added)];
-        let is_known = sides.iter().any(Option::is_some);
-        is_known.then(|| {
-            sides
-                .map(|side| side.unwrap_or_else(|| "(none)".to_owned()))
-                .join(" -> ")
-        })
+        }
+        let old = removed.join(SEPARATOR);
+        let new = added.join(SEPARATOR);
+        if removed.is_empty() {
+            vec![ValueChange::Added { new }]
+        } else if added.is_empty() {
+            vec![ValueChange::Removed { old }]
+        } else {
+            vec![ValueChange::Lines { old, new }]
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_summary_names_the_values_that_have_changed() {
+        let value = |name: &str, old: &str, new: &str| ValueChange::Value {
+            name: name.into(),
+            old: old.into(),
+            new: new.into(),
+        };
+        let secret = ValueChange::Secret {
+            name: "password".into(),
+        };
+        let unrelated = ValueChange::Lines {
+            old: "a: 1, b: 1".into(),
+            new: "a: 2, c: 2".into(),
+        };
+        let id = ConfigId::new("public", "G", "a.yaml").unwrap();
+        for (before, after, expected) in [
+            ("a: 1", "a: 1", vec![]),
+            ("hold: 10m", "hold: 15m", vec![value("hold", "10m", "15m")]),
+            ("\"max\": 1,", "\"max\": 2,", vec![value("max", "1", "2")]),
+            ("a: [x, y]", "a: [x]", vec![value("a", "[x, y]", "[x]")]),
+            ("flow: a -> b", "flow: c", vec![value("flow", "a -> b", "c")]),
+            ("password: old", "password: new", vec![secret]),
+            ("", "a=1", vec![ValueChange::Added { new: "a=1".into() }]),
+            ("a=1", "", vec![ValueChange::Removed { old: "a=1".into() }]),
+            ("a: 1\nb: 1", "a: 2\nc: 2", vec![unrelated]),
+            (
+                "a: 1\nb: 1",
+                "a: 2\nb: 3",
+                vec![value("a", "1", "2"), value("b", "1", "3")],
+            ),
+        ] {
+            let mut lines = ChangedLines::default();
+            lines.add(&id, before, after);
+            assert_eq!(lines.values(), expected, "{before:?} to {after:?}");
+        }
+    }
 
     #[test]
     fn a_summary_says_that_a_secret_has_changed_but_not_how() {

@@ -7,6 +7,7 @@ use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChan
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, Zxid};
@@ -28,8 +29,6 @@ const MAX_SERVICES: usize = 1_000;
 
 /// The services that an intent concerns. All are Dubbo interfaces of one namespace.
 struct RuleTemplateScope {
-    /// For the audit log.
-    subject: String,
     namespace: Arc<str>,
     services: Vec<Arc<Service>>,
 }
@@ -80,16 +79,13 @@ fn provided_interfaces(
 impl RuleTemplateScope {
     fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyRuleTemplate) -> OperationResult<RuleTemplateScope> {
         let ids = request.service.as_ref().map_or(&[][..], |ids| &ids.0);
-        let (subject, services) = match &request.application {
-            Some(name) if ids.is_empty() => (
-                name.clone(),
-                provided_interfaces(
-                    snapshot,
-                    caller,
-                    name,
-                    request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
-                )?,
-            ),
+        let services = match &request.application {
+            Some(name) if ids.is_empty() => provided_interfaces(
+                snapshot,
+                caller,
+                name,
+                request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
+            )?,
             None if (1..=MAX_SERVICES).contains(&ids.len()) => {
                 let find = |id: &String| {
                     find_service(
@@ -98,7 +94,7 @@ impl RuleTemplateScope {
                         ServiceRef::new(id, &request.namespace, &None).for_change(),
                     )
                 };
-                (ids.join(", "), ids.iter().map(find).collect::<OperationResult<_>>()?)
+                ids.iter().map(find).collect::<OperationResult<_>>()?
             }
             _ => {
                 return Err(OperationError::invalid(
@@ -127,11 +123,7 @@ impl RuleTemplateScope {
                 "the services are in several namespaces; specify one",
             ));
         }
-        Ok(RuleTemplateScope {
-            subject,
-            namespace,
-            services,
-        })
+        Ok(RuleTemplateScope { namespace, services })
     }
 
     fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: i64) -> OperationResult<PlannedChange> {
@@ -149,7 +141,17 @@ impl RuleTemplateScope {
             let after = (!text.is_empty()).then(|| next_version(present.version(), text.into()));
             writes.push(PlannedWrite::new(&present, after));
         }
-        let mut change = PlannedChange::new(&request.template.to_string(), &self.subject, writes);
+        // A reader of an application's rule may not be allowed to see all of the application's services.
+        let named_services = match request.application {
+            Some(_) => Vec::new(),
+            None => self.services.iter().map(|service| service.id.audited()).collect(),
+        };
+        let event = AuditEvent::RuleTemplateApplied {
+            template: request.template,
+            application: request.application.clone(),
+            services: named_services,
+        };
+        let mut change = PlannedChange::new(event, writes);
         change.warnings = plan.warnings;
         Ok(change)
     }
@@ -261,7 +263,7 @@ impl Operations {
         let snapshot = self.catalog.snapshot().await?;
         // Before the plan, whose rejections name the configurations.
         check_change_permissions(&snapshot, caller, &find_change(&snapshot.state, id)?)?;
-        let undo = plan_undo(&snapshot.state, id)?;
+        let undo = plan_undo(&snapshot.state, id, AuditEvent::ChangeUndone)?;
         self.publish(
             snapshot,
             caller,

@@ -11,6 +11,7 @@ use orana_api::configs::{
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_permissions};
+use orana_core::audit::AuditEvent;
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
@@ -190,7 +191,7 @@ impl Operations {
                 return Err(OperationError::new(ProblemCode::PreconditionRequired, detail));
             }
         }
-        let mut change = PlannedChange::new("write", &id.display_data_id(), vec![write]);
+        let mut change = PlannedChange::new(AuditEvent::ConfigPublished(id.to_name()), vec![write]);
         change.allows_invalid_rules = request.force;
         change.end_canary_release(&config);
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
@@ -219,7 +220,7 @@ impl Operations {
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = Config::read(&snapshot.state, &id)?;
-        let mut change = PlannedChange::new("delete", &id.display_data_id(), Vec::new());
+        let mut change = PlannedChange::new(AuditEvent::ConfigsDeleted(vec![id.to_name()]), Vec::new());
         add_deletion(&mut change, &config)?;
         if let Some(known) = &request.if_match {
             Precondition::Matches(known).check(&PlannedWrite::new(&config, None), caller)?;
@@ -250,8 +251,8 @@ impl Operations {
             ids.insert(ConfigId::new(&request.namespace, group, data_id)?);
         }
         let snapshot = self.catalog.snapshot().await?;
-        let keys: Vec<String> = ids.iter().map(ConfigId::display_data_id).collect();
-        let mut change = PlannedChange::new("delete", &keys.join(", "), Vec::new());
+        let event = AuditEvent::ConfigsDeleted(ids.iter().map(ConfigId::to_name).collect());
+        let mut change = PlannedChange::new(event, Vec::new());
         for id in &ids {
             check_permissions(&snapshot.state, &snapshot.services, caller, id, Access::Read)?;
             add_deletion(&mut change, &Config::read(&snapshot.state, id)?)?;

@@ -10,7 +10,9 @@ use orana_catalog::{
     Access, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
     check_permissions,
 };
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
+use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
@@ -19,7 +21,6 @@ use super::{clauses, describe_config_id, governs, legacy_rules, unknown_methods,
 use crate::expiry::Timer;
 use crate::inventory::visible_services;
 use crate::masking::{find_added_mask, sees_secrets};
-use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
 /// The change of one configuration. `None` stands for one that does not exist.
@@ -33,10 +34,8 @@ pub(super) struct PlannedWrite {
 }
 
 /// Writes that are applied together, with their entry in the audit log.
-#[derive(Default)]
 pub(crate) struct PlannedChange {
-    action: String,
-    pub(crate) subject: String,
+    pub(crate) event: AuditEvent,
     pub(super) writes: Vec<PlannedWrite>,
     pub(super) canary_writes: Vec<ConfigWrite>,
     /// Timers that start or end with the change.
@@ -115,12 +114,14 @@ impl PlannedWrite {
 }
 
 impl PlannedChange {
-    pub(super) fn new(action: &str, subject: &str, writes: Vec<PlannedWrite>) -> PlannedChange {
+    pub(super) fn new(event: AuditEvent, writes: Vec<PlannedWrite>) -> PlannedChange {
         PlannedChange {
-            action: action.to_owned(),
-            subject: subject.to_owned(),
+            event,
             writes,
-            ..PlannedChange::default()
+            canary_writes: Vec::new(),
+            records: Vec::new(),
+            warnings: Vec::new(),
+            allows_invalid_rules: false,
         }
     }
 
@@ -223,7 +224,7 @@ impl Operations {
                 let name = random_text().map_err(OperationError::internal)?;
                 plan.change.records.push(Timer::start(Area::Reverts, &name, due_at));
             }
-            let note = audit_note(&change.action, &change.subject, options.reason.as_deref());
+            let note = AuditNote::new(change.event, options.reason.as_deref());
             written = Some(self.catalog.commit(Author::Client(caller), note, plan).await?);
         }
         change.warnings.sort_by(|one, other| one.text.cmp(&other.text));

@@ -8,6 +8,7 @@ use orana_api::message;
 use orana_api::rules::SwitchRule;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{Access, Config, ConfigId, check_permissions};
+use orana_core::audit::AuditEvent;
 
 use super::configs::next_version;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
@@ -44,8 +45,12 @@ impl Operations {
         );
         let text = text.map_err(|rejection| rejection.into_error(key))?;
         let write = PlannedWrite::new(&config, Some(next_version(Some(present), text.into())));
-        let action = if request.enabled { "enable rule" } else { "disable rule" };
-        let change = PlannedChange::new(action, &id.display_data_id(), vec![write]);
+        let event = if request.enabled {
+            AuditEvent::RuleEnabled(id.to_name())
+        } else {
+            AuditEvent::RuleDisabled(id.to_name())
+        };
+        let change = PlannedChange::new(event, vec![write]);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
         self.publish(snapshot, caller, change, &options).await
     }

@@ -10,16 +10,16 @@ use orana_api::services::ServiceMethod;
 use orana_api::test_calls::{CallMethod, CallOutcome};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Config, ConfigId, Instance, Service};
+use orana_core::audit::AuditEvent;
 use orana_core::{ServiceKey, percent};
 use orana_member::unix_ms;
 use orana_state::State;
-use orana_state::audit::AuditedChange;
+use orana_state::audit::{AuditNote, AuditedChange};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::example_arguments::ExampleBuilder;
 use crate::inventory::{ServiceRef, find_service};
-use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_RESULT_BYTES: usize = 1 << 20;
@@ -131,8 +131,11 @@ impl Operations {
                 service = service.id
             )));
         };
-        let subject = format!("{} {} at {}", service.id, request.method, provider.address);
-        let note = audit_note("call", &subject, request.reason.as_deref());
+        let event = AuditEvent::MethodCalled {
+            instance: service.id.audited_instance(&provider.address),
+            method: request.method.clone(),
+        };
+        let note = AuditNote::new(event, request.reason.as_deref());
         self.commit(caller, note, AuditedChange::default()).await??;
 
         // The URL of a provider must not configure filters in this process.

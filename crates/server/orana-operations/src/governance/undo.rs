@@ -2,6 +2,7 @@
 
 use orana_api::message;
 use orana_catalog::{Config, RecordedWrite, Version, recorded_writes};
+use orana_core::audit::{AuditEvent, UndoAction, UndoneChange};
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, State, Zxid};
 
@@ -59,17 +60,29 @@ fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Ver
     Ok((!content.is_empty()).then(|| next_version(present, content.into())))
 }
 
-/// The writes that undo a change, and that end its timer.
-pub(crate) fn plan_undo(state: &State, id: Zxid) -> OperationResult<PlannedChange> {
+/// The writes that undo a change, and that end its timer. `event` tells a manual undo from an automatic one.
+pub(crate) fn plan_undo(
+    state: &State,
+    id: Zxid,
+    event: fn(UndoneChange) -> AuditEvent,
+) -> OperationResult<PlannedChange> {
     let entry = find_change(state, id)?;
-    let recorded = recorded_writes(state, &entry)?;
+    let recorded = match entry.note.event.undo() {
+        Some(UndoAction::RestoreVersions) => recorded_writes(state, &entry)?,
+        // Ending a drain is a separate operation with its own permission checks.
+        Some(UndoAction::EndDrain(_)) | None => Vec::new(),
+    };
     if recorded.is_empty() || recorded.len() < entry.configs.len() {
         return Err(OperationError::conflict(message!(
             "undo-without-versions",
             "this change did not write any content, or its versions are no longer kept"
         )));
     }
-    let mut change = PlannedChange::new("undo", &entry.note.subject, Vec::new());
+    let undone = UndoneChange {
+        revision: id.0,
+        configs: recorded.iter().map(|made| made.id.to_name()).collect(),
+    };
+    let mut change = PlannedChange::new(event(undone), Vec::new());
     for made in &recorded {
         let present = Config::read(state, &made.id)?;
         let Ok(after) = reverse(made, present.version()) else {

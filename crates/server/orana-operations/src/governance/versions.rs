@@ -7,10 +7,11 @@ use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{
     ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion, ListVersions,
-    RestoreVersion, VersionDiff, VersionList, VersionSummary,
+    RestoreVersion, VersionDiff, VersionList, VersionReversal, VersionSummary,
 };
 use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{Access, Config, ConfigId, CorruptRecord, HistoryEntry, Version, history, latest_change};
+use orana_core::audit::AuditEvent;
 use orana_state::{State, Zxid};
 
 use super::configs::Precondition;
@@ -24,11 +25,7 @@ use crate::{OperationError, OperationResult, Operations};
 const DEFAULT_FORMAT: &str = "text";
 
 pub(crate) fn describe_config_id(id: &ConfigId) -> ConfigName {
-    ConfigName {
-        namespace: id.namespace.to_string(),
-        group: id.group.to_string(),
-        data_id: id.display_data_id(),
-    }
+    id.to_name()
 }
 
 pub(super) fn etag(changed: Zxid) -> String {
@@ -79,6 +76,17 @@ fn describe_attributes(version: &Version) -> ConfigAttributes {
     }
 }
 
+/// A version does not expose its whole event, which can name configurations that the reader may not see.
+fn reversal_of(event: &AuditEvent) -> Option<VersionReversal> {
+    match event {
+        AuditEvent::ConfigRestored(_) => Some(VersionReversal::Restore),
+        AuditEvent::ConfigRolledBack(_) | AuditEvent::ChangeUndone(_) | AuditEvent::ChangeReverted(_) => {
+            Some(VersionReversal::Rollback)
+        }
+        _ => None,
+    }
+}
+
 fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
     let audit = entry.audit.as_ref();
     VersionSummary {
@@ -87,12 +95,14 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
         bytes: Some(content_size(entry.version.as_ref())),
         attributes: entry.version.as_ref().map(describe_attributes).unwrap_or_default(),
         id: audit.map(|audit| audit.zxid.0.to_string()),
-        action: audit.map(|audit| audit.note.action.clone()),
+        action: audit.map(|audit| audit.note.event.action().to_owned()),
+        reversal: audit.and_then(|audit| reversal_of(&audit.note.event)),
         user: audit.and_then(|audit| unless_empty(&audit.user)),
         protocol: audit.and_then(|audit| unless_empty(&audit.protocol)),
         client: audit.and_then(|audit| unless_empty(&audit.address)),
         reason: audit.and_then(|audit| unless_empty(&audit.note.reason)),
         change: None,
+        changed_values: Vec::new(),
     }
 }
 
@@ -151,12 +161,12 @@ fn text_of_entry(entry: Option<&HistoryEntry>) -> Cow<'_, str> {
 }
 
 /// `None` if the previous version is no longer kept.
-fn summarize_change(history: &[HistoryEntry], id: &ConfigId, number: u64) -> Option<String> {
+fn summarize_change(history: &[HistoryEntry], id: &ConfigId, number: u64) -> Option<ChangedLines> {
     let before = find_version(history, id, number.checked_sub(1)?).ok()?;
     let after = find_version(history, id, number).ok()?;
     let mut lines = ChangedLines::default();
     lines.add(id, &text_of_entry(before), &text_of_entry(after));
-    lines.summary()
+    Some(lines)
 }
 
 impl Operations {
@@ -169,7 +179,10 @@ impl Operations {
         let (id, history) = self.read_history(caller, &request.config).await?;
         let mut selected = self.pages(&request).describing(&history, describe_entry)?;
         for row in &mut selected.rows {
-            row.change = row.version.and_then(|number| summarize_change(&history, &id, number));
+            if let Some(lines) = row.version.and_then(|number| summarize_change(&history, &id, number)) {
+                row.change = lines.summary();
+                row.changed_values = lines.values();
+            }
         }
         Ok(VersionList {
             page: selected.page,
@@ -226,12 +239,12 @@ impl Operations {
         if let Some(known) = &request.if_match {
             Precondition::Matches(known).check(&write, caller)?;
         }
-        let action = if config.current.is_some() {
-            "roll back"
+        let event = if config.current.is_some() {
+            AuditEvent::ConfigRolledBack(id.to_name())
         } else {
-            "restore"
+            AuditEvent::ConfigRestored(id.to_name())
         };
-        let mut change = PlannedChange::new(action, &id.display_data_id(), vec![write]);
+        let mut change = PlannedChange::new(event, vec![write]);
         change.allows_invalid_rules = true;
         change.end_canary_release(&config);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);

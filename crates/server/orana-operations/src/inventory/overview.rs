@@ -5,9 +5,9 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_state::InstanceEvent;
-use orana_state::audit::{BACK_UP, LOG_IN};
 
 use super::applications::summarize;
 use super::problems::{ProblemSources, find_problems};
@@ -82,7 +82,9 @@ impl Operations {
                 ..AuditQuery::default()
             };
             let changes = latest.search(state, &caller, |entry| {
-                !entry.note.is_rejection && !matches!(&*entry.note.action, LOG_IN | BACK_UP)
+                let event = &entry.note.event;
+                !event.is_rejection()
+                    && !matches!(event, AuditEvent::LoggedIn { .. } | AuditEvent::BackupStarted { .. })
             });
             let applications = summarize(&services);
             let ports = operations.config.ports.iter();

@@ -12,14 +12,14 @@ use orana_catalog::{
     Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
     ServiceKind, SettingChange, Snapshot,
 };
-use orana_state::audit::AuditedChange;
+use orana_core::audit::AuditEvent;
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{
     ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid,
 };
 
 use super::instances::{owner_of, provider_at, reject_remote, setting_change};
 use super::{ServiceRef, find_service, may_read_details, parse_address};
-use crate::operations::audit_note;
 use crate::{OperationError, OperationResult, Operations};
 
 /// The limits of Nacos.
@@ -135,11 +135,8 @@ impl Operations {
             )
         };
         self.catalog.register(caller, registration(&service, record)).await?;
-        let note = audit_note(
-            "add instance",
-            &format!("{address} of {service}"),
-            request.reason.as_deref(),
-        );
+        let event = AuditEvent::InstanceAdded(service.audited_instance(&address));
+        let note = AuditNote::new(event, request.reason.as_deref());
         self.commit(caller, note, AuditedChange::default()).await??;
         if values.check.is_some() {
             let check = SettingChange { weight: None, ..values };
@@ -179,11 +176,8 @@ impl Operations {
         for key in keys {
             self.catalog.deregister(Author::Client(caller), key, false).await?;
         }
-        let note = audit_note(
-            "remove instance",
-            &format!("{address} of {owner}"),
-            request.reason.as_deref(),
-        );
+        let event = AuditEvent::InstanceRemoved(owner.audited_instance(&address));
+        let note = AuditNote::new(event, request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, AuditedChange::default()).await??;
         Ok(Written { revision })
     }

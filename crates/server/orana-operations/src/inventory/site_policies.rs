@@ -11,12 +11,14 @@ use orana_api::site_policies::{
 };
 use orana_api::sites::{LinkState, SiteLink};
 use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Snapshot, check_copy_directory};
+use orana_core::audit::AuditEvent;
+use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_state::{InstanceRecord, State};
 
 use super::site_reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
 use super::{ServiceRef, find_service, may_read_details, visible_services};
-use crate::operations::{audit_note, record_change};
+use crate::operations::record_change;
 use crate::{OperationResult, Operations, sites};
 
 /// The number of interfaces that the reasons of one application name.
@@ -155,8 +157,11 @@ impl Operations {
             writes.push(policy.write(id.directory(), id.key()));
         }
         if !writes.is_empty() {
-            let names: Vec<String> = changed.iter().map(ServiceId::to_string).collect();
-            let note = audit_note(&action, &names.join(", "), request.reason.as_deref());
+            let event = AuditEvent::SitePolicySet {
+                policy: request.policy,
+                services: changed.iter().map(ServiceId::audited).collect(),
+            };
+            let note = AuditNote::new(event, request.reason.as_deref());
             self.commit(caller, note, record_change(writes)).await??;
         }
         let snapshot = self.catalog.snapshot().await?;

@@ -7,7 +7,7 @@ use orana_state::audit::AuditEntry;
 use orana_state::{InstanceAddress, drain};
 
 use super::SeriesQuery;
-use crate::audit::{configs_of, is_drain};
+use crate::audit::configs_of;
 use crate::governance::{governs, rule_subject_of};
 use crate::inventory::runs_at;
 
@@ -33,15 +33,15 @@ impl ChartScope {
 
     pub(super) fn includes(&self, entry: &AuditEntry) -> bool {
         let query = &self.query;
-        let is_drain = is_drain(entry);
-        if entry.note.is_rejection || (!is_drain && entry.configs.is_empty()) {
+        let event = &entry.note.event;
+        if event.is_rejection() || (event.drain().is_none() && entry.configs.is_empty()) {
             return false;
         }
         if query.service.is_none() && query.application.is_none() && query.host.is_none() {
             return true;
         }
-        if is_drain {
-            let (address, _) = drain::split_name(&entry.note.subject);
+        if let Some(id) = event.drain() {
+            let address = id.address.as_str();
             if address == drain::WHOLE_SITE {
                 return true;
             }
@@ -72,12 +72,23 @@ impl ChartScope {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::audit::AuditEvent;
     use orana_state::Zxid;
     use orana_state::audit::AuditNote;
 
     use super::*;
+    use crate::drains::drain_id;
 
-    fn entry(action: &str, subject: &str, is_rejection: bool) -> AuditEntry {
+    fn rule_write(data_id: &str) -> AuditEntry {
+        let path = format!("/dubbo/config/dubbo/{data_id}");
+        let configs = vec![path.as_str().into()];
+        AuditEntry {
+            configs,
+            ..entry(AuditEvent::ConfigNodeWritten { path })
+        }
+    }
+
+    fn entry(event: AuditEvent) -> AuditEntry {
         AuditEntry {
             zxid: Zxid(1),
             at: 0,
@@ -85,24 +96,19 @@ mod tests {
             protocol: String::new(),
             address: String::new(),
             session: None,
-            note: AuditNote {
-                action: action.to_owned(),
-                subject: subject.to_owned(),
-                reason: String::new(),
-                is_rejection,
-            },
-            configs: Vec::from_iter((action == "write").then(|| format!("/dubbo/config/dubbo/{subject}").into())),
+            note: AuditNote::new(event, None),
+            configs: Vec::new(),
         }
     }
 
     #[test]
     fn a_chart_marks_only_the_changes_of_its_subject() {
         let entries = [
-            entry("write", "a.B::.configurators", false),
-            entry("write", "a.C::.configurators", false),
-            entry("drain", "10.0.0.1:20880", false),
-            entry("drain", "10.0.0.2", false),
-            entry("drain", "10.0.0.1", true),
+            rule_write("a.B::.configurators"),
+            rule_write("a.C::.configurators"),
+            entry(AuditEvent::DrainStarted(drain_id("10.0.0.1:20880"))),
+            entry(AuditEvent::DrainStarted(drain_id("10.0.0.2"))),
+            entry(AuditEvent::DrainDenied(drain_id("10.0.0.1"))),
         ];
         let marked = |service: Option<&str>, host: Option<&str>| {
             let query = SeriesQuery {

@@ -217,6 +217,7 @@ impl Operations {
                 at: entry.at,
                 kind: "release".to_owned(),
                 subject: entry.host,
+                event: None,
             })
             .collect()
     }
@@ -244,8 +245,9 @@ impl Operations {
             Ok(entries
                 .map(|entry| SeriesMark {
                     at: entry.at,
-                    kind: entry.note.action,
-                    subject: entry.note.subject,
+                    kind: entry.note.event.action().to_owned(),
+                    subject: entry.note.event.subject(),
+                    event: Some(entry.note.event),
                 })
                 .collect())
         })

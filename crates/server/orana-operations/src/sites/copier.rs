@@ -7,7 +7,9 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use orana_api::site_offer::OfferedDirectory;
 use orana_catalog::{Author, CatalogError, LinkRecord, ServiceId, SiteDocumentPlan};
+use orana_core::audit::AuditEvent;
 use orana_member::MemberError;
+use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_state::{Command, CommandAction, LeaseId, RejectionReason, State};
 
@@ -17,7 +19,6 @@ use super::copy_plan::{
 };
 use super::settings::link_filter;
 use crate::Operations;
-use crate::operations::audit_note;
 
 /// Local applications can add themselves to a mapping at the same time.
 const MAX_DESCRIPTION_ATTEMPTS: usize = 16;
@@ -206,7 +207,7 @@ impl SiteCopier {
             if plan.writes.is_empty() {
                 return Ok(Ok(()));
             }
-            let note = audit_note("copy metadata", &path, Some(&reason));
+            let note = AuditNote::new(AuditEvent::MetadataCopied { path: path.to_string() }, Some(&reason));
             match self.operations.catalog.commit(Author::Server, note, plan.writes).await {
                 Err(CatalogError::Replaced(_)) => {}
                 committed => return Ok(committed.map(drop)),

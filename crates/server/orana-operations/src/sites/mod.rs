@@ -25,7 +25,9 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::sites::{AddSite, AddedSite, LinkState, ListSites, RemoveSite, SiteLink, SiteList};
 use orana_api::{ProblemCode, TimeSpan};
 use orana_catalog::LinkRecord;
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
+use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, State};
 
 use self::connection::SiteConnection;
@@ -34,7 +36,7 @@ use self::follower::LinkStatus;
 pub(crate) use self::settings::MAX_KEEP;
 pub(crate) use self::supervisor::SiteLinks;
 use crate::members::MemberQuery;
-use crate::operations::{audit_note, record_change};
+use crate::operations::record_change;
 use crate::{OperationError, OperationResult, Operations};
 
 /// Each link has a task, connections and series of metrics.
@@ -183,8 +185,13 @@ impl Operations {
             return Err(OperationError::conflict(detail));
         }
         let warnings = Box::pin(try_link(self.catalog.site().unwrap_or_default(), &link)).await?;
-        let action = if replaced { "change site" } else { "add site" };
-        let note = audit_note(action, &link.name, request.reason.as_deref());
+        let site = link.name.clone();
+        let event = if replaced {
+            AuditEvent::SiteUpdated { site }
+        } else {
+            AuditEvent::SiteAdded { site }
+        };
+        let note = AuditNote::new(event, request.reason.as_deref());
         self.commit(caller, note, record_change([link.save()])).await??;
         Ok(AddedSite {
             link: self.describe_link(&link.name).await?,
@@ -200,7 +207,10 @@ impl Operations {
     pub async fn remove_site(self: &Arc<Self>, caller: &Caller, request: RemoveSite) -> OperationResult<SiteLink> {
         caller.check_path("*", "/")?;
         let link = self.describe_link(&request.name).await?;
-        let note = audit_note("remove site", &link.name, request.reason.as_deref());
+        let event = AuditEvent::SiteRemoved {
+            site: link.name.clone(),
+        };
+        let note = AuditNote::new(event, request.reason.as_deref());
         let removal = record_change([LinkRecord::removal(&link.name)]);
         self.commit(caller, note, removal).await??;
         // If this fails, the leader does it.

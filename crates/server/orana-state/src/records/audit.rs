@@ -6,6 +6,7 @@ mod areas;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use orana_core::audit::AuditEvent;
 use serde::{Deserialize, Serialize};
 
 use self::areas::{AREAS, CHANGES, CLIENT_WRITES, area_of};
@@ -23,39 +24,23 @@ use crate::tree::change::TreeChange;
 /// The scheme of the identity that names an authenticated user or token.
 pub const USER_SCHEME: &str = "user";
 
-/// The action of a login.
-pub const LOG_IN: &str = "log in";
-/// The action of a user who changes its own password.
-pub const CHANGE_PASSWORD: &str = "change password";
-/// The action of a ZooKeeper client that changes the ACL of a node.
-///
-/// The value is stored, and decides where an entry is kept and who may see it, so it must not change.
-pub const SET_ACL: &str = "set access list";
-/// The action of a backup.
-pub const BACK_UP: &str = "back up";
-/// The end of the reason of a login whose secret has crossed a network as plain text.
-pub const WITHOUT_TLS: &str = " without TLS";
-
 /// The record with the time of the latest scheduled backup. Entries for these backups would displace those about
 /// users and members.
 const SCHEDULED_BACKUP: [&str; 1] = ["latest"];
-/// The action of an import that sets counters, versions or times.
-pub const IMPORT_STATS: &str = "import stats";
 
 /// An import has thousands of commands, and can run for days. It gets one entry in this time.
 const IMPORT_ENTRY_INTERVAL_MS: i64 = 3_600_000;
 /// The number of recent entries among which the entry of an import is searched.
 const MAX_SEARCHED_ENTRIES: usize = 100;
 
-/// Clients choose names, and a path can have a megabyte.
-const MAX_SUBJECT_BYTES: usize = 1024;
 const MAX_REASON_BYTES: usize = 2048;
 
 /// Writes that are applied completely or not at all. A part of the log format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct AuditedChange {
-    /// The description for the audit log.
-    pub note: AuditNote,
+    /// The description for the audit log, which is attached when a planned change is committed. Without one, as in
+    /// a dry run on a copy of the state, only configuration writes get an entry.
+    pub note: Option<AuditNote>,
     /// The change is rejected unless these nodes were last changed by these commands; 0 for a missing node.
     pub expected: Vec<(Arc<str>, Zxid)>,
     /// Writes to the tree.
@@ -66,17 +51,15 @@ pub struct AuditedChange {
     pub drain_scope: drain::DrainScope,
 }
 
-/// Describes a change or a rejected request. A part of the log format.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Describes a change or a rejected request. A part of the log format. Create it with [`AuditNote::new`], which
+/// bounds its size.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct AuditNote {
-    /// A verb such as `drain`.
-    pub action: String,
-    /// The address, service, key or user.
-    pub subject: String,
+    /// What happened.
+    pub event: AuditEvent,
     /// The reason that the operator has given, or the reason of the rejection.
     pub reason: String,
-    /// Whether the request was rejected.
-    pub is_rejection: bool,
 }
 
 /// An entry of the audit log. Stored by position.
@@ -115,6 +98,17 @@ pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
 /// The write that tells [`State::last_backup_at`] of a scheduled backup. `at` is in milliseconds since 1970.
 pub fn scheduled_backup_record(at: i64) -> RecordWrite {
     RecordWrite::new(Area::Backups, &SCHEDULED_BACKUP, Some(at.to_le_bytes().to_vec()))
+}
+
+impl AuditNote {
+    /// Creates a note, truncating oversized fields of the event and a reason of more than 2,048 bytes.
+    pub fn new(mut event: AuditEvent, reason: Option<&str>) -> AuditNote {
+        event.truncate();
+        AuditNote {
+            event,
+            reason: shorten(reason.unwrap_or_default(), MAX_REASON_BYTES),
+        }
+    }
 }
 
 impl AuditedChange {
@@ -162,7 +156,9 @@ impl State {
         let mut entries = self
             .newest_records(&[areas::ADMINISTRATION.id.name()])
             .filter_map(decode);
-        let sent = entries.find(|entry| entry.note.action == BACK_UP).map(|entry| entry.at);
+        let sent = entries
+            .find(|entry| matches!(entry.note.event, AuditEvent::BackupStarted { .. }))
+            .map(|entry| entry.at);
         let record = self.record(Area::Backups, &SCHEDULED_BACKUP);
         let scheduled = record.and_then(|record| record.data.try_into().ok());
         sent.max(scheduled.map(i64::from_le_bytes))
@@ -217,16 +213,38 @@ impl State {
         Ok(CommandEffect::RecordWritten)
     }
 
-    /// Whether a recent entry says that the client of `command` imports from `source`.
-    fn has_import_entry(&self, command: &Command, source: &str) -> bool {
+    /// Whether a recent entry already records this import by the client of `command`.
+    fn has_import_entry(&self, command: &Command, import: &AuditEvent) -> bool {
         let [user, _, address] = describe_client(&command.identities);
         let records = self.newest_records(&[areas::ADMINISTRATION.id.name()]);
         let entries = records.take(MAX_SEARCHED_ENTRIES).filter_map(decode);
         let mut recent = entries.take_while(|entry| self.at - entry.at < IMPORT_ENTRY_INTERVAL_MS);
         recent.any(|entry| {
             let is_same_client = entry.user == user && entry.address == address;
-            is_same_client && entry.note.action == IMPORT_STATS && entry.note.subject == source
+            is_same_client && entry.note.event == *import
         })
+    }
+
+    /// Describes a command that wrote new versions of `configs`, or returns `None` if it needs no entry.
+    fn note_for(&self, command: &Command, configs: &[Arc<str>]) -> Option<AuditNote> {
+        match &command.action {
+            CommandAction::Audited(change) if change.note.is_some() => change.note.clone(),
+            CommandAction::SetInstance(write) => write.note.clone(),
+            CommandAction::ImportStats(import) => {
+                let source = import.source.clone();
+                let note = AuditNote::new(AuditEvent::StatsImported { source }, None);
+                (!self.has_import_entry(command, &note.event)).then_some(note)
+            }
+            _ => {
+                let path = configs.first()?.to_string();
+                let event = if self.stored_text(&path).is_empty() {
+                    AuditEvent::ConfigNodeDeleted { path }
+                } else {
+                    AuditEvent::ConfigNodeWritten { path }
+                };
+                Some(AuditNote::new(event, None))
+            }
+        }
     }
 
     /// Writes the entry of a command that has succeeded, if it needs one.
@@ -238,29 +256,8 @@ impl State {
             .filter(|change| changes.len() == 1 || paths.insert(&change.path))
             .filter_map(|change| self.record_version(change))
             .collect();
-        let note = match (&command.action, texts.first()) {
-            (CommandAction::Audited(change), _) => change.note.clone(),
-            (CommandAction::SetInstance(write), _) => match &write.note {
-                Some(note) => note.clone(),
-                None => return,
-            },
-            (CommandAction::ImportStats(import), _) if self.has_import_entry(command, &import.source) => return,
-            (CommandAction::ImportStats(import), _) => AuditNote {
-                action: IMPORT_STATS.to_owned(),
-                subject: import.source.clone(),
-                ..AuditNote::default()
-            },
-            (_, None) => return,
-            (_, Some(path)) => AuditNote {
-                action: if self.stored_text(path).is_empty() {
-                    "delete"
-                } else {
-                    "write"
-                }
-                .to_owned(),
-                subject: path.rsplit('/').next().unwrap_or_default().to_owned(),
-                ..AuditNote::default()
-            },
+        let Some(note) = self.note_for(command, &texts) else {
+            return;
         };
         let [user, protocol, address] = describe_client(&command.identities).map(str::to_owned);
         let is_from_operator = matches!(&*protocol, "" | "http")
@@ -268,12 +265,7 @@ impl State {
                 command.action,
                 CommandAction::Audited(_) | CommandAction::SetInstance(_)
             );
-        let area = area_of(&note, is_from_operator);
-        let note = AuditNote {
-            subject: shorten(&note.subject, MAX_SUBJECT_BYTES),
-            reason: shorten(&note.reason, MAX_REASON_BYTES),
-            ..note
-        };
+        let area = area_of(note.event.category(), is_from_operator);
         let entry = AuditEntry {
             zxid: self.zxid,
             at: self.at,

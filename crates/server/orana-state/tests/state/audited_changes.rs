@@ -1,6 +1,7 @@
 //! Drains, versions of texts and the audit log.
 
-use orana_state::audit::AuditedChange;
+use orana_core::audit::{AuditEvent, DrainId};
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{
     AclEntry, Area, ChangeKind, Command, CommandAction, NodeLifetime, RecordWrite, RejectionReason, State, WriteOp,
     Zxid,
@@ -29,7 +30,17 @@ fn apply(state: &mut State, action: CommandAction) -> Result<Vec<(ChangeKind, St
 
 fn set_drain(target: &str, is_on: bool) -> CommandAction {
     let records = vec![RecordWrite::new(Area::Drains, &[target], is_on.then(Vec::new))];
+    let id = DrainId {
+        address: target.to_owned(),
+        namespace: None,
+    };
+    let event = if is_on {
+        AuditEvent::DrainStarted(id)
+    } else {
+        AuditEvent::DrainEnded(id)
+    };
     CommandAction::Audited(Box::new(AuditedChange {
+        note: Some(AuditNote::new(event, None)),
         records,
         ..AuditedChange::default()
     }))

@@ -3,6 +3,8 @@
 
 use std::path::PathBuf;
 
+use orana_core::audit::{AuditEvent, DrainId};
+use orana_state::audit::AuditNote;
 use orana_state::{
     AclEntry, Area, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome,
     InstanceKind, LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner,
@@ -233,12 +235,7 @@ fn unapplied_commands() -> Vec<Command> {
         command(
             None,
             CommandAction::Audited(Box::new(orana_state::audit::AuditedChange {
-                note: orana_state::audit::AuditNote {
-                    action: "drain".into(),
-                    subject: "h:1".into(),
-                    reason: "deploy".into(),
-                    is_rejection: false,
-                },
+                note: Some(audit_note()),
                 expected: vec![("/a".into(), Zxid(7))],
                 writes: vec![WriteOp::Reject(RejectionReason::NoNode)],
                 records: vec![RecordWrite::new(Area::Drains, &["h:1"], None)],
@@ -249,6 +246,14 @@ fn unapplied_commands() -> Vec<Command> {
             })),
         ),
     ]
+}
+
+fn audit_note() -> AuditNote {
+    let drain = DrainId {
+        address: "h:1".into(),
+        namespace: None,
+    };
+    AuditNote::new(AuditEvent::DrainStarted(drain), Some("deploy"))
 }
 
 fn registration_key(protocol: ClientProtocol) -> RegistrationKey {
@@ -389,7 +394,7 @@ fn setting_commands() -> Vec<Command> {
             instance: InstanceKey::of_address(&orana_state::InstanceAddress::parse("h:1")),
             setting,
             expected: Zxid(3),
-            note: Some(Default::default()),
+            note: Some(audit_note()),
         }))
     };
     let of_client = RegistrationKey {

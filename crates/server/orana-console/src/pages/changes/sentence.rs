@@ -1,11 +1,10 @@
-//! Says what an entry of the audit log means. Each action has the message `changes-did-ACTION`.
+//! Turns an audit log entry into a localized sentence with links, and offers its undo.
 
-use orana_api::MASK;
 use orana_api::Message;
-use orana_api::changes::{AuditEntry, AuditResult};
+use orana_api::changes::{AuditEntry, AuditResult, ValueChange};
 use orana_api::configs::ConfigName;
-use orana_api::service_id::ServiceIdParts;
 use orana_api::site_drains::WHOLE_SITE;
+use orana_core::audit::{AuditEvent, AuditedInstance, AuditedService, DrainId, RuleTemplateKind, UndoAction};
 
 use super::change_link;
 use crate::html::Html;
@@ -15,74 +14,26 @@ use crate::request::PageRequest;
 use crate::ui;
 use crate::words::Sentence;
 
-/// In a summary, the side that has no line.
-const NO_LINES: &str = "(none)";
-
-/// The meaning of a summary of the API, which has the form `OLD -> NEW`.
-#[derive(Debug, PartialEq)]
-enum ChangedValues<'a> {
-    Added(&'a str),
-    Removed(&'a str),
-    Secret { name: &'a str },
-    Value { name: &'a str, old: &'a str, new: &'a str },
-    Lines { old: &'a str, new: &'a str },
-}
-
-fn name_and_value(line: &str) -> Option<(&str, &str)> {
-    let (name, value) = line.trim_end_matches(',').split_once([':', '='])?;
-    let has_other_lines = value.contains(", ") && value.contains([':', '=']);
-    (!has_other_lines).then_some((name.trim_matches([' ', '"']), value.trim()))
-}
-
-fn compare<'a>(old: &'a str, new: &'a str) -> ChangedValues<'a> {
-    match (name_and_value(old), name_and_value(new)) {
-        _ if old == NO_LINES => ChangedValues::Added(new),
-        _ if new == NO_LINES => ChangedValues::Removed(old),
-        (Some((name, MASK)), Some((other, MASK))) if name == other => ChangedValues::Secret { name },
-        (Some((name, old)), Some((other, new))) if name == other && old != new => {
-            ChangedValues::Value { name, old, new }
+fn value_sentence(request: &PageRequest, value: &ValueChange) -> Sentence {
+    match value {
+        ValueChange::Added { new } => request.say("changes-added").with("new", new),
+        ValueChange::Removed { old } => request.say("changes-removed").with("old", old),
+        ValueChange::Secret { name } => request.say("changes-secret").with("name", name),
+        ValueChange::Value { name, old, new } => {
+            let sentence = request.say("changes-value").with("name", name);
+            sentence.with("old", old).with("new", new)
         }
-        _ => ChangedValues::Lines { old, new },
+        ValueChange::Lines { old, new } => request.say("changes-lines").with("old", old).with("new", new),
     }
 }
 
-/// One item for each value, if both sides name the same ones. Empty if the text is no summary.
-fn read_summary(summary: &str) -> Vec<ChangedValues<'_>> {
-    let Some((old, new)) = summary.split_once(" -> ") else {
-        return Vec::new();
-    };
-    let pairs = old.split(", ").zip(new.split(", "));
-    let values: Vec<_> = pairs.map(|(old, new)| compare(old, new)).collect();
-    let is_named =
-        |value: &ChangedValues<'_>| matches!(value, ChangedValues::Secret { .. } | ChangedValues::Value { .. });
-    if old.matches(", ").count() == new.matches(", ").count() && values.iter().all(is_named) {
-        return values;
-    }
-    vec![compare(old, new)]
-}
-
-impl ChangedValues<'_> {
-    fn say(&self, request: &PageRequest) -> Sentence {
-        match self {
-            ChangedValues::Added(new) => request.say("changes-added").with("new", new),
-            ChangedValues::Removed(old) => request.say("changes-removed").with("old", old),
-            ChangedValues::Secret { name } => request.say("changes-secret").with("name", name),
-            ChangedValues::Value { name, old, new } => {
-                let sentence = request.say("changes-value").with("name", name);
-                sentence.with("old", old).with("new", new)
-            }
-            ChangedValues::Lines { old, new } => request.say("changes-lines").with("old", old).with("new", new),
-        }
-    }
-}
-
-/// The changed values of a version or of a change, without tags but `<code>`.
-pub(in crate::pages) fn summary(request: &PageRequest, summary: &str) -> Html {
-    let values = read_summary(summary);
+/// The changed values of a version or of a change, without tags but `<code>`. If there are no values, shows the
+/// server's `text`, which then explains why they could not be read.
+pub(in crate::pages) fn summary(request: &PageRequest, values: &[ValueChange], text: &str) -> Html {
     if values.is_empty() {
-        return request.message(&Message::from(summary));
+        return request.message(&Message::from(text));
     }
-    Html::join(values.iter().map(|value| value.say(request)), " · ")
+    Html::join(values.iter().map(|value| value_sentence(request, value)), " · ")
 }
 
 /// The account, or else the address of the client, or else the server itself.
@@ -95,13 +46,31 @@ fn config_link(name: &ConfigName) -> Html {
     ui::link(Link::config(name), &name.data_id)
 }
 
-/// The id of a service can end with its group and its namespace, and the row shows the latter anyway.
-fn service_link(id: &str) -> Html {
-    ui::link(Link::service(id), service_name(id))
+fn service_link(service: &AuditedService) -> Html {
+    ui::link(Link::service(&service.id), service_name(service))
 }
 
-fn service_name(id: &str) -> &str {
-    ServiceIdParts::of(id).name.trim_end_matches(':')
+/// Omits the empty version and group of a Dubbo interface.
+fn service_name(service: &AuditedService) -> &str {
+    service.name.trim_end_matches(':')
+}
+
+fn instance_link(request: &PageRequest, instance: &AuditedInstance) -> Html {
+    let AuditedInstance { service, address } = instance;
+    let page = Link::new("/instances").segment(&service.id).segment(address);
+    let sentence = request
+        .say("changes-instance")
+        .markup("address", ui::link(page, address));
+    sentence.markup("service", service_link(service)).html()
+}
+
+fn drain_link(request: &PageRequest, drain: &DrainId) -> Html {
+    let page = Link::new("/addresses").segment(&drain.address);
+    if drain.address == WHOLE_SITE {
+        request.say("drains-whole-site-link").with("link", page).html()
+    } else {
+        ui::link(page, &drain.address)
+    }
 }
 
 /// The configurations of a change, or its subject if it has written none.
@@ -116,70 +85,142 @@ fn written_texts(request: &PageRequest, entry: &AuditEntry) -> Html {
     }
 }
 
-/// Sets `$subject`, and the other arguments that the subject of this action has.
-fn with_subject(request: &PageRequest, entry: &AuditEntry, sentence: Sentence) -> Sentence {
-    let subject = entry.subject.as_str();
-    let plain = Html::text(subject);
-    let shown = match entry.action.as_str() {
-        "canary release" | "end canary release" => match subject.splitn(3, '/').collect::<Vec<_>>()[..] {
-            [namespace, group, key] => config_link(&ConfigName {
-                namespace: namespace.to_owned(),
-                group: group.to_owned(),
-                data_id: key.to_owned(),
-            }),
-            _ => plain,
-        },
-        "drain" | "end drain" if subject == WHOLE_SITE => {
-            let link = Link::new("/addresses").segment(subject);
-            request.say("drains-whole-site-link").with("link", link).html()
-        }
-        "drain" | "end drain" => ui::link(
-            Link::new("/addresses").segment(drained_address(entry)),
-            drained_address(entry),
-        ),
-        "change service" | "create service" => service_link(subject),
-        action if action.starts_with("site policy") => Html::join(subject.split(", ").map(service_link), ", "),
-        "weight" | "share" | "balance" | "timeout" | "retries" | "disable" | "access" | "tag" | "route" => {
-            let names = subject.split(", ").map(service_name);
-            ui::link(change_link(request, entry), names.collect::<Vec<_>>().join(", "))
-        }
-        "call" => {
-            let mut words = subject.split(' ');
-            let service = service_link(words.next().unwrap_or_default());
-            let sentence = sentence.with("method", words.next().unwrap_or_default());
-            let sentence = sentence.with("address", words.next_back().unwrap_or_default());
-            return sentence.markup("subject", service);
-        }
-        action if action.ends_with("instance") => match subject.split_once(" of ") {
-            Some((address, service)) => {
-                let instance = ui::link(Link::new("/instances").segment(service).segment(address), address);
-                let named = request.say("changes-instance").markup("address", instance);
-                named.markup("service", service_link(service)).html()
-            }
-            None => plain,
-        },
-        _ => written_texts(request, entry),
-    };
-    sentence.markup("subject", shown)
+fn template_sentence(request: &PageRequest, template: RuleTemplateKind) -> Sentence {
+    match template {
+        RuleTemplateKind::Weight => request.say("changes-did-weight"),
+        RuleTemplateKind::Share => request.say("changes-did-share"),
+        RuleTemplateKind::Balance => request.say("changes-did-balance"),
+        RuleTemplateKind::Timeout => request.say("changes-did-timeout"),
+        RuleTemplateKind::Retries => request.say("changes-did-retries"),
+        RuleTemplateKind::Disable => request.say("changes-did-disable"),
+        RuleTemplateKind::Access => request.say("changes-did-access"),
+        RuleTemplateKind::Tag => request.say("changes-did-tag"),
+        RuleTemplateKind::Route => request.say("changes-did-route"),
+    }
 }
 
-/// A drain of one namespace names it after the address.
-fn drained_address(entry: &AuditEntry) -> &str {
-    entry.subject.split([' ', '@']).next().unwrap_or_default()
+/// Chooses the sentence for an event and sets every argument except `$user`. The message IDs are literals so that the
+/// locale tests find a missing translation.
+fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent) -> Sentence {
+    let written = || written_texts(request, entry);
+    let plain = || Html::text(&entry.subject);
+    let (sentence, subject) = match event {
+        AuditEvent::ConfigPublished(_) | AuditEvent::ConfigNodeWritten { .. } if entry.created => {
+            (request.say("changes-did-create-config"), written())
+        }
+        AuditEvent::ConfigPublished(_) => (request.say("changes-did-write"), written()),
+        AuditEvent::ConfigsDeleted(_) => (request.say("changes-did-delete"), written()),
+        AuditEvent::ConfigRolledBack(_) => (request.say("changes-did-roll-back"), written()),
+        AuditEvent::ConfigRestored(_) => (request.say("changes-did-restore"), written()),
+        AuditEvent::ConfigNodeWritten { .. } => (request.say("changes-did-write"), written()),
+        AuditEvent::ConfigNodeDeleted { .. } => (request.say("changes-did-delete"), written()),
+        AuditEvent::ConfigsImported { .. } => (request.say("changes-did-import"), written()),
+        AuditEvent::ConfigsCloned { .. } => (request.say("changes-did-clone"), written()),
+        AuditEvent::ConfigsExported { .. } => (request.say("changes-did-export"), plain()),
+        AuditEvent::CanaryStarted(config) => (request.say("changes-did-canary-release"), config_link(config)),
+        AuditEvent::CanaryStopped(config) => (request.say("changes-did-end-canary-release"), config_link(config)),
+        AuditEvent::CanaryPromoted(config) => (request.say("changes-did-promote-canary-release"), config_link(config)),
+        AuditEvent::RuleTemplateApplied {
+            template,
+            application,
+            services,
+        } => {
+            let names: Vec<&str> = services.iter().map(service_name).collect();
+            let scope = application.clone().unwrap_or_else(|| names.join(", "));
+            (
+                template_sentence(request, *template),
+                ui::link(change_link(request, entry), scope),
+            )
+        }
+        AuditEvent::RuleEnabled(_) => (request.say("changes-did-enable-rule"), written()),
+        AuditEvent::RuleDisabled(_) => (request.say("changes-did-disable-rule"), written()),
+        AuditEvent::ChangeUndone(_) => (request.say("changes-did-undo"), written()),
+        AuditEvent::ChangeReverted(_) => (request.say("changes-did-revert"), written()),
+        AuditEvent::RevertFailed { .. } => (request.say("changes-revert-failed"), plain()),
+        AuditEvent::DrainStarted(drain) => (request.say("changes-did-drain"), drain_link(request, drain)),
+        AuditEvent::DrainEnded(drain) => (request.say("changes-did-end-drain"), drain_link(request, drain)),
+        AuditEvent::InstanceAdded(instance) => (
+            request.say("changes-did-add-instance"),
+            instance_link(request, instance),
+        ),
+        AuditEvent::InstanceRemoved(instance) => (
+            request.say("changes-did-remove-instance"),
+            instance_link(request, instance),
+        ),
+        AuditEvent::InstanceEnabled(instance) => (
+            request.say("changes-did-enable-instance"),
+            instance_link(request, instance),
+        ),
+        AuditEvent::InstanceDisabled(instance) => (
+            request.say("changes-did-disable-instance"),
+            instance_link(request, instance),
+        ),
+        AuditEvent::InstanceUpdated(instance) => (
+            request.say("changes-did-change-instance"),
+            instance_link(request, instance),
+        ),
+        AuditEvent::MethodCalled { instance, method } => {
+            let sentence = request.say("changes-did-call").with("method", method);
+            (
+                sentence.with("address", &instance.address),
+                service_link(&instance.service),
+            )
+        }
+        AuditEvent::ServiceUpdated(service) => (request.say("changes-did-change-service"), service_link(service)),
+        AuditEvent::ServiceRemoved(_) => (request.say("changes-did-remove-service"), plain()),
+        AuditEvent::SuspectsReleased { service, .. } => match service {
+            Some(service) => (request.say("changes-did-release-suspects"), service_link(service)),
+            None => (request.say("changes-did-release-all-suspects"), Html::default()),
+        },
+        AuditEvent::NamespaceCreated { .. } => (request.say("changes-did-create-namespace"), plain()),
+        AuditEvent::NamespaceUpdated { .. } => (request.say("changes-did-change-namespace"), plain()),
+        AuditEvent::NamespaceDeleted { .. } => (request.say("changes-did-delete-namespace"), plain()),
+        AuditEvent::SiteAdded { .. } => (request.say("changes-did-add-site"), plain()),
+        AuditEvent::SiteUpdated { .. } => (request.say("changes-did-change-site"), plain()),
+        AuditEvent::SiteRemoved { .. } => (request.say("changes-did-remove-site"), plain()),
+        AuditEvent::FollowerForgotten { .. } => (request.say("changes-did-forget-follower"), plain()),
+        AuditEvent::SitePolicySet { policy, services } => (
+            request.say("changes-did-site-policy").with("policy", policy),
+            Html::join(services.iter().map(service_link), ", "),
+        ),
+        AuditEvent::MetadataCopied { .. } => (request.say("changes-did-copy-metadata"), written()),
+        AuditEvent::LoggedIn { .. } => (request.say("changes-did-log-in"), plain()),
+        AuditEvent::LoginFailed { .. } => (request.say("changes-rejected-login"), plain()),
+        AuditEvent::PasswordChanged(_) => (request.say("changes-did-change-password"), plain()),
+        AuditEvent::SetupCompleted(_) => (request.say("changes-did-set-up"), plain()),
+        AuditEvent::UserAdded(_) => (request.say("changes-did-add-user"), plain()),
+        AuditEvent::UserUpdated(_) => (request.say("changes-did-change-user"), plain()),
+        AuditEvent::UserRemoved(_) => (request.say("changes-did-remove-user"), plain()),
+        AuditEvent::TokenAdded(_) => (request.say("changes-did-add-token"), plain()),
+        AuditEvent::TokenRemoved(_) => (request.say("changes-did-remove-token"), plain()),
+        AuditEvent::AclSet { .. } => (request.say("changes-did-set-acl"), plain()),
+        AuditEvent::BackupStarted { .. } => (request.say("changes-did-back-up"), plain()),
+        AuditEvent::StatsImported { .. } => (request.say("changes-did-import-stats"), plain()),
+        AuditEvent::RequestDenied { .. } | AuditEvent::DrainDenied(_) => {
+            (request.say("changes-rejected").with("action", &entry.action), plain())
+        }
+    };
+    sentence.markup("subject", subject)
+}
+
+/// Whether the entry edits one existing configuration, which makes its changed values worth showing.
+fn is_single_edit(entry: &AuditEntry) -> bool {
+    let affects_every_line = matches!(
+        entry.event,
+        Some(AuditEvent::ConfigsDeleted(_) | AuditEvent::ConfigNodeDeleted { .. } | AuditEvent::ConfigRestored(_))
+    );
+    entry.configs.len() == 1 && !entry.created && !affects_every_line
 }
 
 /// Who has done what, with links.
 pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
-    let is_creation = entry.created && entry.action == "write";
-    let action = if is_creation { "create config" } else { &entry.action };
-    let id = format!("changes-did-{}", action.replace(' ', "-"));
-    let verbatim = |sentence: Sentence| sentence.with("action", &entry.action).with("subject", &entry.subject);
-    let sentence = match entry.result {
-        AuditResult::Rejected if entry.action == "log in" => verbatim(request.say("changes-rejected-login")),
-        AuditResult::Rejected => verbatim(request.say("changes-rejected")),
-        AuditResult::Done if request.language.knows(&id) => with_subject(request, entry, request.say(&id)),
-        // A newer member of the cluster may have written it.
-        AuditResult::Done => verbatim(request.say("changes-did-other")),
+    let sentence = match &entry.event {
+        Some(event) => event_sentence(request, entry, event),
+        // The event comes from a newer version of the API.
+        None => request
+            .say("changes-did-other")
+            .with("action", &entry.action)
+            .with("subject", &entry.subject),
     };
     let sentence = sentence.with("user", author(&entry.user, &entry.client)).html();
     if let Some(clauses) = &entry.clauses {
@@ -187,9 +228,10 @@ pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
         return both.markup("values", rules::change_sentence(request, clauses)).html();
     }
     match &entry.change {
-        Some(values) if entry.configs.len() == 1 && !entry.created && !matches!(action, "delete" | "restore") => {
+        Some(text) if is_single_edit(entry) => {
             let both = request.say("changes-with-values").markup("sentence", sentence);
-            both.markup("values", summary(request, values)).html()
+            both.markup("values", summary(request, &entry.changed_values, text))
+                .html()
         }
         _ => sentence,
     }
@@ -207,42 +249,17 @@ pub(super) fn reason(request: &PageRequest, entry: &AuditEntry) -> Html {
 /// The review that reverses an entry and leads back to this page; `None` if there is none for this user.
 pub(super) fn undo_link(request: &PageRequest, entry: &AuditEntry) -> Option<Link> {
     let may_write = request.is_operator() && entry.namespaces.iter().all(|id| request.may_operate_in(id));
-    if !may_write || entry.result == AuditResult::Rejected {
+    if !may_write {
         return None;
     }
-    let review = if entry.action == "drain" {
-        let namespace = entry.namespaces.first().unwrap_or(&request.namespace);
-        let review = Link::new("/addresses/undrain").in_namespace(namespace);
-        review.with("address", drained_address(entry))
-    } else if entry.configs.is_empty() {
-        return None;
-    } else {
-        change_link(request, entry).segment("undo")
+    let review = match entry.event.as_ref()?.undo()? {
+        UndoAction::EndDrain(drain) => {
+            let namespace = drain.namespace.as_ref().unwrap_or(&request.namespace);
+            let review = Link::new("/addresses/undrain").in_namespace(namespace);
+            review.with("address", &drain.address)
+        }
+        UndoAction::RestoreVersions if entry.configs.is_empty() => return None,
+        UndoAction::RestoreVersions => change_link(request, entry).segment("undo"),
     };
     Some(review.with("next", request.here()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::ChangedValues::{Added, Lines, Removed, Secret, Value};
-    use super::*;
-
-    #[test]
-    fn a_summary_names_the_values_that_have_changed() {
-        let value = |name, old, new| Value { name, old, new };
-        let lines = |old, new| Lines { old, new };
-        for (text, expected) in [
-            ("hold: 10m -> hold: 15m", value("hold", "10m", "15m")),
-            ("\"max\": 1, -> \"max\": 2,", value("max", "1", "2")),
-            ("a: [x, y] -> a: [x]", value("a", "[x, y]", "[x]")),
-            ("password:****** -> password:******", Secret { name: "password" }),
-            ("(none) -> a=1", Added("a=1")),
-            ("a=1 -> (none)", Removed("a=1")),
-            ("a: 1, b: 1 -> a: 2, c: 2", lines("a: 1, b: 1", "a: 2, c: 2")),
-        ] {
-            assert_eq!(read_summary(text), [expected], "{text}");
-        }
-        let both = [value("a", "1", "2"), value("b", "1", "3")];
-        assert_eq!(read_summary("a: 1, b: 1 -> a: 2, b: 3"), both);
-    }
 }

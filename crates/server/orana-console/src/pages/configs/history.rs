@@ -1,7 +1,7 @@
 //! The versions of a configuration, the difference between two of them, and the way back to one.
 
 use askama::Template;
-use orana_api::configs::{DiffVersions, ListVersions, RestoreVersion, VersionList, VersionSummary};
+use orana_api::configs::{DiffVersions, ListVersions, RestoreVersion, VersionList, VersionReversal, VersionSummary};
 
 use super::OpenConfig;
 use crate::html::Html;
@@ -33,14 +33,14 @@ struct Comparison {
 
 /// What a version has changed.
 pub(super) fn describe(request: &PageRequest, version: &VersionSummary) -> Html {
-    let sentence = match (version.action.as_deref(), &version.change) {
+    let sentence = match (version.reversal, &version.change) {
         _ if version.bytes == Some(0) => request.say("configs-deleted"),
         _ if version.version == Some(1) => request.say("configs-first-version"),
-        (Some("restore"), _) => request.say("configs-restored"),
-        (Some("roll back" | "undo" | "revert"), Some(values)) => request
+        (Some(VersionReversal::Restore), _) => request.say("configs-restored"),
+        (Some(VersionReversal::Rollback), Some(text)) => request
             .say("configs-rolled-back")
-            .markup("values", changes::summary(request, values)),
-        (_, Some(values)) => return changes::summary(request, values),
+            .markup("values", changes::summary(request, &version.changed_values, text)),
+        (_, Some(text)) => return changes::summary(request, &version.changed_values, text),
         (_, None) => return Html::default(),
     };
     sentence.html()

@@ -1,7 +1,7 @@
 //! The page of one instance. It answers: is it alive, does it get calls, may I stop it?
 
 use askama::Template;
-use orana_api::changes::{AuditEntry, ListAudit};
+use orana_api::changes::{AuditEntry, AuditEvent, ListAudit};
 use orana_api::events::{EventEntry, EventKind, ListEvents};
 use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
 use orana_api::processes::ListState;
@@ -162,7 +162,10 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
     let log = request.call_quietly(&query).await;
     let mut entries = log.map(|log| log.entries).unwrap_or_default();
     // The search also finds a longer port.
-    entries.retain(|entry| !entry.configs.is_empty() || entry.subject.split([' ', '@']).any(|word| word == address));
+    entries.retain(|entry| {
+        let event_address = entry.event.as_ref().and_then(AuditEvent::address);
+        !entry.configs.is_empty() || event_address == Some(address.as_str())
+    });
     entries
 }
 

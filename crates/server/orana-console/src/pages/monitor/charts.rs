@@ -2,6 +2,7 @@
 
 use askama::Template;
 use orana_api::monitor::{CallStatistics, Series, SeriesMark};
+use orana_core::audit::AuditEvent;
 
 use crate::html::Html;
 use crate::pages::addresses::drained_name;
@@ -87,9 +88,8 @@ impl Measure {
     }
 }
 
-/// The name of the service, application or file in the subject of a change.
-fn changed_name(subject: &str) -> &str {
-    let key = subject.rsplit(['/', ' ']).next().unwrap_or(subject);
+/// Shortens a data ID or a service name to the class, application or file that it refers to.
+fn short_label(key: &str) -> &str {
     let endings = [".configurators", ".condition-router", ".tag-router"];
     let name = endings.into_iter().find_map(|ending| key.strip_suffix(ending));
     let name = name.unwrap_or(key);
@@ -99,17 +99,46 @@ fn changed_name(subject: &str) -> &str {
     }
 }
 
+/// The name of the service, application, file or namespace that an event changed.
+fn changed_name(event: &AuditEvent) -> Option<&str> {
+    let key: &str = match event {
+        AuditEvent::ConfigPublished(config)
+        | AuditEvent::ConfigRolledBack(config)
+        | AuditEvent::ConfigRestored(config)
+        | AuditEvent::CanaryStarted(config)
+        | AuditEvent::CanaryStopped(config)
+        | AuditEvent::CanaryPromoted(config)
+        | AuditEvent::RuleEnabled(config)
+        | AuditEvent::RuleDisabled(config) => &config.data_id,
+        AuditEvent::ConfigsDeleted(configs) => &configs.last()?.data_id,
+        AuditEvent::ChangeReverted(change) => &change.configs.last()?.data_id,
+        AuditEvent::ConfigNodeWritten { path }
+        | AuditEvent::ConfigNodeDeleted { path }
+        | AuditEvent::MetadataCopied { path } => path.rsplit('/').next()?,
+        AuditEvent::ConfigsCloned { to, .. } => to,
+        AuditEvent::RuleTemplateApplied {
+            application: Some(application),
+            ..
+        } => application,
+        AuditEvent::RuleTemplateApplied { services, .. } => &services.last()?.name,
+        _ => return None,
+    };
+    Some(short_label(key))
+}
+
 fn labeled(request: &PageRequest, mark: &SeriesMark) -> ChartMark {
-    let address = mark.subject.split('@').next().unwrap_or_default();
-    let drained = drained_name(request, address);
-    let label = match mark.kind.as_str() {
-        "release" => request.say("monitor-mark-release").with("address", address),
-        "drain" => request.say("monitor-mark-drain").markup("address", drained),
-        "end drain" => request.say("monitor-mark-end-drain").markup("address", drained),
-        "undo" => request.say("monitor-mark-undo"),
-        _ => request
+    let label = match &mark.event {
+        None => request.say("monitor-mark-release").with("address", &mark.subject),
+        Some(AuditEvent::DrainStarted(drain)) => request
+            .say("monitor-mark-drain")
+            .markup("address", drained_name(request, &drain.address)),
+        Some(AuditEvent::DrainEnded(drain)) => request
+            .say("monitor-mark-end-drain")
+            .markup("address", drained_name(request, &drain.address)),
+        Some(AuditEvent::ChangeUndone(_)) => request.say("monitor-mark-undo"),
+        Some(event) => request
             .say("monitor-mark-change")
-            .with("name", changed_name(&mark.subject)),
+            .with("name", changed_name(event).unwrap_or(&mark.subject)),
     };
     ChartMark {
         at: mark.at,
@@ -188,16 +217,29 @@ pub(in crate::pages) fn call_cells(request: &PageRequest, calls: &CallStatistics
 
 #[cfg(test)]
 mod tests {
+    use orana_api::configs::ConfigName;
+
     use super::*;
 
     #[test]
     fn a_mark_has_a_short_name() {
-        for (subject, expected) in [
-            ("dev/SHOP/order-service.yaml", "order-service.yaml"),
-            ("com.shop.Stock:1.0:.condition-router", "Stock"),
-            ("/dubbo/config/dubbo/cart.tag-router", "cart"),
+        let config = |data_id: &str| ConfigName {
+            data_id: data_id.to_owned(),
+            ..ConfigName::default()
+        };
+        let path = "/dubbo/config/dubbo/cart.tag-router".to_owned();
+        for (event, expected) in [
+            (
+                AuditEvent::CanaryPromoted(config("order-service.yaml")),
+                "order-service.yaml",
+            ),
+            (
+                AuditEvent::RuleEnabled(config("com.shop.Stock:1.0:.condition-router")),
+                "Stock",
+            ),
+            (AuditEvent::ConfigNodeWritten { path }, "cart"),
         ] {
-            assert_eq!(changed_name(subject), expected);
+            assert_eq!(changed_name(&event), Some(expected));
         }
     }
 }

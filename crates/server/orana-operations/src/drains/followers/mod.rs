@@ -19,7 +19,9 @@ use orana_api::site_drains::{
 };
 use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_api::{TimeSpan, message};
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
+use orana_state::audit::AuditNote;
 use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
 
 pub(crate) use self::contacts::FollowerContacts;
@@ -27,7 +29,7 @@ use self::contacts::{HeardFollower, evaluate};
 use self::record::FollowerRecord;
 use super::{DrainRecord, drain_sequence};
 use crate::members::MemberQuery;
-use crate::operations::{audit_note, record_change};
+use crate::operations::record_change;
 use crate::sites::MAX_KEEP;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
@@ -171,7 +173,10 @@ impl Operations {
                 name = shorten(&request.name)
             )));
         }
-        let note = audit_note("forget follower", &request.name, request.reason.as_deref());
+        let event = AuditEvent::FollowerForgotten {
+            site: request.name.clone(),
+        };
+        let note = AuditNote::new(event, request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, record_change(removals)).await??;
         Ok(ForgottenFollower {
             name: request.name,

@@ -23,6 +23,7 @@ use orana_api::transfers::{
 };
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, Snapshot};
+use orana_core::audit::AuditEvent;
 use orana_wire::nacos::archive::MAX_CONFIGS;
 use tokio::sync::Semaphore;
 
@@ -40,9 +41,7 @@ static RUNNING_TRANSFERS: Semaphore = Semaphore::const_new(2);
 
 /// The entry in the audit log, and how to write.
 struct TransferRequest {
-    action: &'static str,
-    /// `None` for the namespace of the first config, which for a dump is only known after parsing.
-    subject: Option<String>,
+    event: AuditEvent,
     terms: TransferPolicy,
     options: ChangeOptions,
 }
@@ -112,8 +111,9 @@ impl Operations {
         request: ImportConfigs,
     ) -> OperationResult<TransferPlan> {
         let order = TransferRequest {
-            action: "import",
-            subject: (!request.all_namespaces).then(|| request.namespace.clone()),
+            event: AuditEvent::ConfigsImported {
+                namespace: (!request.all_namespaces).then(|| request.namespace.clone()),
+            },
             terms: TransferPolicy {
                 policy: request.policy,
                 planned_at: request.planned_at,
@@ -133,8 +133,10 @@ impl Operations {
         self.check_namespaces(caller, std::slice::from_ref(&request.to), &[])
             .await?;
         let order = TransferRequest {
-            action: "clone",
-            subject: Some(format!("{} → {}", request.namespace, request.to)),
+            event: AuditEvent::ConfigsCloned {
+                from: request.namespace.clone(),
+                to: request.to.clone(),
+            },
             terms: TransferPolicy {
                 policy: request.policy,
                 planned_at: request.planned_at,
@@ -160,7 +162,9 @@ impl Operations {
             let selection = Selection::read(&snapshot, &caller, &request.namespace, group, &request.configs)?;
             let exported = files::export(selection, &request, snapshot.revision)?;
             if !request.dry_run {
-                caller.audit("export", &request.namespace);
+                caller.audit(AuditEvent::ConfigsExported {
+                    namespace: request.namespace.clone(),
+                });
             }
             Ok(exported)
         })
@@ -194,9 +198,7 @@ impl Operations {
                 count = conflicts
             )));
         }
-        let first_namespace = plan.rows.first().map(|row| row.name.namespace.clone());
-        let subject = order.subject.or(first_namespace).unwrap_or_default();
-        let mut change = PlannedChange::new(order.action, &subject, plan.writes);
+        let mut change = PlannedChange::new(order.event, plan.writes);
         for (id, label) in &plan.new_namespaces {
             change.records.push(label.to_creation(id));
         }

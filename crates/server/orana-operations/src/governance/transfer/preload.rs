@@ -3,7 +3,9 @@
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::SkippedFile;
 use orana_catalog::{Author, Config, ConfigPlan, Namespace, NamespaceLabel, latest_change};
+use orana_core::audit::AuditEvent;
 use orana_state::State;
+use orana_state::audit::AuditNote;
 use orana_wire::nacos::archive::ArchiveFile;
 
 use super::files::{file_to_input, to_input};
@@ -11,7 +13,6 @@ use super::plan::TransferInput;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
 use crate::governance::validation::check_encoding;
 use crate::inventory::check_namespace_id;
-use crate::operations::audit_note;
 use crate::{OperationResult, Operations};
 
 /// Parsed configs that are written as one change. Parsing is a separate step, so that the server can reject a malformed
@@ -49,7 +50,7 @@ impl ConfigPreload {
 }
 
 /// Creates the configurations that the server has never had. One with a history was deleted on purpose.
-fn plan_preload(state: &State, subject: &str, input: &TransferInput) -> OperationResult<ConfigPlan> {
+fn plan_preload(state: &State, event: AuditEvent, input: &TransferInput) -> OperationResult<ConfigPlan> {
     let mut writes = Vec::new();
     for incoming in &input.configs {
         let present = Config::read(state, &incoming.id)?;
@@ -62,7 +63,7 @@ fn plan_preload(state: &State, subject: &str, input: &TransferInput) -> Operatio
         }
     }
     let mut plan = ConfigPlan::default();
-    PlannedChange::new("import", subject, writes).add_to(&mut plan, state, &[], Author::Server)?;
+    PlannedChange::new(event, writes).add_to(&mut plan, state, &[], Author::Server)?;
     // A restart with the same files must not bring back a deleted namespace.
     if !plan.is_empty() {
         let missing = input
@@ -83,14 +84,18 @@ impl Operations {
     /// If this member cannot write, or another member has just done the same.
     pub async fn preload_configs(&self, preload: &ConfigPreload) -> OperationResult<()> {
         let input = &preload.0;
-        let subject = input
+        let namespace = input
             .configs
             .first()
             .map_or(DEFAULT_NAMESPACE, |config| &*config.id.namespace);
+        let is_one_namespace = input.configs.iter().all(|config| *config.id.namespace == *namespace);
+        let event = AuditEvent::ConfigsImported {
+            namespace: is_one_namespace.then(|| namespace.to_owned()),
+        };
         self.member.catch_up().await?;
-        let plan = plan_preload(&self.member.clone_state(), subject, input)?;
+        let plan = plan_preload(&self.member.clone_state(), event.clone(), input)?;
         if !plan.is_empty() {
-            let note = audit_note("import", subject, Some("load-configs"));
+            let note = AuditNote::new(event, Some("load-configs"));
             self.catalog.commit(Author::Server, note, plan).await?;
         }
         Ok(())

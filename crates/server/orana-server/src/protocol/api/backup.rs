@@ -13,8 +13,8 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::poll_fn;
 use orana_access::Caller;
+use orana_core::audit::AuditEvent;
 use orana_member::{Backup, MemberHandle};
-use orana_state::audit::BACK_UP;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
@@ -56,7 +56,9 @@ pub(super) async fn get_backup(
         .try_acquire_owned()
         .map_err(|_| ApiError::unavailable(rejection))?;
     let backup = source.member.back_up().await;
-    caller.audit(BACK_UP, &format!("up to zxid {}", backup.header().zxid));
+    caller.audit(AuditEvent::BackupStarted {
+        revision: backup.header().zxid.0,
+    });
     Ok(stream(backup, permit))
 }
 

@@ -13,6 +13,7 @@ use orana_access::{Caller, Role};
 use orana_api::ContentBytes;
 use orana_api::instances::StoredDocument;
 use orana_catalog::{Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version};
+use orana_core::audit::AuditEvent;
 use orana_member::MemberHandle;
 use orana_state::audit::AuditNote;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -143,11 +144,12 @@ async fn write_config(
 ) -> Result<(), ApiError> {
     server.catch_up().await?;
     let author = Author::Client(&server.caller);
-    let note = AuditNote {
-        action: if text.is_some() { "write" } else { "delete" }.to_owned(),
-        subject: id.display_data_id(),
-        ..AuditNote::default()
+    let event = if text.is_some() {
+        AuditEvent::ConfigPublished(id.to_name())
+    } else {
+        AuditEvent::ConfigsDeleted(vec![id.to_name()])
     };
+    let note = AuditNote::new(event, None);
     let mut plan = ConfigPlan::default();
     {
         let state = server.member().clone_state();

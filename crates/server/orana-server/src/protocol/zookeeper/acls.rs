@@ -4,7 +4,8 @@
 use std::slice;
 
 use orana_access::{Caller, resources};
-use orana_state::audit::{AuditNote, AuditedChange, SET_ACL};
+use orana_core::audit::AuditEvent;
+use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
 
@@ -95,13 +96,9 @@ pub(super) fn audited(action: CommandAction) -> CommandAction {
         return action;
     };
     let entries: Vec<_> = acl.iter().take(MAX_DESCRIBED_ENTRIES).map(describe).collect();
+    let event = AuditEvent::AclSet { path: path.to_string() };
     CommandAction::Audited(Box::new(AuditedChange {
-        note: AuditNote {
-            action: SET_ACL.to_owned(),
-            subject: crate::http::shorten(&path),
-            reason: entries.join(", "),
-            is_rejection: false,
-        },
+        note: Some(AuditNote::new(event, Some(&entries.join(", ")))),
         writes: vec![WriteOp::SetAcl { path, acl, version }],
         ..AuditedChange::default()
     }))

@@ -1,10 +1,11 @@
 //! The areas of the audit log with their limits. Each kind of entry has its own area, so that a client that can
 //! cause many entries of one kind cannot displace those of another.
 
-use super::{AuditNote, BACK_UP, CHANGE_PASSWORD, IMPORT_STATS, LOG_IN, SET_ACL, decode};
+use super::decode;
 use crate::records::area::Area;
 use crate::state::State;
 use crate::tree::node::{NodeOwner, NodeSlot};
+use orana_core::audit::AuditCategory;
 
 /// A directory of entries in the system part. Its own data are the size of its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,16 +46,15 @@ impl AuditArea {
     }
 }
 
-pub(super) fn area_of(note: &AuditNote, is_from_operator: bool) -> AuditArea {
-    match &*note.action {
-        LOG_IN if note.is_rejection => FAILED_LOGINS,
-        _ if note.is_rejection => REJECTIONS,
-        LOG_IN | CHANGE_PASSWORD => LOGINS,
-        SET_ACL => ACLS,
-        BACK_UP | IMPORT_STATS | "set up" | "add user" | "change user" | "remove user" | "add token"
-        | "remove token" => ADMINISTRATION,
-        _ if is_from_operator => CHANGES,
-        _ => CLIENT_WRITES,
+pub(super) fn area_of(category: AuditCategory, is_from_operator: bool) -> AuditArea {
+    match category {
+        AuditCategory::Change if is_from_operator => CHANGES,
+        AuditCategory::Change => CLIENT_WRITES,
+        AuditCategory::Administration => ADMINISTRATION,
+        AuditCategory::Acl => ACLS,
+        AuditCategory::Login => LOGINS,
+        AuditCategory::FailedLogin => FAILED_LOGINS,
+        AuditCategory::Rejection => REJECTIONS,
     }
 }
 
@@ -121,8 +121,10 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::audit::{AuditEvent, AuditedAccount, LoginMethod};
+
     use super::*;
-    use crate::records::audit::AuditedChange;
+    use crate::records::audit::{AuditNote, AuditedChange};
     use crate::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp, Zxid};
 
     fn apply(state: &mut State, action: CommandAction) {
@@ -130,14 +132,21 @@ mod tests {
         outcome.result.expect("the command is accepted");
     }
 
-    fn record(state: &mut State, action: &str, subject: &str, is_rejection: bool) {
+    fn login(account: &str) -> AuditEvent {
+        AuditEvent::LoggedIn {
+            account: account.to_owned(),
+            method: LoginMethod::Password,
+            plaintext: false,
+        }
+    }
+
+    fn write(path: &str) -> AuditEvent {
+        AuditEvent::ConfigNodeWritten { path: path.to_owned() }
+    }
+
+    fn record(state: &mut State, event: AuditEvent) {
         let change = AuditedChange {
-            note: AuditNote {
-                action: action.to_owned(),
-                subject: subject.to_owned(),
-                is_rejection,
-                ..AuditNote::default()
-            },
+            note: Some(AuditNote::new(event, None)),
             ..AuditedChange::default()
         };
         apply(state, CommandAction::Audited(change.into()));
@@ -146,16 +155,31 @@ mod tests {
     #[test]
     fn ordinary_entries_displace_no_security_events() {
         let mut state = State::new();
-        let events = [LOG_IN, CHANGE_PASSWORD, SET_ACL, BACK_UP, "add user", "set up"];
-        for action in events {
-            record(&mut state, action, "kept", false);
+        let account = AuditedAccount {
+            name: "ann".to_owned(),
+            role: "admin".to_owned(),
+        };
+        let events = [
+            login("ann"),
+            AuditEvent::LoginFailed { account: None },
+            AuditEvent::PasswordChanged(account.clone()),
+            AuditEvent::AclSet { path: "/a".to_owned() },
+            AuditEvent::BackupStarted { revision: 1 },
+            AuditEvent::UserAdded(account.clone()),
+            AuditEvent::SetupCompleted(account),
+        ];
+        for event in &events {
+            record(&mut state, event.clone());
         }
-        record(&mut state, LOG_IN, "kept", true);
-        for number in 0..112_000 {
-            record(&mut state, "write", "ordinary", number >= 101_000);
+        for _ in 0..101_000 {
+            record(&mut state, write("/ordinary"));
         }
-        let (kept, ordinary): (Vec<_>, Vec<_>) = state.audit_log().partition(|entry| entry.note.subject == "kept");
-        assert_eq!(kept.len(), events.len() + 1);
+        for revision in 0..11_000 {
+            record(&mut state, AuditEvent::RevertFailed { revision });
+        }
+        let (kept, ordinary): (Vec<_>, Vec<_>) =
+            state.audit_log().partition(|entry| events.contains(&entry.note.event));
+        assert_eq!(kept.len(), events.len());
         assert_eq!(ordinary.len() as u32, CHANGES.max_entries + REJECTIONS.max_entries);
     }
 
@@ -175,18 +199,18 @@ mod tests {
         }
         let bytes: usize = state.records(CLIENT_WRITES.id, &[]).map(|entry| entry.data.len()).sum();
         assert!((CLIENT_WRITES.max_bytes / 2..=CLIENT_WRITES.max_bytes).contains(&(bytes as u64)));
-        assert!(state.audit_log().all(|entry| entry.note.subject.len() < 1100));
+        assert!(state.audit_log().all(|entry| entry.note.event.subject().len() < 1100));
     }
 
     #[test]
     fn a_reader_continues_after_its_last_entry() {
         let mut state = State::new();
-        for (action, subject) in [(LOG_IN, "a"), ("write", "b"), (LOG_IN, "c")] {
-            record(&mut state, action, subject, false);
+        for event in [login("a"), write("/b"), login("c")] {
+            record(&mut state, event);
         }
         let first = state.audit_log_after(Zxid(0), 2);
         let rest = state.audit_log_after(first[1].zxid, 2);
-        let subjects = first.iter().chain(&rest).map(|entry| &entry.note.subject);
+        let subjects = first.iter().chain(&rest).map(|entry| entry.note.event.subject());
         assert!(subjects.eq(["a", "b", "c"]));
     }
 }

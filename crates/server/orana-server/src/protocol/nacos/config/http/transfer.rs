@@ -11,6 +11,7 @@ use base64::prelude::BASE64_STANDARD;
 use orana_api::ProblemCode;
 use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan, TransferStatus};
 use orana_catalog::{ConfigId, StoredVersion};
+use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_operations::{OperationError, Operations};
 use orana_wire::nacos::archive::{self, ArchiveForm, ArchivedConfig};
@@ -126,7 +127,7 @@ pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result
     let files = archive::to_files(configs.collect::<Result<_, _>>()?, form);
     let zipped = request.catalog().blocking(move |_| archive::zip(&files)).await?;
     let zipped = zipped.map_err(|error| ConfigError::Failed(error.to_string()))?;
-    request.caller.audit("export", &source);
+    request.caller.audit(AuditEvent::ConfigsExported { namespace: source });
 
     let now = chrono::DateTime::from_timestamp_millis(unix_ms()).unwrap_or_default();
     let disposition = format!(
