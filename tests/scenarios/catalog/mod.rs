@@ -1,6 +1,7 @@
 //! Clients of all protocols and operators see the same instances and configurations.
 
 mod agreement;
+mod config_writes;
 mod configs;
 mod instances;
 mod namespaces;

@@ -36,7 +36,7 @@ pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
 pub use records::area::Area;
 pub use records::record::{CorruptRecord, Record, StoredRecord};
 pub use records::system::RecordWrite;
-pub use records::{audit, history, system};
+pub use records::{audit, config_attributes, history, system};
 pub use registry::classify::{is_instance_node, is_registration_node};
 pub use registry::instance::{EntryVersion, InstanceAddress, InstanceRef, StoredEntry, is_service_directory};
 pub use registry::instance_change::{ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};

@@ -174,8 +174,6 @@ pub enum SkipReason {
     Empty,
     /// `.metadata.yml` names it, but there is no such file.
     Missing,
-    /// A client has encrypted it, and files have no place for its key.
-    Encrypted,
     /// A ZooKeeper ACL protects it.
     Protected,
     /// Dubbo applications write it automatically.

@@ -412,7 +412,6 @@ pub(super) fn print_skipped(files: &[SkippedFile]) {
             SkipReason::Binary => "it is a hidden binary file",
             SkipReason::Empty => "it is empty",
             SkipReason::Missing => "it is listed in the metadata, but the file is missing",
-            SkipReason::Encrypted => "it is encrypted, and its key cannot be stored in a file",
             SkipReason::Protected => "a ZooKeeper ACL protects it",
             SkipReason::Generated => "Dubbo applications write it automatically",
             SkipReason::Superseded => "its row with an empty tenant differs from its row in `public`, which is used",

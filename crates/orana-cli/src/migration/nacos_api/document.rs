@@ -355,6 +355,14 @@ impl NacosDocument {
         let version = server.version;
         let mut form = self.id.fields(version);
         form.extend(self.fields.iter().cloned());
+        if self.text().is_some() && !is_new {
+            // A publish keeps the attributes that it omits, so clear those that the original no longer has.
+            for name in ["type", "appName", "desc", "configTags", "schema"] {
+                if self.field(name).is_none() {
+                    form.push((name, String::new()));
+                }
+            }
+        }
         if version == ApiVersion::V1 {
             for (name, earlier_name) in [("configTags", "config_tags"), ("namespaceName", "namespaceShowName")] {
                 form.extend(self.field(name).map(|value| (earlier_name, value.to_owned())));

@@ -1,11 +1,13 @@
 //! The one history of configurations. The state records it; this file decodes it.
 
 use orana_state::audit::AuditEntry;
+use orana_state::config_attributes::AttributeRecord;
 use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
+use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{Record, State, Zxid};
 
 use super::stored::VersionRecord;
-use super::{ConfigAttributes, ConfigId, Version};
+use super::{ConfigId, Version};
 use crate::CorruptRecord;
 
 /// One change of a configuration.
@@ -94,15 +96,20 @@ fn decode(path: &str, stored: &ConfigVersion<'_>) -> Result<Option<Version>, Cor
         return Ok(None);
     }
     let name = path.strip_prefix(CONFIG_AREA_PATH).unwrap_or(path);
-    let names = [name.trim_start_matches('/'), "versions", &stored.number.to_string()];
-    if path.starts_with(CONFIG_AREA_PATH) {
-        return Ok(Some(VersionRecord::from_bytes(&names, stored.data)?.into_version()));
-    }
-    let attributes = if stored.attributes.is_empty() {
-        ConfigAttributes::default()
+    let names = [
+        name.trim_start_matches(['\0', '/']),
+        "versions",
+        &stored.number.to_string(),
+    ];
+    let content = if path.starts_with(SYSTEM_PREFIX) {
+        VersionRecord::from_bytes(&names, stored.data)?.content
     } else {
-        ConfigAttributes::from_bytes(&names, stored.attributes)?
+        stored.data.to_vec().into()
     };
-    let content = stored.data.to_vec().into();
-    Ok(Some(Version { content, attributes }))
+    let attributes = if stored.attributes.is_empty() {
+        AttributeRecord::default()
+    } else {
+        AttributeRecord::from_bytes(&names, stored.attributes)?
+    };
+    Ok(Some(Version::from_stored(content, attributes)))
 }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use orana_access::subject_of_key;
 use orana_core::audit::ConfigName;
-use orana_state::history::{ATTRIBUTE_AREA_PATH, CONFIG_AREA_PATH};
+use orana_state::history::{ATTRIBUTE_AREA_PATH, CANARY_AREA_PATH, CONFIG_AREA_PATH};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Area, State, path};
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,6 @@ use crate::CatalogError;
 const CONFIG_ROOT: &str = "/dubbo/config";
 pub(super) const MAPPING_ROOT: &str = "/dubbo/mapping";
 pub(super) const METADATA_ROOT: &str = "/dubbo/metadata";
-const CANARY_AREA_PATH: &str = Area::CanaryReleases.path_prefix();
 
 /// The group of the mapping from interfaces to applications.
 pub(super) const MAPPING_GROUP: &str = "mapping";
@@ -190,6 +189,11 @@ impl ConfigId {
             ConfigLocation::Generated(path) => path,
             ConfigLocation::Node => self.node_path(state),
         }
+    }
+
+    /// The path of the record of one of its releases.
+    pub(super) fn release_path(&self, release_name: &str) -> String {
+        format!("{CANARY_AREA_PATH}{self}/{release_name}")
     }
 
     /// The nodes and records whose changes belong to it. Its canary releases are below the last one.

@@ -1,7 +1,7 @@
 //! Configurations. A rule is a configuration that Dubbo reads.
 //!
 //! ```text
-//!  id.rs ─▶ stored.rs: Config ─▶ plan.rs: rights, limit, ConfigPlan ─▶ one audited command ─▶ history.rs
+//!  id.rs ─▶ stored.rs: Config ─▶ patch.rs ─▶ plan.rs: ConfigPlan ────▶ one audited command ─▶ history.rs
 //!                                                                      state ─▶ watches.rs ─▶ listeners
 //! ```
 //!
@@ -12,6 +12,7 @@ mod definitions;
 mod dubbo;
 mod history;
 mod id;
+mod patch;
 mod plan;
 mod site_documents;
 mod stored;
@@ -28,6 +29,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) use dubbo::{mapped_applications, provided_services};
 pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_writes};
 pub use id::ConfigId;
+pub use orana_state::config_attributes::{AttributePatch, ConfigAttributes};
+pub use patch::{ConfigPatch, NewContent};
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_permissions};
 pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
 pub use stored::{CanaryRelease, Config, Release, StoredVersion};
@@ -42,41 +45,11 @@ pub const MAX_CONFIG_BYTES: usize = 10 << 20;
 pub struct Version {
     /// Never empty: an empty text is a missing configuration.
     pub content: ContentBytes,
+    /// The key that a Nacos client needs to decrypt `content` (`encryptedDataKey`); empty for plain text. It is not
+    /// an attribute, because it is valid only for these exact bytes.
+    pub data_key: String,
     /// What describes the text.
     pub attributes: ConfigAttributes,
-}
-
-/// What clients store besides the text. Stored as JSON; absent attributes are empty.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct ConfigAttributes {
-    /// For example `yaml`.
-    #[serde(rename = "type", skip_serializing_if = "String::is_empty")]
-    pub format: String,
-    /// The application that owns it.
-    #[serde(rename = "appName", skip_serializing_if = "String::is_empty")]
-    pub application: String,
-    /// Separated by commas.
-    #[serde(rename = "configTags", skip_serializing_if = "String::is_empty")]
-    pub tags: String,
-    /// Any text.
-    #[serde(rename = "desc", skip_serializing_if = "String::is_empty")]
-    pub description: String,
-    /// Only stored, for Nacos clients.
-    #[serde(rename = "use", skip_serializing_if = "String::is_empty")]
-    pub usage: String,
-    /// Only stored, for Nacos clients.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub effect: String,
-    /// Only stored, for Nacos clients.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub schema: String,
-    /// Set if the client has encrypted the text.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub encrypted_data_key: String,
-    /// The name that the publishing Nacos client has given for itself. Nothing has checked it.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub claimed_user: String,
 }
 
 /// The clients that get a canary release.
@@ -128,7 +101,7 @@ impl Version {
             claimed_user: String::new(),
             ..version.attributes.clone()
         };
-        self.content == other.content && content(self) == content(other)
+        self.content == other.content && self.data_key == other.data_key && content(self) == content(other)
     }
 }
 

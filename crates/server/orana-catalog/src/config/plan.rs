@@ -6,6 +6,7 @@ use std::sync::Arc;
 use orana_access::{AccessDenied, Caller, Role};
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::config_attributes::{AttributeRecord, AttributeWrite};
 use orana_state::{
     AclEntry, Area, CommandAction, CommandEffect, NodeLifetime, Permission, Record, RecordWrite, RejectionReason,
     State, WriteOp, Zxid, path,
@@ -15,7 +16,7 @@ use orana_wire::nacos::content_md5;
 use super::dubbo::is_metadata_document;
 use super::id::ConfigLocation;
 use super::stored::{VersionRecord, holds_document};
-use super::{Audience, Config, ConfigAttributes, ConfigId, MAX_CONFIG_BYTES, Version};
+use super::{AttributePatch, Audience, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Version};
 use crate::catalog::MAX_ATTEMPTS;
 use crate::{Author, Catalog, CatalogError, Service};
 
@@ -42,7 +43,10 @@ pub struct ConfigWrite {
     pub audience: Option<Audience>,
     /// `None` deletes the configuration or ends the canary release.
     pub version: Option<Version>,
-    /// The write is rejected unless [`Config::changed`], or that of the canary release, still has this value.
+    /// The attributes that the writer named. The others keep the values they have when the command is applied, even
+    /// if `version` was computed from an older state. `None` writes all attributes of `version`.
+    pub named: Option<AttributePatch>,
+    /// The write is rejected unless the config or the canary release was last changed by this command.
     pub expected: Option<Zxid>,
 }
 
@@ -51,8 +55,8 @@ pub struct ConfigWrite {
 pub struct Publication {
     /// As in [`ConfigWrite::audience`].
     pub audience: Option<Audience>,
-    /// As in [`ConfigWrite::version`].
-    pub version: Option<Version>,
+    /// `None` deletes the config or stops the canary release.
+    pub patch: Option<ConfigPatch>,
     /// The checksum of the text that it replaces; `None` for any. A missing text is replaced in any case.
     pub replaced_md5: Option<String>,
 }
@@ -145,6 +149,13 @@ impl ConfigId {
     }
 }
 
+impl ConfigWrite {
+    /// Empty content deletes the config.
+    fn written_version(&self) -> Option<&Version> {
+        self.version.as_ref().filter(|version| !version.content.is_empty())
+    }
+}
+
 impl ConfigPlan {
     /// Checks a write and adds it. `services` is as in [`check_permissions`]. The role is the business of the route,
     /// because a viewer may plan a write for a dry run.
@@ -161,22 +172,24 @@ impl ConfigPlan {
         if let Author::Client(caller) = author {
             check_permissions(state, services, caller, &write.id, Access::Write)?;
         }
-        let version = write.version.as_ref().filter(|version| !version.content.is_empty());
+        let version = write.written_version();
         version.map_or(Ok(()), check_size)?;
         let id = &write.id;
         if let Some(audience) = &write.audience {
             let names: [&str; 4] = [&id.namespace, &id.group, &id.data_id, &audience.record_name()];
             let data = version.map(|version| VersionRecord::encode(version, Some(audience)));
             self.write_record(state, Area::CanaryReleases, &names, data, write.expected);
+            self.write_attributes(&id.release_path(&audience.record_name()), write);
             return Ok(());
         }
         match id.location() {
             ConfigLocation::Record => {
                 let data = version.map(|version| VersionRecord::encode(version, None));
                 self.write_record(state, Area::Configs, &id.record_names(), data, write.expected);
+                self.write_attributes(&id.history_path(state), write);
             }
             ConfigLocation::Generated(path) => self.write_node(state, path, version, write.expected),
-            ConfigLocation::Node => self.write_in_tree(state, id, version, write.expected),
+            ConfigLocation::Node => self.write_in_tree(state, write),
         }
         Ok(())
     }
@@ -203,7 +216,21 @@ impl ConfigPlan {
         }
     }
 
-    fn write_in_tree(&mut self, state: &State, id: &ConfigId, version: Option<&Version>, expected: Option<Zxid>) {
+    fn write_attributes(&mut self, path: &str, write: &ConfigWrite) {
+        // The state removes the attributes together with the content.
+        let Some(version) = write.written_version() else {
+            return;
+        };
+        let all = || AttributePatch::replacing(version.attributes.clone());
+        self.change.attributes.push(AttributeWrite {
+            path: path.into(),
+            data_key: version.data_key.clone(),
+            patch: write.named.clone().unwrap_or_else(all),
+        });
+    }
+
+    fn write_in_tree(&mut self, state: &State, write: &ConfigWrite) {
+        let (id, version, expected) = (&write.id, write.written_version(), write.expected);
         let path = id.node_path(state);
         let node = state.node(&path);
         let has_text = node.is_some_and(|node| node.data().is_some_and(|data| !data.is_empty()));
@@ -223,20 +250,16 @@ impl ConfigPlan {
                 self.change
                     .expected
                     .extend(expected.map(|expected| (document.into(), expected)));
-                return self.write_config_node(state, path, version, None);
+                return self.write_config_node(state, path, write, None);
             }
         }
-        self.write_config_node(state, path, version, expected);
+        self.write_config_node(state, path, write, expected);
     }
 
-    fn write_config_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Zxid>) {
-        // The state removes the attributes with the text.
-        if let Some(Version { attributes, .. }) = version {
-            let data = (*attributes != ConfigAttributes::default()).then(|| attributes.to_bytes());
-            self.write_record(state, Area::ConfigAttributes, &[&path], data, None);
-        }
+    fn write_config_node(&mut self, state: &State, path: String, write: &ConfigWrite, expected: Option<Zxid>) {
         self.needs_audit = true;
-        self.write_node(state, path, version, expected);
+        self.write_attributes(&path, write);
+        self.write_node(state, path, write.written_version(), expected);
     }
 
     fn write_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Zxid>) {
@@ -274,7 +297,11 @@ fn check_size(version: &Version) -> Result<(), CatalogError> {
     if version.content.len() > MAX_CONFIG_BYTES {
         return Err(CatalogError::TooLarge(version.content.len()));
     }
-    if version.attributes.to_bytes().len() > MAX_ATTRIBUTE_BYTES {
+    let record = AttributeRecord {
+        data_key: version.data_key.clone(),
+        attributes: version.attributes.clone(),
+    };
+    if record.to_bytes().len() > MAX_ATTRIBUTE_BYTES {
         let reason = format!("description, tags and the other attributes may have {MAX_ATTRIBUTE_BYTES} bytes in all");
         return Err(CatalogError::Invalid(reason));
     }
@@ -299,8 +326,16 @@ impl Publication {
         {
             return Err(CatalogError::Replaced(config.id.data_id.to_string()));
         }
+        let keeps_content = self.patch.as_ref().is_some_and(|patch| patch.content.is_none());
+        if keeps_content && present.is_none() {
+            return Err(CatalogError::NotFound(format!("`{}` does not exist", config.id)));
+        }
+        let version = self
+            .patch
+            .clone()
+            .map(|patch| patch.apply(present.or(config.version())));
         let has_audience = |audience: &Audience| config.canary.iter().any(|canary| canary.audience == *audience);
-        let is_same = match (present, &self.version) {
+        let is_same = match (present, &version) {
             (None, None) => true,
             (Some(present), Some(wanted)) if config.is_generated && self.audience.is_none() => {
                 present.content == wanted.content
@@ -313,14 +348,25 @@ impl Publication {
         Ok((!is_same).then(|| ConfigWrite {
             id: config.id.clone(),
             audience: self.audience.clone(),
-            version: self.version.clone(),
-            expected: self.replaced_md5.as_ref().map(|_| changed),
+            version,
+            named: self.patch.as_ref().map(|patch| patch.attributes.clone()),
+            // Content that is only written back must not overwrite a concurrent write.
+            expected: (self.replaced_md5.is_some() || keeps_content).then_some(changed),
         }))
+    }
+
+    /// Whether this is a mapping or metadata, which every Dubbo provider publishes again when it starts.
+    fn is_generated(&self, id: &ConfigId) -> bool {
+        let content = self
+            .patch
+            .as_ref()
+            .and_then(|patch| patch.content.as_ref()?.bytes.as_utf8());
+        id.is_generated() || content.is_some_and(|content| is_metadata_document(id, content))
     }
 
     fn audit_event(&self, id: &ConfigId) -> AuditEvent {
         let config = id.to_name();
-        match (&self.audience, &self.version) {
+        match (&self.audience, &self.patch) {
             (None, Some(_)) => AuditEvent::ConfigPublished(config),
             (None, None) => AuditEvent::ConfigsDeleted(vec![config]),
             (Some(_), Some(_)) => AuditEvent::CanaryStarted(config),
@@ -336,12 +382,16 @@ impl Catalog {
     /// If the caller may not write it, the version is too large, the text is not the one to replace, or this
     /// member cannot write.
     pub async fn publish(&self, caller: &Caller, id: &ConfigId, publication: &Publication) -> Result<(), CatalogError> {
-        let operation = if publication.version.is_some() {
-            "write"
-        } else {
-            "delete"
-        };
+        let operation = if publication.patch.is_some() { "write" } else { "delete" };
         caller.require(Role::Client, operation, &id.data_id)?;
+        // A lagging follower would mistake a write for a repetition and drop it, or reject a correct checksum.
+        // Dubbo providers do not wait, so that they can restart while quorum is lost.
+        if self.member.has_other_members() && !publication.is_generated(id) {
+            if self.member.has_lost_quorum() {
+                self.member.check_quorum()?;
+            }
+            self.member.catch_up().await?;
+        }
         for _ in 0..MAX_ATTEMPTS {
             let mut plan = ConfigPlan::default();
             {

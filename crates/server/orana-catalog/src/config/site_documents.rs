@@ -162,6 +162,7 @@ impl SiteDocumentPlan {
                     content: content.into(),
                     ..Version::default()
                 }),
+                named: None,
                 expected: Some(changed),
             };
             plan.writes.add(state, &[], Author::Server, &write)?;

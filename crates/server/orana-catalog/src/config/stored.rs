@@ -1,12 +1,13 @@
 //! The one reader of configurations.
 
 use orana_api::ContentBytes;
+use orana_state::config_attributes::AttributeRecord;
 use orana_state::{Area, NodeRef, Permission, Record, State, StoredRecord, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
 use super::id::ConfigLocation;
-use super::{Access, Audience, ConfigAttributes, ConfigClient, ConfigId, Version, check_permissions, select};
+use super::{Access, AttributePatch, Audience, ConfigClient, ConfigId, Version, check_permissions, select};
 use crate::{Catalog, CatalogError, CorruptRecord};
 
 const BY_ADDRESS: &str = "beta";
@@ -48,8 +49,10 @@ pub struct StoredVersion {
 pub struct CanaryRelease {
     /// The clients.
     pub audience: Audience,
-    /// What they get.
+    /// What they get. Attributes that the release does not name are those of the version for all clients.
     pub stored: StoredVersion,
+    /// The attributes that the release names.
+    pub named: AttributePatch,
     /// The command that has last written it.
     pub changed: Zxid,
 }
@@ -63,20 +66,18 @@ pub struct Release<'c> {
     pub stored: &'c StoredVersion,
 }
 
-/// A whole version in a record: a configuration without a node, or a canary release.
+/// Content in a record: a configuration without a node, or a canary release.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct VersionRecord {
+pub(super) struct VersionRecord {
     #[serde(skip_serializing_if = "ContentBytes::is_empty")]
-    pub(crate) content: ContentBytes,
+    pub(super) content: ContentBytes,
     /// Of a canary release by address.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<String>,
     /// Of a canary release by label.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) label: String,
-    #[serde(flatten)]
-    pub(crate) attributes: ConfigAttributes,
 }
 
 /// A canary release has the layout of a config, in an area of its own.
@@ -86,11 +87,6 @@ struct CanaryRecord(VersionRecord);
 impl Record for CanaryRecord {
     const AREA: Area = Area::CanaryReleases;
     const VERSION: u8 = VersionRecord::VERSION;
-}
-
-impl Record for ConfigAttributes {
-    const AREA: Area = Area::ConfigAttributes;
-    const VERSION: u8 = 1;
 }
 
 impl Record for VersionRecord {
@@ -110,15 +106,26 @@ impl VersionRecord {
                 Some(Audience::Label(label)) => label.clone(),
                 _ => String::new(),
             },
-            attributes: version.attributes.clone(),
         }
         .to_bytes()
     }
 
-    pub(super) fn into_version(self) -> Version {
+    /// The clients of the release whose record has this name.
+    pub(super) fn audience(&self, name: &str) -> Audience {
+        match name.strip_prefix(BY_TAG) {
+            Some(tag) => Audience::Tag(tag.to_owned()),
+            None if name == BY_LABEL => Audience::Label(self.label.clone()),
+            None => Audience::Addresses(self.addresses.clone()),
+        }
+    }
+}
+
+impl Version {
+    pub(super) fn from_stored(content: ContentBytes, record: AttributeRecord) -> Version {
         Version {
-            content: self.content,
-            attributes: self.attributes,
+            content,
+            data_key: record.data_key,
+            attributes: record.attributes,
         }
     }
 }
@@ -151,7 +158,7 @@ impl Config {
             ConfigLocation::Record => {
                 if let Some(stored) = VersionRecord::load(state, &id.record_names())? {
                     config.changed = stored.changed;
-                    config.current = Some(stored_version(stored));
+                    config.current = Some(stored_version(state, &id.history_path(state), stored)?);
                 }
             }
             ConfigLocation::Generated(path) => {
@@ -171,13 +178,9 @@ impl Config {
                 }
             }
         }
-        // Nacos clients name no format for a canary release.
         if let Some(current) = &config.current {
             for canary in &mut config.canary {
-                let format = &mut canary.stored.version.attributes.format;
-                if format.is_empty() {
-                    format.clone_from(&current.version.attributes.format);
-                }
+                canary.stored.version.attributes = canary.named.apply(current.version.attributes.clone());
             }
         }
         Ok(config)
@@ -193,12 +196,8 @@ impl Config {
         let Some(data) = node.data().filter(|data| !data.is_empty()) else {
             return Ok(());
         };
-        let attributes = ConfigAttributes::load(state, &[path])?;
         self.current = Some(StoredVersion {
-            version: Version {
-                content: data.to_vec().into(),
-                attributes: attributes.map(|stored| stored.value).unwrap_or_default(),
-            },
+            version: read_version(state, path, data.to_vec().into())?,
             created: stat.czxid,
             created_at: stat.ctime,
             modified_at: stat.mtime,
@@ -249,13 +248,24 @@ pub(super) fn holds_document(id: &ConfigId, node: &NodeRef<'_>) -> bool {
     content.is_ok_and(|content| is_metadata_document(id, content))
 }
 
-fn stored_version(stored: StoredRecord<VersionRecord>) -> StoredVersion {
-    StoredVersion {
-        version: stored.value.into_version(),
+/// Adds the attributes and the data key to the content at `path`.
+fn read_version(state: &State, path: &str, content: ContentBytes) -> Result<Version, CorruptRecord> {
+    let stored = AttributeRecord::load(state, &[path])?;
+    let attributes = stored.map(|stored| stored.value).unwrap_or_default();
+    Ok(Version::from_stored(content, attributes))
+}
+
+fn stored_version(
+    state: &State,
+    path: &str,
+    stored: StoredRecord<VersionRecord>,
+) -> Result<StoredVersion, CorruptRecord> {
+    Ok(StoredVersion {
+        version: read_version(state, path, stored.value.content)?,
         created: stored.created,
         created_at: stored.created_at,
         modified_at: stored.changed_at,
-    }
+    })
 }
 
 fn read_canary(state: &State, id: &ConfigId) -> Result<Vec<CanaryRelease>, CorruptRecord> {
@@ -265,16 +275,15 @@ fn read_canary(state: &State, id: &ConfigId) -> Result<Vec<CanaryRelease>, Corru
         let Some(stored) = CanaryRecord::load(state, &names)? else {
             continue;
         };
-        let mut stored = stored.map(|CanaryRecord(version)| version);
-        let audience = match name.strip_prefix(BY_TAG) {
-            Some(tag) => Audience::Tag(tag.to_owned()),
-            None if name == BY_LABEL => Audience::Label(std::mem::take(&mut stored.value.label)),
-            None => Audience::Addresses(std::mem::take(&mut stored.value.addresses)),
-        };
+        let stored = stored.map(|CanaryRecord(version)| version);
+        let audience = stored.value.audience(name);
+        let changed = stored.changed;
+        let stored = stored_version(state, &id.release_path(name), stored)?;
         releases.push(CanaryRelease {
             audience,
-            changed: stored.changed,
-            stored: stored_version(stored),
+            named: AttributePatch::non_empty(stored.version.attributes.clone()),
+            stored,
+            changed,
         });
     }
     Ok(releases)

@@ -2,7 +2,7 @@
 
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Area, CommandAction, RecordWrite};
+use orana_state::{Area, CommandAction, RecordWrite, WriteOp};
 
 use super::*;
 use crate::fixture::Fixture;
@@ -15,6 +15,7 @@ fn id(namespace: &str, group: &str, data_id: &str) -> ConfigId {
 fn version(content: &str, format: &str) -> Option<Version> {
     Some(Version {
         content: content.into(),
+        data_key: String::new(),
         attributes: ConfigAttributes {
             format: format.to_owned(),
             ..ConfigAttributes::default()
@@ -28,12 +29,17 @@ impl Fixture {
             id: id.clone(),
             audience,
             version,
+            named: None,
             expected: None,
         };
+        self.commit(&write);
+    }
+
+    fn commit(&mut self, write: &ConfigWrite) {
         let mut plan = ConfigPlan::default();
-        plan.add(&self.state, &[], Author::Server, &write).expect("a plan");
+        plan.add(&self.state, &[], Author::Server, write).expect("a plan");
         self.apply(CommandAction::Audited(Box::new(AuditedChange {
-            note: Some(AuditNote::new(AuditEvent::ConfigPublished(id.to_name()), None)),
+            note: Some(AuditNote::new(AuditEvent::ConfigPublished(write.id.to_name()), None)),
             ..plan.change
         })));
     }
@@ -137,10 +143,13 @@ fn a_publication_writes_only_a_change_of_the_expected_text() {
     let id = id("public", "G", "k");
     fixture.write(&id, None, version("1", "yaml"));
     let config = fixture.config(&id);
-    let decide = |version, replaced: Option<&str>| {
+    let decide = |version: Option<Version>, replaced: Option<&str>| {
         let publication = Publication {
             audience: None,
-            version,
+            patch: version.map(|version| ConfigPatch {
+                attributes: AttributePatch::replacing(version.attributes),
+                ..ConfigPatch::of_content(version.content)
+            }),
             replaced_md5: replaced.map(orana_wire::nacos::content_md5),
         };
         publication
@@ -167,4 +176,58 @@ fn a_corrupt_record_is_an_error_and_no_missing_configuration() {
     )));
     let error = Config::read(&fixture.state, &id).expect_err("an error");
     assert_eq!(error.name, "nacos-configs/dev/G/k");
+}
+
+#[test]
+fn a_write_planned_on_a_stale_state_keeps_the_attributes_of_other_writers() {
+    for (namespace, data_id, audience) in [
+        ("public", "k", None),
+        ("public", "..", None),
+        ("dev", "k", None),
+        ("dev", "k", Some(Audience::Label("zone=a".into()))),
+        ("dev", "k", Some(Audience::Tag("a/b".into()))),
+    ] {
+        let mut fixture = Fixture::default();
+        let id = id(namespace, "G", data_id);
+        let read = |fixture: &Fixture| {
+            let config = fixture.config(&id);
+            config.releases().next().map(|release| release.stored.version.clone())
+        };
+        fixture.write(&id, audience.clone(), version("1", "json"));
+        let publication = Publication {
+            audience: audience.clone(),
+            patch: Some(ConfigPatch::of_content("3".into())),
+            replaced_md5: None,
+        };
+        let planned = publication.to_write(&fixture.config(&id));
+        let stale = planned.expect("no conflict").expect("a write");
+
+        fixture.write(&id, audience.clone(), version("2", "yaml"));
+        fixture.commit(&stale);
+        assert_eq!(read(&fixture), version("3", "yaml"), "{id} {audience:?}");
+
+        fixture.write(&id, audience.clone(), None);
+        fixture.commit(&stale);
+        assert_eq!(read(&fixture), version("3", ""), "{id} {audience:?}");
+    }
+}
+
+#[test]
+fn a_zookeeper_write_clears_the_data_key_only_if_it_changes_the_content() {
+    let mut fixture = Fixture::default();
+    let id = id("public", "G", "k");
+    let encrypted = version("cipher", "yaml").map(|version| Version {
+        data_key: "key".into(),
+        ..version
+    });
+    fixture.write(&id, None, encrypted.clone());
+    for (content, expected) in [("cipher", encrypted), ("plain", version("plain", "yaml"))] {
+        fixture.apply(CommandAction::Write(WriteOp::SetData {
+            path: id.path().into(),
+            data: Some(content.into()),
+            version: -1,
+        }));
+        assert_eq!(fixture.config(&id).version(), expected.as_ref());
+        assert_eq!(history(&fixture.state, &id).expect("a history")[0].version, expected);
+    }
 }

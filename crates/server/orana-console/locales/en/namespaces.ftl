@@ -58,7 +58,6 @@ transfer-skipped-name = { $path } is not named GROUP/DATA_ID.
 transfer-skipped-binary = { $path } is a hidden binary file.
 transfer-skipped-empty = { $path } is empty.
 transfer-skipped-missing = { $path } is named in the metadata, but there is no such file.
-transfer-skipped-encrypted = { $path } is encrypted, and its key cannot be stored in a file.
 transfer-skipped-protected = A ZooKeeper ACL protects { $path }.
 transfer-skipped-generated = Dubbo applications write { $path } automatically.
 transfer-skipped-superseded = The row of { $path } with an empty tenant differs from its row in public, which is used.

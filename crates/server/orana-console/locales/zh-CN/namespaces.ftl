@@ -52,7 +52,6 @@ transfer-skipped-name = { $path } 的名称不符合 GROUP/DATA_ID 格式。
 transfer-skipped-binary = { $path } 是隐藏的二进制文件。
 transfer-skipped-empty = { $path } 为空。
 transfer-skipped-missing = 元数据中列出了 { $path }，但没有该文件。
-transfer-skipped-encrypted = { $path } 已加密，文件中无法保存其密钥。
 transfer-skipped-protected = { $path } 受 ZooKeeper ACL 保护。
 transfer-skipped-generated = { $path } 由 Dubbo 应用自行写入。
 transfer-skipped-superseded = { $path } 在空 tenant 和 public 下的内容不同，以 public 为准。

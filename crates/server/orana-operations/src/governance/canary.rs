@@ -16,7 +16,8 @@ use orana_api::configs::{
 };
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
-    Access, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, Version,
+    Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot,
+    Version,
 };
 use orana_core::audit::AuditEvent;
 use orana_state::State;
@@ -82,6 +83,7 @@ fn canary_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> 
         id: id.clone(),
         audience: Some(audience),
         version,
+        named: None,
         expected: None,
     }
 }
@@ -293,7 +295,10 @@ impl Operations {
         if request.content.is_empty() {
             return Err(OperationError::missing("content"));
         }
-        let version = next_version(config.version(), request.content.into());
+        // Selecting other clients for the same ciphertext must keep its data key.
+        let open = open_release(&config);
+        let base = open.map(|release| &release.stored.version).or(config.version());
+        let version = next_version(base, request.content.into());
         let mut validation_warnings = match validation::check_version(&id, &version) {
             Err(error) if request.force => vec![error.into_message()],
             checked => checked?,
@@ -310,7 +315,18 @@ impl Operations {
         let replaced = config.canary_like(&audience).map(|release| &release.audience);
         let mut writes = endings(&config);
         writes.retain(|ending| ending.audience.as_ref() != replaced);
-        writes.push(canary_write(&id, audience, Some(version)));
+        let named = match open {
+            // A switch between addresses and a label moves the release to another record.
+            Some(release) if replaced.is_none() => AttributePatch {
+                claimed_user: String::new(),
+                ..release.named.clone()
+            },
+            _ => AttributePatch::default(),
+        };
+        writes.push(ConfigWrite {
+            named: Some(named),
+            ..canary_write(&id, audience, Some(version))
+        });
         let mut revision = snapshot.state.zxid().0;
         let plan = plan_writes(snapshot, caller, &writes)?;
         if !request.dry_run {

@@ -45,7 +45,9 @@ impl ConfigSearch {
         let Ok(Some(current)) = Config::read(state, id).map(|config| config.current) else {
             return false;
         };
-        let Version { content, attributes } = &current.version;
+        let Version {
+            content, attributes, ..
+        } = &current.version;
         let view = content.display();
         let content = mask_text(&view, sees_secrets(caller));
         self.words

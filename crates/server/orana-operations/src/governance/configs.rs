@@ -10,7 +10,9 @@ use orana_api::configs::{
 };
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
-use orana_catalog::{Access, CatalogError, Config, ConfigId, Snapshot, Version, check_permissions};
+use orana_catalog::{
+    Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Snapshot, Version, check_permissions,
+};
 use orana_core::audit::AuditEvent;
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
@@ -91,27 +93,21 @@ fn missing(id: &ConfigId) -> OperationError {
 
 /// A version with this text and the attributes of the present one.
 pub(super) fn next_version(present: Option<&Version>, content: ContentBytes) -> Version {
-    let mut attributes = present.map(|version| version.attributes.clone()).unwrap_or_default();
-    // That name belongs to the Nacos client that has published the present version.
-    attributes.claimed_user.clear();
-    Version { content, attributes }
+    ConfigPatch::of_content(content).apply(present)
 }
 
 fn requested_version(present: Option<&Version>, request: &mut PutConfig) -> Version {
-    let mut version = next_version(present, std::mem::take(&mut request.content));
-    let attributes = &mut version.attributes;
-    let tags = request.tags.as_deref().map(|tags| TextList::split(tags).0.join(","));
-    for (attribute, wanted) in [
-        (&mut attributes.format, request.format.take()),
-        (&mut attributes.description, request.description.take()),
-        (&mut attributes.application, request.application.take()),
-        (&mut attributes.tags, tags),
-    ] {
-        if let Some(wanted) = wanted {
-            *attribute = wanted;
-        }
-    }
-    version
+    let patch = ConfigPatch {
+        attributes: AttributePatch {
+            format: request.format.take(),
+            description: request.description.take(),
+            application: request.application.take(),
+            tags: request.tags.as_deref().map(|tags| TextList::split(tags).0.join(",")),
+            ..AttributePatch::default()
+        },
+        ..ConfigPatch::of_content(std::mem::take(&mut request.content))
+    };
+    patch.apply(present)
 }
 
 /// Adds the deletion of a configuration and of all its releases.
@@ -299,6 +295,7 @@ mod tests {
     fn absent_attributes_stay_and_empty_ones_are_cleared() {
         let version = |content: &str, description: &str, tags: &str| Version {
             content: content.into(),
+            data_key: String::new(),
             attributes: ConfigAttributes {
                 format: "yaml".into(),
                 description: description.into(),

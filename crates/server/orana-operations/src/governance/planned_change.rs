@@ -139,6 +139,7 @@ impl PlannedChange {
                 id: write.id.clone(),
                 audience: None,
                 version: write.after.clone(),
+                named: None,
                 expected: Some(write.changed),
             };
             plan.add(state, services, author, &config_write)?;

@@ -124,6 +124,7 @@ mod tests {
         };
         Some(Version {
             content: content.into(),
+            data_key: String::new(),
             attributes,
         })
     }

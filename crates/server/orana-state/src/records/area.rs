@@ -47,9 +47,9 @@ areas! {
     RemoteChecks = "remote-checks",
     /// Display names and descriptions, by namespace.
     Namespaces = "namespaces",
-    /// Configs that are not znodes, by namespace, group and data ID. Each record is a whole version.
+    /// Configs that are not znodes, by namespace, group and data ID. Each record holds the content.
     Configs = "nacos-configs",
-    /// Attributes of the configs that are znodes, by path.
+    /// Attributes and data keys of configs and canary releases, by the path of their content.
     ConfigAttributes = "config-attributes",
     /// Config versions, by path and version number.
     ConfigHistory = "history",

@@ -15,6 +15,7 @@ use crate::fork::CLIENT_TIME_SCHEME;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
+use crate::records::config_attributes::AttributeWrite;
 use crate::records::system::{RecordRef, RecordWrite};
 use crate::registry::drain;
 use crate::state::State;
@@ -47,6 +48,8 @@ pub struct AuditedChange {
     pub writes: Vec<WriteOp>,
     /// Writes to different records of the system part.
     pub records: Vec<RecordWrite>,
+    /// The attributes and data keys of the configs whose content is in `writes` or `records`.
+    pub attributes: Vec<AttributeWrite>,
     /// Where the instances are, if one of the records starts or ends a drain.
     pub drain_scope: drain::DrainScope,
 }
@@ -114,7 +117,13 @@ impl AuditNote {
 impl AuditedChange {
     pub(crate) fn data_len(&self) -> usize {
         let records = self.records.iter().flat_map(|write| &write.data).map(Vec::len);
-        self.writes.iter().map(WriteOp::data_len).chain(records).sum()
+        let attributes = self.attributes.iter().map(AttributeWrite::data_len);
+        self.writes
+            .iter()
+            .map(WriteOp::data_len)
+            .chain(records)
+            .chain(attributes)
+            .sum()
     }
 }
 
@@ -209,6 +218,9 @@ impl State {
             if let Some(target) = drained.filter(|_| write.data.is_none()) {
                 self.touch_listed(target, &change.drain_scope, changes);
             }
+        }
+        for write in &change.attributes {
+            self.write_attributes(write, changes);
         }
         Ok(CommandEffect::RecordWritten)
     }

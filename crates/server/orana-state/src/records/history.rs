@@ -1,5 +1,5 @@
 //! Earlier versions of configurations. They are recorded where writes are applied, so they include the writes
-//! of all protocols. The state does not interpret texts, records or attributes.
+//! of all protocols. The state does not interpret their content.
 
 use std::sync::Arc;
 
@@ -12,6 +12,8 @@ use crate::tree::node::{NodeOwner, NodeSlot};
 
 /// The beginning of the paths in [`Area::Configs`].
 pub const CONFIG_AREA_PATH: &str = Area::Configs.path_prefix();
+/// The beginning of the paths of canary releases, before `NAMESPACE/GROUP/DATA_ID/RELEASE`.
+pub const CANARY_AREA_PATH: &str = Area::CanaryReleases.path_prefix();
 /// The beginning of the paths in [`Area::ConfigAttributes`].
 pub const ATTRIBUTE_AREA_PATH: &str = Area::ConfigAttributes.path_prefix();
 
@@ -96,7 +98,8 @@ impl State {
 
     pub(crate) fn stored_text(&self, path: &str) -> &[u8] {
         let slot = match path.strip_prefix("\0/") {
-            Some(names) => self.system_node(&names.split('/').collect::<Vec<_>>()),
+            // The fifth name is that of a release, whose tag may contain slashes.
+            Some(names) => self.system_node(&names.splitn(5, '/').collect::<Vec<_>>()),
             None => self.tree.find(path),
         };
         slot.and_then(|slot| self.tree.node(slot).data()).unwrap_or_default()
@@ -106,7 +109,7 @@ impl State {
     pub(crate) fn record_version(&mut self, change: &TreeChange) -> Option<Arc<str>> {
         let of_attributes = change.path.strip_prefix(ATTRIBUTE_AREA_PATH);
         let path = of_attributes.unwrap_or(&change.path);
-        if !is_text(path) {
+        if !is_text(path) && !path.starts_with(CONFIG_AREA_PATH) && !path.starts_with(CANARY_AREA_PATH) {
             return None;
         }
         let text = self.stored_text(path).to_vec();
@@ -115,9 +118,9 @@ impl State {
         {
             self.forget_system_node(slot);
         }
-        let attributes = self
-            .record(Area::ConfigAttributes, &[path])
-            .map(|record| record.data.to_vec());
+        if !is_text(path) {
+            return None;
+        }
         let newest = self.versions(path).next();
         let before = match newest {
             Some(newest) => newest.data,
@@ -126,11 +129,19 @@ impl State {
             None => change.data(),
         };
         let attributes_before = newest.map_or(&[][..], |newest| newest.attributes);
-        if before == text && attributes_before == attributes.as_deref().unwrap_or_default() {
+        let stored_attributes = self.record(Area::ConfigAttributes, &[path]).map(|record| record.data);
+        let has_new_content = before != text;
+        if !has_new_content && attributes_before == stored_attributes.unwrap_or_default() {
             return None;
         }
         let number = newest.map_or(1, |newest| newest.number + 1);
         let unrecorded = (newest.is_none() && !before.is_empty()).then(|| before.to_vec());
+        if has_new_content {
+            self.clear_stale_data_key(path);
+        }
+        let attributes = self
+            .record(Area::ConfigAttributes, &[path])
+            .map(|record| record.data.to_vec());
         let versions = self.create_system_node(&[AREA, path]);
         self.tree.node_mut(versions).aversion |= i32::from(change.acl.is_some());
         if let Some(unrecorded) = unrecorded {

@@ -2,6 +2,7 @@
 
 pub(crate) mod area;
 pub mod audit;
+pub mod config_attributes;
 pub mod history;
 pub(crate) mod record;
 pub mod system;

@@ -1,7 +1,9 @@
 //! Typed records. A type names its area and version, and gets encoding, decoding, reads and writes from [`Record`].
 //!
 //! A record is stored as one version byte followed by JSON. The state machine treats these bytes as opaque, so
-//! changing a record type never changes what a log entry does.
+//! changing a record type never changes what a log entry does. The exception is
+//! [`AttributeRecord`](crate::config_attributes::AttributeRecord): the state machine merges writes into it, so
+//! changing it needs a new log format.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -239,6 +239,7 @@ fn unapplied_commands() -> Vec<Command> {
                 expected: vec![("/a".into(), Zxid(7))],
                 writes: vec![WriteOp::Reject(RejectionReason::NoNode)],
                 records: vec![RecordWrite::new(Area::Drains, &["h:1"], None)],
+                attributes: Vec::new(),
                 drain_scope: orana_state::drain::DrainScope {
                     directories: [orana_state::ServiceDirectory::new("public", "/services/a")].into(),
                     searched: Some(Zxid(6)),

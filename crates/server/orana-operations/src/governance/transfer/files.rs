@@ -6,7 +6,9 @@ use orana_api::message;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, SkipReason, SkippedFile, TransferFile};
 use orana_catalog::ConfigId;
-use orana_wire::nacos::archive::{self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, FileDefect};
+use orana_wire::nacos::archive::{
+    self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, ArchivedDataKey, FileDefect,
+};
 
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
 use super::selection::{Selection, skipped};
@@ -142,18 +144,19 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
     let mut configs = Vec::new();
     for selected in selection.configs {
         let attributes = selected.version.attributes;
+        let content = selected.version.content.into_bytes();
+        let data_key = Some(selected.version.data_key).filter(|key| !key.is_empty());
         let config = ArchivedConfig {
             group: selected.id.group.to_string(),
             data_id: selected.id.data_id.to_string(),
-            content: selected.version.content.into_bytes(),
+            data_key: data_key.map(|key| ArchivedDataKey::new(key, &content)),
+            content,
             format: Some(attributes.format).filter(|format| !format.is_empty()),
             application: Some(attributes.application),
             description: Some(attributes.description),
         };
         if !archive::is_portable_path(&config.path()) || is_named_like_metadata(&config) {
             exported.skipped.push(skipped(&selected.id, SkipReason::Name));
-        } else if !attributes.encrypted_data_key.is_empty() {
-            exported.skipped.push(skipped(&selected.id, SkipReason::Encrypted));
         } else {
             exported.configs.push(config.path());
             configs.push(config);

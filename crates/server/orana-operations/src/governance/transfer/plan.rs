@@ -7,12 +7,12 @@ use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFile, TransferStatus};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{
-    Access, Config, ConfigId, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, Snapshot, Version, check_permissions,
+    Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
+    Snapshot, Version, check_permissions,
 };
 use orana_state::Zxid;
 use orana_wire::nacos::archive::ArchivedConfig;
 
-use super::dump::DumpAttributes;
 use super::selection::skipped;
 use super::too_large;
 use crate::governance::configs::next_version;
@@ -47,7 +47,7 @@ pub(super) enum IncomingContent {
     /// Like a file, with the further attributes that a SQL dump has.
     DumpRow {
         file: ArchivedConfig,
-        attributes: DumpAttributes,
+        attributes: Box<AttributePatch>,
     },
     /// With all attributes of the original, and the command that has written that.
     Copy { version: Version, changed: Zxid },
@@ -72,35 +72,8 @@ impl IncomingContent {
     pub(super) fn into_version(self, present: Option<&Version>) -> Version {
         let mut version = match self {
             IncomingContent::Copy { version, .. } => next_version(Some(&version), version.content.clone()),
-            IncomingContent::File(file) => {
-                let guessed = file.format_of_key().map(str::to_owned);
-                let format = match present {
-                    None => file.format.or(guessed),
-                    // An export has guessed it, too.
-                    Some(present) if present.attributes.format.is_empty() && file.format == guessed => None,
-                    Some(_) => file.format,
-                };
-                let mut version = next_version(present, file.content.into());
-                let attributes = &mut version.attributes;
-                for (attribute, wanted) in [
-                    (&mut attributes.format, format),
-                    (&mut attributes.application, file.application),
-                    (&mut attributes.description, file.description),
-                ] {
-                    if let Some(wanted) = wanted {
-                        *attribute = wanted;
-                    }
-                }
-                if present.is_none_or(|present| present.content != version.content) {
-                    version.attributes.encrypted_data_key.clear();
-                }
-                version
-            }
-            IncomingContent::DumpRow { file, attributes } => {
-                let mut version = IncomingContent::File(file).into_version(present);
-                attributes.apply_to(&mut version.attributes);
-                version
-            }
+            IncomingContent::File(file) => file_patch(file, AttributePatch::default(), present).apply(present),
+            IncomingContent::DumpRow { file, attributes } => file_patch(file, *attributes, present).apply(present),
         };
         // No format means `text`, but a file must name one.
         let is_plain = |version: &Version| matches!(&*version.attributes.format, "" | "text");
@@ -114,10 +87,35 @@ impl IncomingContent {
     }
 }
 
+/// What a file names, together with `further` attributes that files do not have.
+fn file_patch(file: ArchivedConfig, further: AttributePatch, present: Option<&Version>) -> ConfigPatch {
+    let data_key = file.matching_data_key().map(str::to_owned);
+    let guessed = file.format_of_key().map(str::to_owned);
+    let format = match present {
+        None => file.format.or(guessed),
+        // An export has guessed it, too.
+        Some(present) if present.attributes.format.is_empty() && file.format == guessed => None,
+        Some(_) => file.format,
+    };
+    ConfigPatch {
+        content: Some(NewContent {
+            bytes: file.content.into(),
+            data_key,
+        }),
+        attributes: AttributePatch {
+            format,
+            application: file.application,
+            description: file.description,
+            ..further
+        },
+    }
+}
+
 /// A viewer compares masked texts. It could otherwise guess a secret, by trying texts until one is the same.
 fn status_of(present: Option<&Version>, arriving: &Version, may_write: bool) -> TransferStatus {
     let shown = |version: &Version| Version {
         content: mask_content(&version.content, may_write),
+        data_key: version.data_key.clone(),
         attributes: version.attributes.clone(),
     };
     match present {

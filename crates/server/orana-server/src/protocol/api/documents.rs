@@ -12,7 +12,9 @@ use axum::http::StatusCode;
 use orana_access::{Caller, Role};
 use orana_api::ContentBytes;
 use orana_api::instances::StoredDocument;
-use orana_catalog::{Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version};
+use orana_catalog::{
+    AttributePatch, Author, CatalogError, Config, ConfigId, ConfigPatch, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES,
+};
 use orana_core::audit::AuditEvent;
 use orana_member::MemberHandle;
 use orana_state::audit::AuditNote;
@@ -154,17 +156,11 @@ async fn write_config(
     {
         let state = server.member().clone_state();
         let config = Config::read(&state, &id).map_err(CatalogError::from)?;
-        let attributes = config
-            .version()
-            .map(|version| version.attributes.clone())
-            .unwrap_or_default();
         let write = ConfigWrite {
             id,
             audience: None,
-            version: text.map(|text| Version {
-                content: text,
-                attributes,
-            }),
+            version: text.map(|text| ConfigPatch::of_content(text).apply(config.version())),
+            named: Some(AttributePatch::default()),
             expected: expected.map(|_| config.changed),
         };
         plan.add(&state, &[], author, &write)?;

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::{ArchiveError, ArchiveFile, MAX_CONFIGS};
+use crate::nacos::content_md5;
 use crate::rule::yaml::{self, YamlNode, YamlValue};
 
 const METADATA: &str = ".metadata.yml";
@@ -26,6 +27,15 @@ pub struct ArchivedConfig {
     pub application: Option<String>,
     /// Its description.
     pub description: Option<String>,
+    /// The key of encrypted content. Only the new form has it, and Nacos itself does not write it.
+    pub data_key: Option<ArchivedDataKey>,
+}
+
+/// A data key with the checksum of its ciphertext, because people edit exported files but not their metadata.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ArchivedDataKey {
+    key: String,
+    content_md5: String,
 }
 
 /// The two forms of the metadata.
@@ -59,7 +69,23 @@ pub struct ArchiveContent {
     pub defects: Vec<(String, FileDefect)>,
 }
 
+impl ArchivedDataKey {
+    /// The key that decrypts `content`.
+    pub fn new(key: String, content: &[u8]) -> ArchivedDataKey {
+        ArchivedDataKey {
+            key,
+            content_md5: content_md5(content),
+        }
+    }
+}
+
 impl ArchivedConfig {
+    /// The data key, unless the content was edited after the export.
+    pub fn matching_data_key(&self) -> Option<&str> {
+        let archived = self.data_key.as_ref()?;
+        (archived.content_md5 == content_md5(&self.content)).then_some(archived.key.as_str())
+    }
+
     /// `GROUP/DATA_ID`.
     pub fn path(&self) -> String {
         format!("{}/{}", self.group, self.data_id)
@@ -171,13 +197,23 @@ fn read_metadata(content: &str) -> Result<BTreeMap<String, ArchivedConfig>, Arch
             let missing = || ArchiveError::Metadata(format!("line {}: `{name}` is missing", item.at.line));
             field(item, name).filter(|value| !value.is_empty()).ok_or_else(missing)
         };
+        // Nacos writes `null` for an attribute without a value.
+        let named = |name: &str| item.get(name).map(|_| field(item, name).unwrap_or_default());
+        let data_key = match field(item, "encryptedDataKey").filter(|key| !key.is_empty()) {
+            Some(key) => Some(ArchivedDataKey {
+                key,
+                content_md5: required("md5")?,
+            }),
+            None => None,
+        };
         let config = ArchivedConfig {
             group: required("group")?,
             data_id: required("dataId")?,
             content: Vec::new(),
             format: Some(required("type")?),
-            application: Some(field(item, "appName").unwrap_or_default()),
-            description: Some(field(item, "desc").unwrap_or_default()),
+            application: named("appName"),
+            description: named("desc"),
+            data_key,
         };
         described.insert(config.path(), config);
     }
@@ -229,6 +265,10 @@ fn write_metadata(configs: &[ArchivedConfig]) -> String {
             ("  desc: ", config.description.as_deref().unwrap_or_default()),
         ] {
             content.extend([start, &quote(value), "\n"]);
+        }
+        if let Some(data_key) = &config.data_key {
+            content.extend(["  encryptedDataKey: ", &quote(&data_key.key), "\n"]);
+            content.extend(["  md5: ", &quote(&data_key.content_md5), "\n"]);
         }
     }
     content

@@ -15,7 +15,9 @@ use std::io::{Cursor, Read, Write};
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
 
-pub use layout::{ArchiveContent, ArchiveForm, ArchivedConfig, FileDefect, is_portable_path, to_configs, to_files};
+pub use layout::{
+    ArchiveContent, ArchiveForm, ArchivedConfig, ArchivedDataKey, FileDefect, is_portable_path, to_configs, to_files,
+};
 
 /// Maximum number of configurations.
 pub const MAX_CONFIGS: usize = 5_000;

@@ -14,6 +14,7 @@ fn shop_config() -> ArchivedConfig {
         group: "SHOP".to_owned(),
         data_id: "order.v2.yml".to_owned(),
         content: "名称: a\r\n".into(),
+        data_key: None,
         format: Some("yaml".to_owned()),
         application: Some("order".to_owned()),
         description: Some("a \"b\" \\ 订单\n- c: \u{85}\u{7f}".to_owned()),
@@ -87,4 +88,25 @@ fn a_bomb_ends_at_the_limit() {
     assert!(bytes.len() < 100_000);
     assert_eq!(unzip(&bytes), Err(ArchiveError::TooLarge));
     assert!(matches!(unzip(b"no archive"), Err(ArchiveError::Unreadable(_))));
+}
+
+#[test]
+fn a_data_key_applies_only_to_the_exported_content() {
+    let mut config = shop_config();
+    config.data_key = Some(ArchivedDataKey::new("key".to_owned(), &config.content));
+    let mut imported = to_configs(to_files(vec![config], ArchiveForm::New))
+        .unwrap()
+        .configs
+        .remove(0);
+    assert_eq!(imported.matching_data_key(), Some("key"));
+    imported.content = "edited".into();
+    assert_eq!(imported.matching_data_key(), None);
+}
+
+#[test]
+fn metadata_names_only_the_attributes_that_it_lists() {
+    let metadata = "metadata:\n- {dataId: a, group: G, type: text, desc: null}\n";
+    let content = to_configs(vec![file(".metadata.yml", metadata), file("G/a", "1")]).unwrap();
+    assert_eq!(content.configs[0].application, None);
+    assert_eq!(content.configs[0].description.as_deref(), Some(""));
 }

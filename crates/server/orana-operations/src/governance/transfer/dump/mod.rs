@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{MAX_IMPORT_FILE_BYTES, SkipReason, SkippedFile};
 use orana_api::{ProblemCode, message};
-use orana_catalog::{ConfigAttributes, ConfigId, MAX_CONFIG_BYTES};
-use orana_wire::nacos::archive::{ArchivedConfig, MAX_CONFIGS};
+use orana_catalog::{AttributePatch, ConfigId, MAX_CONFIG_BYTES};
+use orana_wire::nacos::archive::{ArchivedConfig, ArchivedDataKey, MAX_CONFIGS};
 
 use self::tables::{ConfigRow, NacosTables, RowKey};
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
@@ -32,16 +32,6 @@ struct DumpError {
     /// Counted from 1.
     line: usize,
     reason: String,
-}
-
-/// The attributes that a dump has and a ZIP file does not. `None` keeps the current value.
-#[derive(Clone)]
-pub(super) struct DumpAttributes {
-    tags: Option<String>,
-    usage: Option<String>,
-    effect: Option<String>,
-    schema: Option<String>,
-    encrypted_data_key: Option<String>,
 }
 
 impl DumpError {
@@ -67,22 +57,6 @@ impl From<DumpError> for OperationError {
             reason = error.reason
         );
         OperationError::invalid("archive", reason)
-    }
-}
-
-impl DumpAttributes {
-    pub(super) fn apply_to(self, attributes: &mut ConfigAttributes) {
-        for (attribute, dumped) in [
-            (&mut attributes.tags, self.tags),
-            (&mut attributes.usage, self.usage),
-            (&mut attributes.effect, self.effect),
-            (&mut attributes.schema, self.schema),
-            (&mut attributes.encrypted_data_key, self.encrypted_data_key),
-        ] {
-            if let Some(dumped) = dumped {
-                *attribute = dumped;
-            }
-        }
     }
 }
 
@@ -225,17 +199,20 @@ fn to_content(key: &RowKey, row: ConfigRow, tags: Option<String>) -> Result<Inco
     let file = ArchivedConfig {
         group: key.group.clone(),
         data_id: key.data_id.clone(),
+        data_key: row
+            .encrypted_data_key
+            .map(|key| ArchivedDataKey::new(key, &row.content)),
         content: row.content,
         format: row.format,
         application: row.application,
         description: row.description,
     };
-    let attributes = DumpAttributes {
+    let attributes = Box::new(AttributePatch {
         tags,
         usage: row.usage,
         effect: row.effect,
         schema: row.schema,
-        encrypted_data_key: row.encrypted_data_key,
-    };
+        ..AttributePatch::default()
+    });
     Ok(IncomingContent::DumpRow { file, attributes })
 }

@@ -135,8 +135,8 @@ fn get_text(request: &ConfigRequest) -> Response {
     set("content-md5", &content_md5(&version.content));
     set("config-type", format_of(version));
     set("last-modified", &http_date(release.stored.modified_at));
-    if !version.attributes.encrypted_data_key.is_empty() {
-        set("encrypted-data-key", &version.attributes.encrypted_data_key);
+    if !version.data_key.is_empty() {
+        set("encrypted-data-key", &version.data_key);
     }
     match release.audience {
         None => {}
@@ -196,7 +196,7 @@ async fn get_v3(request: ConfigRequest) -> Response {
         "contentType": format_of(version),
         "md5": content_md5(&version.content),
         "lastModified": release.stored.modified_at,
-        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "encryptedDataKey": version.data_key,
         "beta": matches!(release.audience, Some(Audience::Addresses(_))),
         "resultCode": 200,
         "errorCode": 0,
@@ -266,7 +266,7 @@ fn describe(id: &ConfigId, stored: &StoredVersion) -> Value {
         "md5": content_md5(&version.content),
         "type": format_of(version),
         "appName": version.attributes.application,
-        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "encryptedDataKey": version.data_key,
         "createTime": stored.created_at,
         "lastModifiedTime": stored.modified_at,
     })
@@ -318,7 +318,14 @@ async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
         replaced_md5: request.header("casMd5").map(str::to_owned),
         attributes: attributes.collect(),
     };
-    super::publish(request.catalog(), &request.caller, &id, publication).await
+    super::publish(
+        request.catalog(),
+        &request.caller,
+        &id,
+        publication,
+        request.publisher(),
+    )
+    .await
 }
 
 async fn remove_v1(request: ConfigRequest) -> Response {

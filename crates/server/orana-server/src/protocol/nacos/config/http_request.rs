@@ -10,7 +10,7 @@ use orana_access::Caller;
 use orana_catalog::{Catalog, Config, ConfigClient, ConfigId, MAX_CONFIG_BYTES};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::{ConfigError, config_id};
+use super::{ConfigError, Publisher, config_id};
 use crate::protocol::nacos::NacosAdapter;
 use crate::protocol::nacos::http::{RequestParameters, admitted_caller, read_supported};
 
@@ -78,6 +78,20 @@ impl ConfigRequest {
     /// Reads the configuration that the request names.
     pub(super) fn config(&self) -> Result<Config, ConfigError> {
         Ok(self.catalog().read_config(&self.caller, &self.config_id()?)?)
+    }
+
+    /// SDKs identify themselves with one of these headers.
+    pub(super) fn publisher(&self) -> Publisher {
+        let agent = self.header("User-Agent").unwrap_or_default();
+        let has_sdk_header = self
+            .header("Client-Version")
+            .or(self.header("Client-RequestTS"))
+            .is_some();
+        if has_sdk_header || agent.starts_with("Nacos-") {
+            Publisher::Sdk
+        } else {
+            Publisher::Tool
+        }
     }
 
     pub(super) fn client(&self) -> ConfigClient {

@@ -12,5 +12,5 @@ mod tests;
 
 pub(super) use error::ConfigError;
 pub(super) use http::routes;
-pub(super) use publication::{config_id, config_id_of_key, find_release, format_of, publish, remove};
+pub(super) use publication::{Publisher, config_id, config_id_of_key, find_release, format_of, publish, remove};
 pub(super) use search::config_ids;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use orana_access::Caller;
 use orana_catalog::{
-    Audience, Catalog, Config, ConfigAttributes, ConfigClient, ConfigId, Publication, Release, Version,
+    AttributePatch, Audience, Catalog, Config, ConfigClient, ConfigId, ConfigPatch, NewContent, Publication, Release,
+    Version,
 };
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::ConfigPublication;
@@ -18,6 +19,16 @@ const MAX_GROUP_BYTES: usize = 128;
 const MAX_TENANT_BYTES: usize = 128;
 /// The types that Nacos knows.
 const FORMATS: [&str; 8] = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
+
+/// The kind of client that publishes, which decides whether a default value counts as named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Publisher {
+    /// A client library, which fills in what its caller omitted: Java sends `type=text`, and Go and Python send
+    /// empty strings.
+    Sdk,
+    /// A script or a console, which means every parameter that it sends.
+    Tool,
+}
 
 /// Checks the names with the rules of Nacos.
 pub(crate) fn config_id(tenant: &str, group: &str, data_id: &str) -> Result<ConfigId, ConfigError> {
@@ -73,6 +84,7 @@ pub(crate) async fn publish(
     caller: &Caller,
     id: &ConfigId,
     publication: ConfigPublication,
+    publisher: Publisher,
 ) -> Result<(), ConfigError> {
     if publication.content.trim().is_empty() {
         return Err(ConfigError::Invalid("content is blank".to_owned()));
@@ -80,10 +92,7 @@ pub(crate) async fn publish(
     let translated = Publication {
         audience: audience(&publication.attributes),
         replaced_md5: publication.replaced_md5,
-        version: Some(Version {
-            content: publication.content.into(),
-            attributes: attributes(&publication.attributes),
-        }),
+        patch: Some(to_patch(publication.content, &publication.attributes, publisher)),
     };
     Ok(catalog.publish(caller, id, &translated).await?)
 }
@@ -97,7 +106,7 @@ pub(crate) async fn remove(
 ) -> Result<(), ConfigError> {
     let removal = Publication {
         audience,
-        version: None,
+        patch: None,
         replaced_md5: None,
     };
     Ok(catalog.publish(caller, id, &removal).await?)
@@ -117,23 +126,33 @@ fn audience(parameters: &BTreeMap<String, String>) -> Option<Audience> {
     }
 }
 
-/// Absent attributes are empty, as Nacos stores them.
-fn attributes(parameters: &BTreeMap<String, String>) -> ConfigAttributes {
-    let text = |name: &str| parameters.get(name).cloned().unwrap_or_default();
-    ConfigAttributes {
-        // Nacos stores `text` for types that it does not know.
-        format: match text("type") {
-            format if format.is_empty() || FORMATS.contains(&&*format) => format,
-            _ => "text".to_owned(),
+/// Decides what a publish request names.
+fn to_patch(content: String, parameters: &BTreeMap<String, String>, publisher: Publisher) -> ConfigPatch {
+    let named = |name: &str| {
+        let value = parameters.get(name)?;
+        let is_sdk_default = value.is_empty() || (name == "type" && value == "text");
+        (publisher == Publisher::Tool || !is_sdk_default).then(|| value.clone())
+    };
+    let attributes = AttributePatch {
+        format: match named("type") {
+            // Nacos stores `text` for types that it does not know.
+            Some(format) if !format.is_empty() && !FORMATS.contains(&&*format) => Some("text".to_owned()),
+            format => format,
         },
-        application: text("appName"),
-        tags: text("config_tags"),
-        description: text("desc"),
-        usage: text("use"),
-        effect: text("effect"),
-        schema: text("schema"),
-        encrypted_data_key: text("encryptedDataKey"),
-        claimed_user: text("src_user"),
+        application: named("appName"),
+        tags: named("config_tags"),
+        description: named("desc"),
+        usage: named("use"),
+        effect: named("effect"),
+        schema: named("schema"),
+        claimed_user: named("src_user").unwrap_or_default(),
+    };
+    ConfigPatch {
+        content: Some(NewContent {
+            bytes: content.into(),
+            data_key: named("encryptedDataKey"),
+        }),
+        attributes,
     }
 }
 
@@ -156,8 +175,23 @@ mod tests {
     }
 
     #[test]
-    fn unknown_types_are_text() {
-        let format = |name: &str| attributes(&BTreeMap::from([("type".to_owned(), name.to_owned())])).format;
-        assert_eq!([format("yaml"), format("exe"), format("")], ["yaml", "text", ""]);
+    fn sdk_defaults_name_nothing_and_unknown_types_are_text() {
+        for (publisher, sent, format, description) in [
+            (Publisher::Sdk, "", None, None),
+            (Publisher::Sdk, "text", None, Some("text")),
+            (Publisher::Sdk, "yaml", Some("yaml"), Some("yaml")),
+            (Publisher::Tool, "", Some(""), Some("")),
+            (Publisher::Tool, "text", Some("text"), Some("text")),
+            (Publisher::Tool, "exe", Some("text"), Some("exe")),
+        ] {
+            let parameters = BTreeMap::from(["type", "desc"].map(|name| (name.to_owned(), sent.to_owned())));
+            let expected = AttributePatch {
+                format: format.map(str::to_owned),
+                description: description.map(str::to_owned),
+                ..AttributePatch::default()
+            };
+            let patch = to_patch("a".to_owned(), &parameters, publisher);
+            assert_eq!(patch.attributes, expected, "{publisher:?} sends {sent:?}");
+        }
     }
 }

@@ -13,7 +13,7 @@ use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
 use orana_wire::nacos::{ConfigPublication, content_md5};
 
 use super::search::ConfigSearch;
-use super::{ConfigError, config_id, history};
+use super::{ConfigError, Publisher, config_id, history};
 use crate::protocol::nacos::tests::start_catalog;
 
 /// A catalog and one client of it.
@@ -25,7 +25,7 @@ struct TestService {
 
 impl TestService {
     async fn publish(&self, id: &ConfigId, publication: &ConfigPublication) -> Result<(), ConfigError> {
-        super::publish(&self.catalog, &self.caller, id, publication.clone()).await
+        super::publish(&self.catalog, &self.caller, id, publication.clone(), Publisher::Sdk).await
     }
 
     async fn remove(&self, id: &ConfigId, audience: Option<Audience>) -> Result<(), ConfigError> {

@@ -9,7 +9,7 @@ use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
 
 use super::push_queue::Push;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
-use crate::protocol::nacos::config::{self, ConfigError, config_id_of_key, find_release, format_of};
+use crate::protocol::nacos::config::{self, ConfigError, Publisher, config_id_of_key, find_release, format_of};
 
 /// Maximum number of configurations that one connection listens to. Java clients open another connection
 /// after 3,000.
@@ -80,7 +80,7 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
         content_type: format_of(version),
         md5: &md5,
         last_modified: release.stored.modified_at,
-        encrypted_data_key: Some(&*version.attributes.encrypted_data_key).filter(|key| !key.is_empty()),
+        encrypted_data_key: Some(&*version.data_key).filter(|key| !key.is_empty()),
         is_beta: matches!(release.audience, Some(Audience::Addresses(_) | Audience::Label(_))),
         tag: match release.audience {
             Some(Audience::Tag(tag)) => Some(tag),
@@ -92,7 +92,14 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
 
 async fn publish(context: &RequestContext<'_>, publication: ConfigPublication) -> Result<(), ConfigError> {
     let id = config_id_of_key(&publication.key)?;
-    config::publish(&context.adapter.catalog, &context.caller, &id, publication).await
+    config::publish(
+        &context.adapter.catalog,
+        &context.caller,
+        &id,
+        publication,
+        Publisher::Sdk,
+    )
+    .await
 }
 
 async fn remove(context: &RequestContext<'_>, key: &NacosConfigKey, tag: String) -> Result<(), ConfigError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::response::Response;
 use axum::routing::{delete, get, post, put};
-use orana_catalog::{Audience, ConfigId, Publication, StoredVersion};
+use orana_catalog::{AttributePatch, Audience, ConfigId, ConfigPatch, Publication, StoredVersion};
 use orana_operations::Operations;
 use orana_wire::nacos::archive::ArchiveForm;
 use orana_wire::nacos::content_md5;
@@ -122,20 +122,26 @@ async fn remove_several(request: ConfigRequest) -> Response {
     done(ApiVersion::V3, remove_by_ids(&request).await)
 }
 
-/// Replaces description and tags, and keeps the text.
+/// Changes the description, the tags or both, and keeps the content.
 async fn change_attributes(request: ConfigRequest) -> Response {
     let changed = async {
         let config = request.config()?;
-        let Some(stored) = published(&config) else {
+        if published(&config).is_none() {
             return Ok(None);
+        }
+        let named = |name: &str| request.parameters.find(&[name]).map(str::to_owned);
+        let attributes = AttributePatch {
+            description: named("desc"),
+            tags: named("configTags"),
+            ..AttributePatch::default()
         };
-        let mut version = stored.version.clone();
-        request.text(&["desc"]).clone_into(&mut version.attributes.description);
-        request.text(&["configTags"]).clone_into(&mut version.attributes.tags);
         let publication = Publication {
             audience: None,
-            replaced_md5: Some(content_md5(&version.content)),
-            version: Some(version),
+            replaced_md5: None,
+            patch: Some(ConfigPatch {
+                content: None,
+                attributes,
+            }),
         };
         let catalog = request.catalog();
         catalog.publish(&request.caller, &config.id, &publication).await?;

@@ -68,7 +68,7 @@ pub(super) fn details(request: &ConfigRequest, config: &Config, stored: &StoredV
     let user = audit.as_ref().map(|audit| &audit.user).filter(|user| !user.is_empty());
     json!({
         "content": stored.version.content,
-        "encryptedDataKey": attributes.encrypted_data_key,
+        "encryptedDataKey": stored.version.data_key,
         "desc": attributes.description,
         "configTags": attributes.tags,
         "use": attributes.usage,

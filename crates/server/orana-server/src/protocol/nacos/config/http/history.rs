@@ -146,7 +146,7 @@ fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) ->
         "opType": entry.operation,
         "createdTime": time,
         "lastModifiedTime": time,
-        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "encryptedDataKey": version.data_key,
     })
 }
 
@@ -161,7 +161,7 @@ fn describe_v3(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool)
         "type": format_of(version),
         "appName": version.attributes.application,
         "content": version.content.as_utf8().filter(|_| with_content),
-        "encryptedDataKey": version.attributes.encrypted_data_key,
+        "encryptedDataKey": version.data_key,
         "srcIp": entry.address,
         "srcUser": entry.user,
         "opType": entry.operation,

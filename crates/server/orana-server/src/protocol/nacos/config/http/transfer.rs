@@ -101,8 +101,9 @@ fn to_archived(id: &ConfigId, stored: StoredVersion) -> Result<ArchivedConfig, C
         format,
         application: Some(attributes.application),
         description: Some(attributes.description),
+        data_key: None,
     };
-    let obstacle = if !attributes.encrypted_data_key.is_empty() {
+    let obstacle = if !stored.version.data_key.is_empty() {
         "only its clients can decrypt it"
     } else if !archive::is_portable_path(&config.path()) {
         "its name is not safe as the name of a file"

@@ -1,0 +1,111 @@
+//! A write changes only what it names, and a data key stays with its content.
+
+use anyhow::{Context, Result};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
+use serde_json::{Value, json};
+
+const CONFIG: &str = "configs/public/G/a";
+const NAME: &str = "group=G&groupName=G&dataId=a";
+
+fn publish(nacos: &AdminClient, parameters: &str) -> Result<()> {
+    nacos
+        .expect(200, &format!("POST /nacos/v1/cs/configs?{NAME}&{parameters}"), "")
+        .map(drop)
+}
+
+fn ensure_stored(nacos: &AdminClient, expected: Value) -> Result<()> {
+    let stored = nacos.expect(200, &format!("GET /nacos/v1/cs/configs?{NAME}&show=all"), "")?;
+    ensure_fields(&stored, expected)
+}
+
+fn undo(api: &AdminClient, change: &Value) -> Result<()> {
+    let id = change["id"].as_str().context("nothing was written")?;
+    api.command(&format!("undo {id} --yes")).map(drop)
+}
+
+#[tier(basic)]
+fn every_nacos_api_keeps_the_attributes_that_a_write_omits() {
+    run_scenario("config-patch", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        publish(&nacos, "content=1&type=yaml&desc=limits&appName=shop&config_tags=core")?;
+        let kept = json!({"type": "yaml", "desc": "limits", "appName": "shop", "configTags": "core"});
+        for path in ["v1/cs/configs", "v2/cs/config", "v3/admin/cs/config"] {
+            nacos.expect(200, &format!("POST /nacos/{path}?{NAME}&content={path}"), "")?;
+            ensure_stored(&nacos, json!({"content": path}))?;
+            ensure_stored(&nacos, kept.clone())?;
+        }
+
+        let defaults = "content=2&type=text&appName=";
+        publish(&nacos.with("Client-Version: Nacos-Go-Client:v1.1.4"), defaults)?;
+        ensure_stored(&nacos, kept)?;
+        publish(&nacos, defaults)?;
+        ensure_stored(&nacos, json!({"type": "text", "appName": "", "desc": "limits"}))?;
+
+        nacos.expect(
+            200,
+            &format!("PUT /nacos/v3/admin/cs/config/metadata?{NAME}&desc=new"),
+            "",
+        )?;
+        ensure_stored(&nacos, json!({"content": "2", "desc": "new", "configTags": "core"}))
+    });
+}
+
+#[tier(basic)]
+fn concurrent_writers_at_different_members_neither_fail_nor_revert_each_other() {
+    run_scenario("config-patch-concurrent", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let members = [0, 1, 2].map(|member| AdminClient::new(cluster.ports[member].nacos));
+        std::thread::scope(|scope| {
+            let mut writers = Vec::new();
+            for (nacos, attribute) in members.iter().zip(["desc", "appName", "config_tags"]) {
+                let write = move |round: u32| publish(nacos, &format!("content={attribute}&{attribute}=v{round}"));
+                writers.push(scope.spawn(move || (1..=20).try_for_each(write)));
+            }
+            writers
+                .into_iter()
+                .try_for_each(|writer| writer.join().expect("the writer does not panic"))
+        })?;
+        publish(&members[0], "content=last")?;
+        ensure_stored(
+            &members[0],
+            json!({"desc": "v20", "appName": "v20", "configTags": "v20"}),
+        )
+    });
+}
+
+#[tier(basic)]
+fn plain_text_clears_the_data_key_and_restoring_the_ciphertext_brings_it_back() {
+    run_scenario("config-data-key", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        let ensure_plain = || ensure_stored(&nacos, json!({"content": "plain", "encryptedDataKey": ""}));
+        let ensure_encrypted = || ensure_stored(&nacos, json!({"content": "cipher", "encryptedDataKey": "key"}));
+        publish(&nacos, "content=cipher&encryptedDataKey=key")?;
+        api.expect(200, &format!("PUT /v1/{CONFIG}?if_match=*&description=new"), "cipher")?;
+        ensure_encrypted()?;
+
+        let change = api.expect(200, &format!("PUT /v1/{CONFIG}?if_match=*"), "plain")?;
+        ensure_plain()?;
+        undo(&api, &change)?;
+        ensure_encrypted()?;
+
+        api.expect(204, "PUT /v1/documents/dubbo/config/G/a", "plain")?;
+        ensure_plain()?;
+        api.command("config rollback G/a 1 --yes")?;
+        ensure_encrypted()?;
+
+        let directory = scenario.dir().join("export");
+        api.command(&format!("config export {}", directory.display()))?;
+        publish(&nacos, "content=plain")?;
+        ensure_plain()?;
+        api.command(&format!(
+            "config import {} --policy overwrite --yes",
+            directory.display()
+        ))?;
+        ensure_encrypted()
+    });
+}
