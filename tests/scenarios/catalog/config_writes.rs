@@ -1,6 +1,6 @@
 //! A write changes only what it names, and a data key stays with its content.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
@@ -107,5 +107,69 @@ fn plain_text_clears_the_data_key_and_restoring_the_ciphertext_brings_it_back() 
             directory.display()
         ))?;
         ensure_encrypted()
+    });
+}
+
+#[tier(basic)]
+fn an_encrypted_canary_is_promoted_in_one_change_and_appears_in_the_history() {
+    run_scenario("config-promote", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        publish(&nacos, "content=old&encryptedDataKey=old-key&desc=limits")?;
+        publish(&nacos, "content=new&encryptedDataKey=new-key&betaIps=10.1.0.1")?;
+        api.expect(
+            200,
+            &format!("PUT /v1/{CONFIG}/canary?addresses=10.1.0.1,10.1.0.2"),
+            "new",
+        )?;
+
+        let change = api.expect(200, &format!("POST /v1/{CONFIG}/canary/promote"), "{}")?;
+        ensure_fields(&change, json!({"warnings": []}))?;
+        ensure_stored(
+            &nacos,
+            json!({"content": "new", "encryptedDataKey": "new-key", "desc": "limits"}),
+        )?;
+        // The version and the end of the release have the same revision, so no listener can read between them.
+        let history = json!({
+            "total": 2,
+            "versions": [{"id": change["id"]}],
+            "canary_events": [
+                {"kind": "promoted", "revision": change["revision"]},
+                {"kind": "updated", "addresses": ["10.1.0.1", "10.1.0.2"]},
+                {"kind": "started"},
+            ],
+        });
+        ensure_fields(&api.get(&format!("{CONFIG}/versions"))?, history)?;
+        ensure!(api.command("config history G/a")?.contains("canary started"));
+        let entries = ["formal", "gray", "gray", "formal"].map(|kind| json!({"publishType": kind}));
+        let page = nacos.expect(200, &format!("GET /nacos/v1/cs/history?search=accurate&{NAME}"), "")?;
+        ensure_fields(&page, json!({"pageItems": entries}))?;
+
+        undo(&api, &change)?;
+        ensure_stored(&nacos, json!({"content": "old", "encryptedDataKey": "old-key"}))?;
+        ensure_fields(&api.get(CONFIG)?, json!({"canary": null}))
+    });
+}
+
+#[tier(basic)]
+fn a_promotion_is_rejected_if_the_canary_or_the_config_has_changed() {
+    run_scenario("config-promote-conflict", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        let promote = format!("POST /v1/{CONFIG}/canary/promote");
+        publish(&nacos, "content=stable")?;
+        api.expect(404, &promote, "{}")?;
+
+        publish(&nacos, "content=first&betaIps=10.1.0.1")?;
+        let reviewed = api.get(CONFIG)?;
+        publish(&nacos, "content=second&betaIps=10.1.0.1")?;
+        api.expect(412, &promote, json!({"canary_etag": reviewed["canary"]["etag"]}))?;
+
+        publish(&nacos, "content=hotfix&desc=later")?;
+        api.expect(409, &promote, "{}")?;
+        api.expect(200, &promote, json!({"if_match": "*"}))?;
+        ensure_stored(&nacos, json!({"content": "second", "desc": "later"}))
     });
 }

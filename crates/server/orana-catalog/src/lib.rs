@@ -30,10 +30,10 @@ mod subscriber;
 
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
-    Access, AttributePatch, Audience, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId, ConfigPatch,
-    ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, NewContent, Publication, REVISION_KEY,
-    RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version, check_permissions, has_document, history,
-    latest_change, offered_document, recorded_writes,
+    Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,
+    ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, NewContent,
+    Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version,
+    canary_history, check_permissions, has_document, history, latest_change, offered_document, recorded_writes,
 };
 pub use error::CatalogError;
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};

@@ -140,7 +140,9 @@ impl Command {
             CommandAction::Audited(change) => &change.records[..],
             _ => &[],
         };
-        let texts = records.iter().filter(|write| write.area == Area::Configs);
+        let texts = records
+            .iter()
+            .filter(|write| matches!(write.area, Area::Configs | Area::CanaryReleases));
         let versions: usize = texts.flat_map(|write| &write.data).map(Vec::len).sum();
         versions + self.writes().iter().map(of_write).sum::<usize>()
     }
@@ -231,6 +233,7 @@ impl State {
         for (path, versions) in self.histories().filter(|(path, _)| !self.stored_text(path).is_empty()) {
             let names = path
                 .strip_prefix(Area::Configs.path_prefix())
+                .or_else(|| path.strip_prefix(history::CANARY_AREA_PATH))
                 .and_then(|names| names.split_once('/'));
             add(names.map_or(PUBLIC_NAMESPACE, |(namespace, _)| namespace), versions);
         }

@@ -8,8 +8,8 @@ pub use orana_core::audit::ConfigName;
 use serde::{Deserialize, Serialize};
 
 pub use self::canary::{
-    CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, ListListeners, ListenerCounts, ListenerList,
-    StartCanaryRelease,
+    CanaryEvent, CanaryEventKind, CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, ListListeners,
+    ListenerCounts, ListenerList, PromoteCanaryRelease, StartCanaryRelease,
 };
 pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use crate::changes::{ChangeResult, ValueChange};
@@ -459,6 +459,9 @@ pub struct VersionList {
     pub page: Page,
     /// The rows.
     pub versions: Vec<VersionSummary>,
+    /// All retained changes of canary releases, newest first. They are not versions, and are not paged.
+    #[serde(default)]
+    pub canary_events: Vec<CanaryEvent>,
 }
 
 /// Shows one version of a configuration.

@@ -342,7 +342,9 @@ impl<'v> MemberViews<'v> {
 
         let fields = [name.config_fields(), vec![("search", "accurate")]].concat();
         let page = self.clients.nacos("GET cs/history", &fields)?;
-        let kinds = items(&page["pageItems"]).take(COMPARED_VERSIONS);
+        let kinds = items(&page["pageItems"])
+            .filter(|entry| entry["publishType"] == "formal")
+            .take(COMPARED_VERSIONS);
         let kinds: Vec<_> = kinds
             .map(|entry| entry["opType"].as_str().unwrap_or_default().trim())
             .collect();

@@ -202,6 +202,9 @@ fn a_canary_release_is_started_stopped_and_published_with_forms() {
         browser.confirm_review(&[])?;
         ensure_texts(&listeners, &["a: 2", "a: 2"])?;
         ensure!(api.get(&PAGE[1..])?["canary"].is_null());
+        browser
+            .open(&format!("{PAGE}/history"))?
+            .shows(&["Promoted", "Stopped", "zone=canary"])?;
         Ok(())
     });
 }

@@ -4,20 +4,17 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
 use orana_api::configs::{
-    CanaryRelease, Config, ConfigListener, ConfigPath, EndCanaryRelease, GetConfig, PutConfig, StartCanaryRelease,
+    CanaryRelease, Config, ConfigListener, ConfigPath, EndCanaryRelease, GetConfig, PromoteCanaryRelease,
+    StartCanaryRelease,
 };
 
 use super::name::{ConfigScope, NameArgs};
 use super::read::listener_host;
-use super::write::{ChangeArgs, read_text, type_of_data_id};
-use crate::command::change::report;
+use super::write::{ChangeArgs, read_text};
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::confirmation::warning_risks;
 use crate::terminal::print;
 use crate::terminal::table_cell::{TableCell, Time};
-
-/// The code of the finding that a write ends a canary release.
-const ENDS_RELEASE: &str = "ends-canary-release";
 
 #[derive(Subcommand)]
 pub(in crate::command) enum CanaryAction {
@@ -208,38 +205,16 @@ impl PromoteArgs {
             );
             return Err(CommandError::new(FailureKind::Failed, message));
         }
-        // The release may be the first text of its configuration.
-        let is_new = open.stored.content.is_empty();
-        let write = PutConfig {
-            config: open.path,
-            content: open.content.into(),
-            format: type_of_data_id(self.name.key()).filter(|_| is_new),
-            if_match: Some(open.stored.etag),
-            reason: self.change.reason.clone(),
-            force: self.change.allows_invalid_rules(),
-            ..PutConfig::default()
-        };
-        let send = |dry_run| -> Result<_, CommandError> {
-            let request = PutConfig {
+        self.change.apply(scope, "published to all clients", |dry_run| {
+            scope.client.send(&PromoteCanaryRelease {
+                config: open.path.clone(),
+                canary_etag: Some(open.release.etag.clone()),
+                force: self.change.allows_invalid_rules(),
                 dry_run,
-                ..write.clone()
-            };
-            let mut change = scope.client.send(&request)?.change;
-            // The end of the release is the purpose of this command, and no risk.
-            if let Some(at) = change
-                .validation_warnings
-                .iter()
-                .position(|validation_warning| validation_warning.code == ENDS_RELEASE)
-            {
-                let validation_warning = change.validation_warnings.remove(at);
-                change.warnings.retain(|warning| *warning != validation_warning.text);
-            }
-            Ok(change)
-        };
-        if !self.change.dry_run {
-            self.change.confirmation.ask_if_risky(|| send(true))?;
-        }
-        report(scope.client, &send(self.change.dry_run)?, "published to all clients")
+                reason: self.change.reason.clone(),
+                ..PromoteCanaryRelease::default()
+            })
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The commands that show a text, its versions and its listeners.
 
+use std::cmp::Reverse;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -143,12 +144,12 @@ pub(super) fn history(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), Co
         size: Some(MAX_PAGE_SIZE),
         ..ListVersions::default()
     })?;
-    if list.versions.is_empty() {
+    if list.versions.is_empty() && list.canary_events.is_empty() {
         let message = format!("the history has no version of `{}`", name.key());
         return Err(CommandError::new(FailureKind::NotFound, message));
     }
-    let rows = list.versions.iter().map(|version| {
-        row([
+    let versions = list.versions.iter().map(|version| {
+        let cells = row([
             &version.version,
             &version.at.map(Time),
             &version.action,
@@ -157,10 +158,29 @@ pub(super) fn history(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), Co
             &version.id,
             &version.reason,
             &version.change,
-        ])
+        ]);
+        (version.at, cells)
     });
+    // Canary events show no version and no ID, because neither `rollback` nor `undo` applies to them.
+    let canary_events = list.canary_events.iter().map(|event| {
+        let cells = row([
+            &String::new(),
+            &Time(event.at),
+            &format!("canary {}", event.kind),
+            &event.user,
+            &event.client,
+            &String::new(),
+            &event.reason,
+            &event.change,
+        ]);
+        (Some(event.at), cells)
+    });
+    let mut timeline: Vec<_> = versions.chain(canary_events).collect();
+    timeline.sort_by_key(|(at, _)| Reverse(*at));
+    let rows = timeline.into_iter().map(|(_, cells)| cells);
+    let total = list.page.total + list.canary_events.len();
     let headings = ["VERSION", "TIME", "ACTION", "USER", "CLIENT", "ID", "REASON", "CHANGE"];
-    scope.client.print_rows(&list, headings, rows, Some(list.page.total))
+    scope.client.print_rows(&list, headings, rows, Some(total))
 }
 
 /// The address by which a canary release selects a listener.

@@ -103,7 +103,7 @@ impl ChangeArgs {
     }
 
     /// `send` makes the change, or a dry run if its argument is true.
-    fn apply(
+    pub(super) fn apply(
         &self,
         scope: &ConfigScope<'_>,
         outcome: &str,
@@ -129,7 +129,7 @@ impl ChangeArgs {
 }
 
 /// The type that Nacos clients should be told for a new configuration.
-pub(super) fn type_of_data_id(data_id: &str) -> Option<String> {
+fn type_of_data_id(data_id: &str) -> Option<String> {
     match data_id.rsplit_once('.')?.1 {
         "yml" => Some("yaml".to_owned()),
         ending @ ("yaml" | "json" | "xml" | "html" | "toml" | "properties") => Some(ending.to_owned()),

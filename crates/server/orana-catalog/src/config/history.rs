@@ -91,7 +91,7 @@ pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<Recorded
     Ok(writes)
 }
 
-fn decode(path: &str, stored: &ConfigVersion<'_>) -> Result<Option<Version>, CorruptRecord> {
+pub(super) fn decode(path: &str, stored: &ConfigVersion<'_>) -> Result<Option<Version>, CorruptRecord> {
     if stored.data.is_empty() {
         return Ok(None);
     }

@@ -8,6 +8,7 @@
 //! The configurations of the namespace `public` are nodes of the tree, which ZooKeeper clients read and write
 //! directly. The state records their versions and audits their changes, whichever protocol has made them.
 
+mod canary_history;
 mod definitions;
 mod dubbo;
 mod history;
@@ -26,6 +27,7 @@ use std::sync::Arc;
 use orana_api::ContentBytes;
 use serde::{Deserialize, Serialize};
 
+pub use canary_history::{CanaryChange, canary_history};
 pub(crate) use dubbo::{mapped_applications, provided_services};
 pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_writes};
 pub use id::ConfigId;

@@ -2,6 +2,7 @@
 
 use orana_api::ContentBytes;
 use orana_state::config_attributes::AttributeRecord;
+use orana_state::history::TAG_RELEASE_PREFIX;
 use orana_state::{Area, NodeRef, Permission, Record, State, StoredRecord, Zxid};
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +11,8 @@ use super::id::ConfigLocation;
 use super::{Access, AttributePatch, Audience, ConfigClient, ConfigId, Version, check_permissions, select};
 use crate::{Catalog, CatalogError, CorruptRecord};
 
-const BY_ADDRESS: &str = "beta";
-const BY_LABEL: &str = "label";
-const BY_TAG: &str = "tag:";
+pub(super) const BY_ADDRESS: &str = "beta";
+pub(super) const BY_LABEL: &str = "label";
 
 /// A configuration at one revision. It may not exist.
 #[derive(Clone, Debug)]
@@ -112,7 +112,7 @@ impl VersionRecord {
 
     /// The clients of the release whose record has this name.
     pub(super) fn audience(&self, name: &str) -> Audience {
-        match name.strip_prefix(BY_TAG) {
+        match name.strip_prefix(TAG_RELEASE_PREFIX) {
             Some(tag) => Audience::Tag(tag.to_owned()),
             None if name == BY_LABEL => Audience::Label(self.label.clone()),
             None => Audience::Addresses(self.addresses.clone()),
@@ -135,7 +135,7 @@ impl Audience {
         match self {
             Audience::Addresses(_) => BY_ADDRESS.to_owned(),
             Audience::Label(_) => BY_LABEL.to_owned(),
-            Audience::Tag(tag) => format!("{BY_TAG}{tag}"),
+            Audience::Tag(tag) => format!("{TAG_RELEASE_PREFIX}{tag}"),
         }
     }
 }

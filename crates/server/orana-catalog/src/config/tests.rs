@@ -231,3 +231,25 @@ fn a_zookeeper_write_clears_the_data_key_only_if_it_changes_the_content() {
         assert_eq!(history(&fixture.state, &id).expect("a history")[0].version, expected);
     }
 }
+
+#[test]
+fn canary_changes_have_their_own_history() {
+    use orana_api::configs::CanaryEventKind::{Started, Stopped, Updated};
+
+    let mut fixture = Fixture::default();
+    let id = id("public", "G", "k");
+    fixture.write(&id, None, version("stable", ""));
+    for canary in [version("1", ""), version("2", ""), None, version("3", "")] {
+        fixture.write(&id, Some(Audience::Label("zone=a".into())), canary);
+    }
+    let changes = canary_history(&fixture.state, &id).expect("a history");
+    let shown = changes
+        .iter()
+        .map(|change| (change.kind, change.version.content.as_utf8().expect("UTF-8")));
+    assert_eq!(
+        Vec::from_iter(shown),
+        [(Started, "3"), (Stopped, "2"), (Updated, "2"), (Started, "1")]
+    );
+    assert_eq!(history(&fixture.state, &id).expect("a history").len(), 1);
+    assert!(changes[0].audit.as_ref().expect("an entry").configs.is_empty());
+}

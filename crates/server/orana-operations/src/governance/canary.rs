@@ -45,6 +45,16 @@ pub(super) fn open_release(config: &Config) -> Option<&CanaryRelease> {
     by_address.or_else(|| config.canary_like(&Audience::Label(String::new())))
 }
 
+pub(super) fn require_release(config: &Config) -> OperationResult<&CanaryRelease> {
+    open_release(config).ok_or_else(|| {
+        OperationError::not_found(message!(
+            "canary-not-open",
+            "`{data_id}` has no canary release",
+            data_id = config.id.display_data_id()
+        ))
+    })
+}
+
 /// In milliseconds since 1970.
 pub(super) fn open_since(config: &Config) -> Option<i64> {
     open_release(config).map(|release| release.stored.modified_at)
@@ -65,6 +75,7 @@ pub(super) fn describe_release(state: &State, config: &Config, release: &CanaryR
     let entry = state.audit_entry(release.changed);
     let mut described = api::CanaryRelease {
         since: release.stored.modified_at,
+        etag: etag(release.changed),
         base_etag: etag(config.changed.min(release.stored.created)),
         user: entry.as_ref().and_then(|entry| unless_empty(&entry.user)),
         reason: entry.as_ref().and_then(|entry| unless_empty(&entry.note.reason)),
@@ -113,7 +124,8 @@ impl PlannedChange {
     pub(super) fn report_canary_releases(&mut self, state: &State) -> OperationResult<()> {
         let mut ended = BTreeSet::new();
         for write in &self.canary_writes {
-            if write.audience.as_ref().is_some_and(is_canary) && ended.insert(&write.id) {
+            let is_lost = write.audience.as_ref().is_some_and(is_canary) && write.audience != self.promoted;
+            if is_lost && ended.insert(&write.id) {
                 self.warnings.push(message!(
                     "ends-canary-release",
                     "this ends the canary release of `{data_id}`, and an undo does not restore it",
@@ -122,7 +134,8 @@ impl PlannedChange {
             }
         }
         for write in &self.writes {
-            if !ended.contains(&write.id) && open_release(&Config::read(state, &write.id)?).is_some() {
+            let ends_release = self.promoted.is_some() || ended.contains(&write.id);
+            if !ends_release && open_release(&Config::read(state, &write.id)?).is_some() {
                 self.warnings.push(message!(
                     "canary-release-stays",
                     "the canary release of `{data_id}` continues, so its clients do not receive this change",
@@ -349,14 +362,7 @@ impl Operations {
     ) -> OperationResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = Config::read(&snapshot.state, &id)?;
-        if open_release(&config).is_none() {
-            let cause = message!(
-                "canary-not-open",
-                "`{data_id}` has no canary release",
-                data_id = id.display_data_id()
-            );
-            return Err(OperationError::not_found(cause));
-        }
+        require_release(&config)?;
         let plan = plan_writes(snapshot, caller, &endings(&config))?;
         let mut receivers = self.describe_listeners(&config).await;
         receivers.retain(|listener| listener.canary);

@@ -33,7 +33,7 @@ pub(super) enum Precondition<'a> {
 
 impl Precondition<'_> {
     /// `present` is the entity tag of the configuration, if it exists.
-    fn holds(self, present: Option<&str>) -> bool {
+    pub(super) fn holds(self, present: Option<&str>) -> bool {
         match self {
             Precondition::IsNew => present.is_none(),
             Precondition::Matches(known) => {

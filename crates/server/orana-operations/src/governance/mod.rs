@@ -20,6 +20,7 @@ mod example_arguments;
 mod explain;
 mod legacy_rules;
 mod planned_change;
+mod promotion;
 mod routed_service;
 mod rule_editor;
 mod rule_index;

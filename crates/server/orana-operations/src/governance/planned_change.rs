@@ -7,7 +7,7 @@ use orana_access::{Caller, random_text};
 use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWrite};
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
-    Access, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
+    Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
     check_permissions,
 };
 use orana_core::audit::AuditEvent;
@@ -38,6 +38,8 @@ pub(crate) struct PlannedChange {
     pub(crate) event: AuditEvent,
     pub(super) writes: Vec<PlannedWrite>,
     pub(super) canary_writes: Vec<ConfigWrite>,
+    /// The release that the change publishes to all clients. Ending it loses nothing, so it gets no warning.
+    pub(super) promoted: Option<Audience>,
     /// Timers that start or end with the change.
     pub(super) records: Vec<RecordWrite>,
     pub(super) warnings: Vec<Message>,
@@ -119,6 +121,7 @@ impl PlannedChange {
             event,
             writes,
             canary_writes: Vec::new(),
+            promoted: None,
             records: Vec::new(),
             warnings: Vec::new(),
             allows_invalid_rules: false,

@@ -6,11 +6,14 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{
-    ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion, ListVersions,
-    RestoreVersion, VersionDiff, VersionList, VersionReversal, VersionSummary,
+    CanaryEvent, CanaryEventKind, ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions,
+    GetVersion, ListVersions, RestoreVersion, VersionDiff, VersionList, VersionReversal, VersionSummary,
 };
 use orana_api::{ContentBytes, TextList, message};
-use orana_catalog::{Access, Config, ConfigId, CorruptRecord, HistoryEntry, Version, history, latest_change};
+use orana_catalog::{
+    Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, canary_history, history,
+    latest_change,
+};
 use orana_core::audit::AuditEvent;
 use orana_state::{State, Zxid};
 
@@ -169,6 +172,33 @@ fn summarize_change(history: &[HistoryEntry], id: &ConfigId, number: u64) -> Opt
     Some(lines)
 }
 
+fn describe_canary_change(history: &[HistoryEntry], id: &ConfigId, change: CanaryChange) -> CanaryEvent {
+    let has_new_content = matches!(change.kind, CanaryEventKind::Started | CanaryEventKind::Updated);
+    let live = history.iter().find(|entry| entry.zxid < change.zxid);
+    let mut lines = ChangedLines::default();
+    if has_new_content && let Some(live) = live {
+        lines.add(id, &text_of(live.version.as_ref()), &change.version.content.display());
+    }
+    let (addresses, label) = match change.audience {
+        Audience::Addresses(addresses) => (addresses, None),
+        Audience::Label(label) => (Vec::new(), Some(label)),
+        Audience::Tag(_) => (Vec::new(), None),
+    };
+    let audit = change.audit.as_ref();
+    CanaryEvent {
+        kind: change.kind,
+        revision: change.zxid.0,
+        at: change.at,
+        addresses,
+        label,
+        user: audit.and_then(|audit| unless_empty(&audit.user)),
+        client: audit.and_then(|audit| unless_empty(&audit.address)),
+        reason: audit.and_then(|audit| unless_empty(&audit.note.reason)),
+        change: lines.summary(),
+        changed_values: lines.values(),
+    }
+}
+
 impl Operations {
     /// Lists the history of a configuration.
     pub async fn list_versions(
@@ -176,7 +206,10 @@ impl Operations {
         caller: &Caller,
         request: ListVersions,
     ) -> OperationResult<VersionList> {
-        let (id, history) = self.read_history(caller, &request.config).await?;
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let history = history(&snapshot.state, &id)?;
+        let canary_changes = canary_history(&snapshot.state, &id)?;
+        drop(snapshot);
         let mut selected = self.pages(&request).describing(&history, describe_entry)?;
         for row in &mut selected.rows {
             if let Some(lines) = row.version.and_then(|number| summarize_change(&history, &id, number)) {
@@ -187,6 +220,10 @@ impl Operations {
         Ok(VersionList {
             page: selected.page,
             versions: selected.rows,
+            canary_events: canary_changes
+                .into_iter()
+                .map(|change| describe_canary_change(&history, &id, change))
+                .collect(),
         })
     }
 

@@ -97,6 +97,7 @@ mod tests {
             address: String::new(),
             session: None,
             note: AuditNote::new(event, None),
+            canaries: Vec::new(),
             configs: Vec::new(),
         }
     }

@@ -16,6 +16,7 @@ use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
 use crate::records::config_attributes::AttributeWrite;
+use crate::records::history::is_canary;
 use crate::records::system::{RecordRef, RecordWrite};
 use crate::registry::drain;
 use crate::state::State;
@@ -84,6 +85,8 @@ pub struct AuditEntry {
     pub note: AuditNote,
     /// The paths of the texts of which the command has written a version.
     pub configs: Vec<Arc<str>>,
+    /// Likewise for canary releases. Their history expires with this entry, but an undo leaves them alone.
+    pub canaries: Vec<Arc<str>>,
 }
 
 /// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
@@ -263,11 +266,11 @@ impl State {
     pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
         // A multi can write one large text many times. Only its last content becomes a version.
         let mut paths = BTreeSet::new();
-        let texts: Vec<_> = changes
+        let (canaries, texts): (Vec<_>, Vec<_>) = changes
             .iter()
             .filter(|change| changes.len() == 1 || paths.insert(&change.path))
             .filter_map(|change| self.record_version(change))
-            .collect();
+            .partition(|path| is_canary(path));
         let Some(note) = self.note_for(command, &texts) else {
             return;
         };
@@ -287,6 +290,7 @@ impl State {
             session: command.issuer,
             note,
             configs: texts,
+            canaries,
         };
         // Writing to memory cannot fail.
         self.append_audit_entry(area, &postcard::to_allocvec(&entry).unwrap_or_default());

@@ -12,6 +12,8 @@ use crate::tree::node::{NodeOwner, NodeSlot};
 
 /// The beginning of the paths in [`Area::Configs`].
 pub const CONFIG_AREA_PATH: &str = Area::Configs.path_prefix();
+/// The beginning of the name of a release for a tag.
+pub const TAG_RELEASE_PREFIX: &str = "tag:";
 /// The beginning of the paths of canary releases, before `NAMESPACE/GROUP/DATA_ID/RELEASE`.
 pub const CANARY_AREA_PATH: &str = Area::CanaryReleases.path_prefix();
 /// The beginning of the paths in [`Area::ConfigAttributes`].
@@ -46,6 +48,15 @@ pub(crate) fn is_text(path: &str) -> bool {
         || path
             .strip_prefix(CONFIG_AREA_PATH)
             .is_some_and(|rest| !rest.starts_with("public/"))
+}
+
+/// Whether the path is that of a canary release by address or by label. Each has its own history, so it neither
+/// takes version numbers from its config nor displaces that config's versions.
+pub(crate) fn is_canary(path: &str) -> bool {
+    let name = path
+        .strip_prefix(CANARY_AREA_PATH)
+        .and_then(|names| names.split('/').nth(3));
+    name.is_some_and(|name| !name.starts_with(TAG_RELEASE_PREFIX))
 }
 
 impl State {
@@ -118,7 +129,7 @@ impl State {
         {
             self.forget_system_node(slot);
         }
-        if !is_text(path) {
+        if !is_text(path) && !is_canary(path) {
             return None;
         }
         let newest = self.versions(path).next();

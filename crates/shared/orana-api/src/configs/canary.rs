@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigPath, VersionSummary};
-use crate::{Message, Protocol};
+use crate::changes::{ChangeResult, ValueChange};
+use crate::{Message, Protocol, TimeSpan};
 
 /// A client that listens to a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -108,6 +109,9 @@ pub struct CanaryRelease {
     /// written since.
     #[serde(default)]
     pub base_etag: String,
+    /// Changes whenever the release does. The value for `canary_etag` of a promotion.
+    #[serde(default)]
+    pub etag: String,
     /// Its author.
     pub user: Option<String>,
     /// The reason that the author has given.
@@ -160,6 +164,85 @@ endpoint!(
     EndCanaryRelease => CanaryResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}/canary" | "/v1/rules/{data_id}/canary", Query,
     path(config)
 );
+
+/// Publishes the canary content and its data key to all clients, and stops the release, in one atomic change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PromoteCanaryRelease {
+    /// The configuration.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The `etag` that the release must have, so that only reviewed content is promoted.
+    pub canary_etag: Option<String>,
+    /// The `etag` that the configuration must have. Required to overwrite a version published during the release.
+    pub if_match: Option<String>,
+    /// Publishes a Dubbo rule even if it is invalid, and reports the error as a warning. Other configs never need this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The server undoes the change after this time.
+    pub revert_after: Option<TimeSpan>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    PromoteCanaryRelease => ChangeResult,
+    POST "/v1/configs/{namespace}/{group}/{data_id}/canary/promote" | "/v1/rules/{data_id}/canary/promote",
+    Json, path(config), dry_run(dry_run)
+);
+
+/// What happened to a canary release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum CanaryEventKind {
+    /// The release was created.
+    Started,
+    /// Its content or its clients changed.
+    Updated,
+    /// It was stopped, or replaced by another change.
+    Stopped,
+    /// Its content was published to all clients.
+    Promoted,
+}
+display_as_name!(CanaryEventKind);
+
+/// A change of a canary release in the history of a configuration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CanaryEvent {
+    /// What happened.
+    pub kind: CanaryEventKind,
+    /// The number of the command.
+    pub revision: i64,
+    /// When it happened, in milliseconds since the Unix epoch.
+    pub at: i64,
+    /// The addresses of the release's clients; empty if it selects them by label.
+    pub addresses: Vec<String>,
+    /// The label of its clients, as `KEY=VALUE`.
+    pub label: Option<String>,
+    /// The author.
+    pub user: Option<String>,
+    /// The address of the author.
+    pub client: Option<String>,
+    /// The reason that the author has given.
+    pub reason: Option<String>,
+    /// How started or updated content differed from the version that was live, as `OLD -> NEW` with masked secrets.
+    pub change: Option<String>,
+    /// The same values as in `change`, with structured fields.
+    #[serde(default)]
+    pub changed_values: Vec<ValueChange>,
+}
+
+impl CanaryEvent {
+    /// The label, or the addresses separated by commas.
+    pub fn audience(&self) -> String {
+        self.label.clone().unwrap_or_else(|| self.addresses.join(", "))
+    }
+}
 
 /// The start or the end of a canary release.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

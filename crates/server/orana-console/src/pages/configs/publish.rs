@@ -1,8 +1,8 @@
 //! The review before an edit or canary content is published to all clients.
 
 use askama::Template;
-use orana_api::TextList;
-use orana_api::configs::PutConfig;
+use orana_api::configs::{PromoteCanaryRelease, PutConfig};
+use orana_api::{Problem, ProblemCode, TextList, message};
 
 use super::content::is_checked;
 use super::editor::{ATTRIBUTE_FIELDS, Edit};
@@ -111,6 +111,27 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
     check_attributes(config, write, preview);
 }
 
+/// The promotion that replaces `write`, if that would publish exactly the canary release. Unlike a plain write, a
+/// promotion carries the data key and the attributes of the release.
+fn as_promotion(config: &OpenConfig<'_>, write: &PutConfig) -> Option<PromoteCanaryRelease> {
+    let release = config.release()?;
+    let edits_attributes = ATTRIBUTE_FIELDS
+        .iter()
+        .any(|name| config.request.form.get(name).is_some());
+    if edits_attributes || write.content != config.canary_content()? {
+        return None;
+    }
+    Some(PromoteCanaryRelease {
+        config: config.path(),
+        canary_etag: Some(release.etag.clone()),
+        if_match: write.if_match.clone(),
+        force: write.force,
+        dry_run: write.dry_run,
+        revert_after: write.revert_after,
+        reason: write.reason.clone(),
+    })
+}
+
 /// `is_merged` says that the user has not seen this text yet.
 async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageResult {
     let request = config.request;
@@ -127,9 +148,16 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         dry_run: true,
         ..write.clone()
     };
-    let mut tried = request.call_quietly(&dry_run).await.map(|written| written.change);
+    let promotion = as_promotion(config, &write);
+    let mut tried = match as_promotion(config, &dry_run) {
+        Some(dry_run) => request.call_quietly(&dry_run).await,
+        None => request.call_quietly(&dry_run).await.map(|written| written.change),
+    };
     let is_canary_content = config.canary_content() == Some(edit.content.as_str());
-    if is_canary_content && let Ok(change) = &mut tried {
+    if is_canary_content
+        && promotion.is_none()
+        && let Ok(change) = &mut tried
+    {
         // Nothing is lost, which a check of its own says.
         change
             .validation_warnings
@@ -152,6 +180,12 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
 
     let is_possible = preview.problem.is_none() && !preview.is_empty && request.may_operate();
     let mut fields = vec![edit.fields(request), request.posted_fields(&ATTRIBUTE_FIELDS)];
+    if let Some(etag) = promotion
+        .as_ref()
+        .and_then(|promotion| promotion.canary_etag.as_deref())
+    {
+        fields.push(request.hidden_field("canary_etag", etag));
+    }
     if is_possible {
         let delays = &REVERT_DELAYS;
         fields.push(Html::of(&PublishPart::Revert { request, delays }));
@@ -183,6 +217,11 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         ..Review::default()
     };
     let next = config.link().to_string();
+    if let Some(promotion) = &promotion {
+        return preview
+            .conclude(request, review, promotion, |change| change.id, &next)
+            .await;
+    }
     preview
         .conclude(request, review, &write, |written| written.change.id, &next)
         .await
@@ -227,6 +266,20 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
 
 /// The text of the open canary release.
 pub(super) async fn review_canary(config: &OpenConfig<'_>) -> PageResult {
+    if let Some(reviewed) = config.request.form.get("canary_etag") {
+        let is_unchanged = config.release().is_some_and(|release| release.etag == reviewed);
+        // The stored content is used, because a form does not preserve line endings.
+        let Some(mut edit) = Edit::of_canary_release(config).filter(|_| is_unchanged) else {
+            let cause = message!(
+                "canary-changed",
+                "the canary release of `{data_id}` has changed; review it again",
+                data_id = config.name.data_id
+            );
+            return Err(Problem::new(ProblemCode::Conflict, cause).into());
+        };
+        config.request.value("etag").clone_into(&mut edit.etag);
+        return merge_and_review(config, edit).await;
+    }
     if Edit::posted(config).is_some() {
         return review_edit(config).await;
     }

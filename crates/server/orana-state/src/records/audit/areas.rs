@@ -106,7 +106,7 @@ impl State {
                 || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
         {
             if let Some(entry) = self.record_ref(oldest).and_then(decode) {
-                for path in &entry.configs {
+                for path in entry.configs.iter().chain(&entry.canaries) {
                     self.forget_versions(path, entry.zxid);
                 }
             }

@@ -124,6 +124,7 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(ViewerButNoGuest, Operations::list_listeners))
         .add(on, route(Operator, Operations::start_canary_release))
         .add(on, route(Operator, Operations::end_canary_release))
+        .add(on, route(Operator, Operations::promote_canary_release))
         .add(
             on,
             route(ViewerButNoGuest, Operations::list_versions).rows(|list| list.versions),

@@ -1,7 +1,10 @@
 //! Nacos' view of the history of a configuration: an entry has the first text, or the one that was replaced or
 //! removed.
 
-use orana_catalog::{HistoryEntry, Version};
+use std::cmp::Reverse;
+
+use orana_api::configs::CanaryEventKind;
+use orana_catalog::{Audience, CanaryChange, HistoryEntry, Version};
 
 /// One change.
 pub(super) struct NacosHistoryEntry<'h> {
@@ -14,6 +17,14 @@ pub(super) struct NacosHistoryEntry<'h> {
     pub(super) address: &'h str,
     /// Milliseconds since 1970.
     pub(super) at: i64,
+    /// The name of the canary release; `None` for a version for all clients.
+    pub(super) gray_name: Option<&'static str>,
+}
+
+impl NacosHistoryEntry<'_> {
+    pub(super) fn publish_type(&self) -> &'static str {
+        if self.gray_name.is_some() { "gray" } else { "formal" }
+    }
 }
 
 /// `history` has the newest change first, and so has the result.
@@ -49,7 +60,49 @@ pub(super) fn entries(history: &[HistoryEntry]) -> Vec<NacosHistoryEntry<'_>> {
                 .unwrap_or(claimed),
             address: audit.map_or("", |audit| &audit.address),
             at: change.at,
+            gray_name: None,
         });
     }
     entries
+}
+
+/// [`entries`] together with the changes of canary releases. Both arguments and the result are newest first.
+pub(super) fn entries_with_canaries<'h>(
+    history: &'h [HistoryEntry],
+    canaries: &'h [CanaryChange],
+) -> Vec<NacosHistoryEntry<'h>> {
+    let mut entries = entries(history);
+    for (position, change) in canaries.iter().enumerate() {
+        let mut earlier = canaries.iter().skip(position + 1);
+        let previous = earlier.find(|other| gray_name(other) == gray_name(change));
+        let (operation, version) = match (change.kind, previous) {
+            (CanaryEventKind::Started, _) => ("I", &change.version),
+            (CanaryEventKind::Updated, Some(replaced)) => ("U", &replaced.version),
+            (CanaryEventKind::Updated, None) => continue,
+            (CanaryEventKind::Stopped | CanaryEventKind::Promoted, _) => ("D", &change.version),
+        };
+        let audit = change.audit.as_ref();
+        entries.push(NacosHistoryEntry {
+            number: change.zxid.0,
+            operation,
+            version,
+            user: audit.map_or("", |audit| &audit.user),
+            address: audit.map_or("", |audit| &audit.address),
+            at: change.at,
+            gray_name: Some(gray_name(change)),
+        });
+    }
+    // Tools fetch an entry by its number to roll back. The sort is stable, so a command that publishes a version
+    // and ends a release keeps the entry of the version.
+    entries.sort_by_key(|entry| Reverse(entry.number));
+    entries.dedup_by_key(|entry| entry.number);
+    entries
+}
+
+fn gray_name(change: &CanaryChange) -> &'static str {
+    match change.audience {
+        Audience::Addresses(_) => "beta",
+        Audience::Label(_) => "label",
+        Audience::Tag(_) => "tag",
+    }
 }

@@ -13,7 +13,7 @@ use super::{ApiVersion, failure, success, tenant};
 use crate::protocol::nacos::NacosAdapter;
 use crate::protocol::nacos::config::error::ConfigError;
 use crate::protocol::nacos::config::format_of;
-use crate::protocol::nacos::config::history::{NacosHistoryEntry, entries};
+use crate::protocol::nacos::config::history::{NacosHistoryEntry, entries_with_canaries};
 use crate::protocol::nacos::config::http_request::ConfigRequest;
 use crate::protocol::nacos::config::search::numeric_id;
 
@@ -35,7 +35,7 @@ pub(super) fn routes() -> Router<Arc<NacosAdapter>> {
 async fn list_or_get_v1(request: ConfigRequest) -> Response {
     let found = match request.text(&["nid"]) {
         "" => list(&request, describe),
-        _ => entry(&request, describe, "nid", |number, wanted| number == wanted),
+        _ => entry(&request, describe, "nid", |entry, wanted| entry.number == wanted),
     };
     respond(ApiVersion::V1, found)
 }
@@ -50,7 +50,7 @@ async fn list_v2(request: ConfigRequest) -> Response {
 }
 
 async fn entry_v2(request: ConfigRequest) -> Response {
-    let found = entry(&request, describe, "nid", |number, wanted| number == wanted);
+    let found = entry(&request, describe, "nid", |entry, wanted| entry.number == wanted);
     respond(ApiVersion::V2, found)
 }
 
@@ -64,7 +64,7 @@ async fn list_v3(request: ConfigRequest) -> Response {
 }
 
 async fn entry_v3(request: ConfigRequest) -> Response {
-    let found = entry(&request, describe_v3, "nid", |number, wanted| number == wanted);
+    let found = entry(&request, describe_v3, "nid", |entry, wanted| entry.number == wanted);
     respond(ApiVersion::V3, found)
 }
 
@@ -86,7 +86,8 @@ fn list(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, ConfigE
     let page = request.number("pageNo", 1)?.max(1);
     let size = request.number("pageSize", 100)?.max(1);
     let history = request.catalog().config_history(&request.caller, &id)?;
-    let entries = entries(&history);
+    let canaries = request.catalog().canary_history(&request.caller, &id)?;
+    let entries = entries_with_canaries(&history, &canaries);
     let items = entries.iter().skip((page - 1).saturating_mul(size)).take(size);
     Ok(json!({
         "totalCount": entries.len(),
@@ -97,7 +98,7 @@ fn list(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, ConfigE
 }
 
 /// Nacos sends the number of the configuration as `id`, and gets the latest entry. The number of an entry gets the
-/// entry before it.
+/// entry before it. Canary releases are skipped, because tools roll back to the result.
 fn previous(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, ConfigError> {
     let config = request.config()?;
     let own_number = config
@@ -105,9 +106,11 @@ fn previous(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, Con
         .as_ref()
         .map(|stored| numeric_id(&config.id, stored).to_string());
     if own_number.as_deref() == Some(request.text(&["id"])) {
-        return entry(request, describe, "id", |_, _| true);
+        return entry(request, describe, "id", |entry, _| entry.gray_name.is_none());
     }
-    entry(request, describe, "id", |number, wanted| number < wanted)
+    entry(request, describe, "id", |entry, wanted| {
+        entry.gray_name.is_none() && entry.number < wanted
+    })
 }
 
 /// The latest entry whose number matches the parameter.
@@ -115,7 +118,7 @@ fn entry(
     request: &ConfigRequest,
     describe: EntryWriter,
     name: &str,
-    matches: fn(i64, i64) -> bool,
+    matches: fn(&NacosHistoryEntry<'_>, i64) -> bool,
 ) -> Result<Value, ConfigError> {
     let id = request.config_id()?;
     let wanted: i64 = request
@@ -123,8 +126,9 @@ fn entry(
         .parse()
         .map_err(|_| ConfigError::Invalid(format!("Required parameter '{name}' is missing")))?;
     let history = request.catalog().config_history(&request.caller, &id)?;
-    let entries = entries(&history);
-    let found = entries.iter().find(|entry| matches(entry.number, wanted));
+    let canaries = request.catalog().canary_history(&request.caller, &id)?;
+    let entries = entries_with_canaries(&history, &canaries);
+    let found = entries.iter().find(|entry| matches(entry, wanted));
     Ok(found.map_or(Value::Null, |entry| describe(&id, entry, true)))
 }
 
@@ -144,6 +148,8 @@ fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) ->
         "srcIp": entry.address,
         "srcUser": entry.user,
         "opType": entry.operation,
+        "publishType": entry.publish_type(),
+        "grayName": entry.gray_name,
         "createdTime": time,
         "lastModifiedTime": time,
         "encryptedDataKey": version.data_key,
@@ -165,7 +171,8 @@ fn describe_v3(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool)
         "srcIp": entry.address,
         "srcUser": entry.user,
         "opType": entry.operation,
-        "publishType": "formal",
+        "publishType": entry.publish_type(),
+        "grayName": entry.gray_name,
         "createTime": entry.at,
         "modifyTime": entry.at,
     })
