@@ -221,10 +221,11 @@ impl ConfigPlan {
         let Some(version) = write.written_version() else {
             return;
         };
+        let names_data_key = write.named.is_none() || !version.data_key.is_empty();
         let all = || AttributePatch::replacing(version.attributes.clone());
         self.change.attributes.push(AttributeWrite {
             path: path.into(),
-            data_key: version.data_key.clone(),
+            data_key: names_data_key.then(|| version.data_key.clone()),
             patch: write.named.clone().unwrap_or_else(all),
         });
     }
@@ -384,25 +385,21 @@ impl Catalog {
     pub async fn publish(&self, caller: &Caller, id: &ConfigId, publication: &Publication) -> Result<(), CatalogError> {
         let operation = if publication.patch.is_some() { "write" } else { "delete" };
         caller.require(Role::Client, operation, &id.data_id)?;
-        // A lagging follower would mistake a write for a repetition and drop it, or reject a correct checksum.
-        // Dubbo providers do not wait, so that they can restart while quorum is lost.
-        if self.member.has_other_members() && !publication.is_generated(id) {
-            if self.member.has_lost_quorum() {
-                self.member.check_quorum()?;
-            }
-            self.member.catch_up().await?;
-        }
+        // Dubbo providers do not wait for the leader, so that they can restart while quorum is lost.
+        let may_lag = self.member.has_other_members() && !publication.is_generated(id);
         for _ in 0..MAX_ATTEMPTS {
-            let mut plan = ConfigPlan::default();
-            {
-                let state = self.member.clone_state();
-                // Before the comparison, which would tell about a text that the caller may not read.
-                check_permissions(&state, &[], caller, id, Access::Write)?;
-                match publication.to_write(&Config::read(&state, id)?)? {
-                    Some(write) => plan.add(&state, &[], Author::Client(caller), &write)?,
-                    None => return Ok(()),
+            let mut planned = self.plan_publication(caller, id, publication);
+            // A lagging follower can mistake a write for a repetition, or reject a correct checksum.
+            if may_lag && matches!(planned, Ok(None) | Err(CatalogError::Replaced(_))) {
+                if self.member.has_lost_quorum() {
+                    self.member.check_quorum()?;
                 }
+                self.member.catch_up().await?;
+                planned = self.plan_publication(caller, id, publication);
             }
+            let Some(plan) = planned? else {
+                return Ok(());
+            };
             let note = AuditNote::new(publication.audit_event(id), None);
             match self.commit(Author::Client(caller), note, plan).await {
                 Err(CatalogError::Replaced(_)) => self.member.catch_up().await?,
@@ -410,6 +407,24 @@ impl Catalog {
             }
         }
         Err(CatalogError::Contested(id.data_id.to_string()))
+    }
+
+    /// `None` if the publication changes nothing in this member's state.
+    fn plan_publication(
+        &self,
+        caller: &Caller,
+        id: &ConfigId,
+        publication: &Publication,
+    ) -> Result<Option<ConfigPlan>, CatalogError> {
+        let state = self.member.clone_state();
+        // Before the comparison, which would tell about a text that the caller may not read.
+        check_permissions(&state, &[], caller, id, Access::Write)?;
+        let Some(write) = publication.to_write(&Config::read(&state, id)?)? else {
+            return Ok(None);
+        };
+        let mut plan = ConfigPlan::default();
+        plan.add(&state, &[], Author::Client(caller), &write)?;
+        Ok(Some(plan))
     }
 
     /// Applies a plan as one command with one entry in the audit log, and returns the command. What Dubbo

@@ -253,3 +253,24 @@ fn canary_changes_have_their_own_history() {
     assert_eq!(history(&fixture.state, &id).expect("a history").len(), 1);
     assert!(changes[0].audit.as_ref().expect("an entry").configs.is_empty());
 }
+
+#[test]
+fn a_stale_write_keeps_a_data_key_only_for_the_same_content() {
+    for (content, expected) in [("cipher", "key"), ("plain", "")] {
+        let mut fixture = Fixture::default();
+        let id = id("dev", "G", "k");
+        let publication = Publication {
+            audience: None,
+            patch: Some(ConfigPatch::of_content(content.into())),
+            replaced_md5: None,
+        };
+        let stale = publication.to_write(&fixture.config(&id)).expect("no conflict");
+        let encrypted = version("cipher", "").map(|version| Version {
+            data_key: "key".into(),
+            ..version
+        });
+        fixture.write(&id, None, encrypted);
+        fixture.commit(&stale.expect("a write"));
+        assert_eq!(fixture.config(&id).version().expect("a version").data_key, expected);
+    }
+}

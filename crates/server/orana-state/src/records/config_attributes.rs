@@ -87,8 +87,8 @@ impl Record for AttributeRecord {
 pub struct AttributeWrite {
     /// The path of the node or record that holds the content.
     pub path: Arc<str>,
-    /// The key of the written content; empty for plain text.
-    pub data_key: String,
+    /// The key of the written content; empty for plain text. `None` keeps the key only if the content is unchanged.
+    pub data_key: Option<String>,
     /// The attributes to change.
     pub patch: AttributePatch,
 }
@@ -145,7 +145,7 @@ impl AttributeWrite {
             &patch.schema,
         ];
         let named_bytes: usize = named.into_iter().flatten().map(String::len).sum();
-        named_bytes + patch.claimed_user.len() + self.data_key.len()
+        named_bytes + patch.claimed_user.len() + self.data_key.as_ref().map_or(0, String::len)
     }
 }
 
@@ -153,8 +153,15 @@ impl State {
     pub(crate) fn write_attributes(&mut self, write: &AttributeWrite, changes: &mut Vec<TreeChange>) {
         // The catalog reports a corrupt record before it proposes a write.
         let stored = self.attribute_record(&write.path).unwrap_or_default();
+        // This command's version is not recorded yet, so the newest one has the replaced content.
+        let replaced = self.versions(&write.path).next().map(|version| version.data);
+        let data_key = match &write.data_key {
+            Some(data_key) => data_key.clone(),
+            None if replaced == Some(self.stored_text(&write.path)) => stored.data_key,
+            None => String::new(),
+        };
         let record = AttributeRecord {
-            data_key: write.data_key.clone(),
+            data_key,
             attributes: write.patch.apply(stored.attributes),
         };
         self.store_attribute_record(&write.path, &record, changes);

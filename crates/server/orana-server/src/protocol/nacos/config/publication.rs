@@ -150,7 +150,7 @@ fn to_patch(content: String, parameters: &BTreeMap<String, String>, publisher: P
     ConfigPatch {
         content: Some(NewContent {
             bytes: content.into(),
-            data_key: named("encryptedDataKey"),
+            data_key: named("encryptedDataKey").filter(|key| !key.is_empty()),
         }),
         attributes,
     }
