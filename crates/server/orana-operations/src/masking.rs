@@ -6,30 +6,9 @@ use std::collections::HashSet;
 use orana_access::{Caller, Role};
 pub(crate) use orana_api::MASK;
 use orana_api::{ContentBytes, Message, masked_lines, message};
-use orana_core::ServiceUrl;
+pub(crate) use orana_core::is_secret_name;
+use orana_core::{ServiceUrl, mentions_secret};
 
-const SECRET_WORDS: [&str; 18] = [
-    "authorization",
-    "password",
-    "passwd",
-    "pwd",
-    "secret",
-    "token",
-    "credential",
-    "accesskey",
-    "apikey",
-    "privatekey",
-    "aeskey",
-    "encryptkey",
-    "jwtkey",
-    "signingkey",
-    "signkey",
-    "密码",
-    "密钥",
-    "口令",
-];
-/// These are parts of many other words, so they count only as the last part of a name.
-const SECRET_ENDINGS: [&str; 3] = ["pass", "ak", "sk"];
 /// They end the name in a line.
 const SEPARATORS: [char; 3] = ['=', ':', '>'];
 
@@ -46,19 +25,6 @@ pub(crate) fn mask_node_name(name: &str) -> String {
         Some((address, parameters)) if is_secret_name(parameters) => format!("{address}%3F{MASK}"),
         _ => name.to_owned(),
     }
-}
-
-pub(crate) fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let ending = name
-        .rsplit(['-', '_', '.', '"', '<', ' '])
-        .find(|part| !part.is_empty());
-    ending.is_some_and(|ending| SECRET_ENDINGS.contains(&ending)) || mentions_secret(&name)
-}
-
-fn mentions_secret(text: &str) -> bool {
-    let joined = text.to_ascii_lowercase().replace(['-', '_', '.'], "");
-    SECRET_WORDS.iter().any(|word| joined.contains(word))
 }
 
 fn is_secret_line(line: &str) -> bool {

@@ -22,6 +22,7 @@ pub mod percent;
 pub mod registry;
 mod reply;
 pub mod rule;
+mod secret_name;
 mod url;
 
 pub use attachments::Attachments;
@@ -38,4 +39,5 @@ pub use message_stream::{MessageStream, StreamAttachments, ValueEncoding};
 pub use nearest_name::nearest_name;
 pub use registry::{Category, ProviderId};
 pub use reply::{ReplyLayout, RpcReply};
+pub use secret_name::{is_secret_name, mentions_secret};
 pub use url::{ParameterError, ServiceUrl, UrlBuilder, UrlError, UrlParts, UrlPool, mask_credentials};

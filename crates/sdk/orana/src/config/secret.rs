@@ -1,23 +1,21 @@
 //! Redacts secrets in printed values: passwords, tokens, and the credentials in addresses.
 
-use orana_core::mask_credentials;
+use orana_core::{is_secret_name, mask_credentials};
 
 /// Printed in place of a secret.
 pub(super) const HIDDEN: &str = "(not shown)";
 
-/// Whether a key holds a secret, in any spelling and with any prefix.
-pub(super) fn is_secret(key: &str) -> bool {
-    let last = key.rsplit('.').next().unwrap_or(key).to_ascii_lowercase();
-    last.rsplit(['_', '-']).next() == Some("token")
-        || ["password", "secret", "access-key", "accesskey"]
-            .iter()
-            .any(|word| last.contains(word))
+/// The attribute or URL parameter that a key sets. The rest of the key can contain an ID or an interface, such as
+/// `TokenService`, which says nothing about the value.
+fn setting_name(key: &str) -> &str {
+    let parts = key.split_once("parameters.").or_else(|| key.rsplit_once('.'));
+    parts.map_or(key, |(_, name)| name)
 }
 
 /// The value as it can be printed: without secrets, and truncated.
 pub(super) fn redacted(key: &str, value: &str) -> String {
     const LONGEST: usize = 100;
-    if is_secret(key) {
+    if is_secret_name(setting_name(key)) {
         return HIDDEN.to_owned();
     }
     let can_hold_address = value.contains("://") || value.contains('=');
@@ -44,6 +42,9 @@ mod tests {
             "DUBBO_PROVIDER_TOKEN",
             "parameters.nacos.secretKey",
             "ACCESS-KEY",
+            "DUBBO_REGISTRY_ACCESS_KEY",
+            "parameters.accessToken",
+            "parameters.secret.key",
         ] {
             assert_eq!(redacted(key, "tell"), HIDDEN, "{key}");
         }

@@ -5,8 +5,9 @@
 
 use std::fmt::{self, Write};
 
-use super::secrets::{MASK, is_secret};
+use super::secrets::MASK;
 use super::{ServiceUrl, parse};
+use crate::is_secret_name;
 use crate::percent;
 
 impl ServiceUrl {
@@ -65,7 +66,7 @@ impl ServiceUrl {
             mark = '&';
             escape(out, key, "&;=")?;
             out.write_char('=')?;
-            if secrets == SecretVisibility::Hidden && is_secret(key) {
+            if secrets == SecretVisibility::Hidden && is_secret_name(key) {
                 out.write_str(MASK)?;
             } else {
                 // Java's `trim` also removes control characters.

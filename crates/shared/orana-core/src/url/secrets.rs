@@ -2,16 +2,10 @@
 
 use std::borrow::Cow;
 
+use crate::is_secret_name;
+
 /// Printed in place of a secret.
 pub(super) const MASK: &str = "***";
-
-/// Whether the value of the parameter `key` grants access. A `token` does: it allows calls to the provider.
-pub(super) fn is_secret(key: &str) -> bool {
-    const WORDS: [&str; 4] = ["password", "secret", "access-key", "accesskey"];
-    let key = key.to_ascii_lowercase();
-    let last_word = key.rsplit(['.', '_', '-']).next();
-    last_word == Some("token") || WORDS.iter().any(|word| key.contains(word))
-}
 
 /// Masks the users, passwords and secret parameters in one or more addresses as a user has written them. The text
 /// may be invalid, so this masks too much rather than too little.
@@ -36,7 +30,7 @@ fn mask_parameters(text: &str) -> String {
         rest = after;
         let key = before.rsplit(['/', '?', '&', ';', '|', ',']).next().unwrap_or(before);
         // With a colon, this is the start of `user:password@`, and the `@` must stay for the next step.
-        if is_secret(key) && !key.contains(':') {
+        if is_secret_name(key) && !key.contains(':') {
             masked.push_str(MASK);
             let end = after.find(['&', ';', '|']).unwrap_or(after.len());
             rest = after.split_at(end).1;
@@ -65,6 +59,7 @@ mod tests {
             ("zookeeper://h:2181?a=b", "zookeeper://h:2181?a=b"),
             ("nacos://h?accessKey=tell&a=b", "nacos://h?accessKey=***&a=b"),
             ("nacos://h?password=t@e/l?l,=", "nacos://h?password=***"),
+            ("nacos://h?accessToken=tell&sk=tell", "nacos://h?accessToken=***&sk=***"),
             ("orana://h:x?api-token=tell", "orana://h:x?api-token=***"),
             (
                 "zookeeper://me:tell@h:2181?backup=h2:2181&password=tell;nacos://you:tell@g",
