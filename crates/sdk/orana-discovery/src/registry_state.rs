@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::registry::EMPTY_PROTOCOL;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -198,7 +199,7 @@ impl RegistryState {
             if of_category.peek().is_some() {
                 // A single `empty://` URL means that the category is empty. Next to other URLs it has no
                 // meaning.
-                let real = of_category.filter(|url| url.protocol() != Some("empty"));
+                let real = of_category.filter(|url| !url.is_empty_marker());
                 snapshot.set(category, real.cloned().collect());
             }
         }
@@ -221,7 +222,7 @@ impl RegistryState {
                 match list.urls.is_empty() {
                     false => urls.extend(list.urls.iter().cloned()),
                     true => {
-                        let empty = subscription.subscriber.edit().protocol("empty");
+                        let empty = subscription.subscriber.edit().protocol(EMPTY_PROTOCOL);
                         urls.push(empty.set("category", list.category.name()).build());
                     }
                 }
@@ -237,7 +238,7 @@ fn category_of(url: &ServiceUrl) -> Option<orana_core::Category> {
     if url.parameter("category").is_some() {
         return url.category();
     }
-    let of_rule = url.protocol().and_then(orana_core::Category::of_rule_protocol);
+    let of_rule = url.rule_protocol().map(|protocol| protocol.category());
     of_rule.or_else(|| url.category())
 }
 

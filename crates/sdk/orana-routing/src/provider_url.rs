@@ -1,6 +1,7 @@
 //! Decides for an entry of the registry's list whether a consumer can call it, and with which URL
 //! (`DefaultProviderUrlmergeCpu`, `RegistryDirectory.mergeUrl`).
 
+use orana_core::registry::EMPTY_PROTOCOL;
 use orana_core::{Connector, ServiceUrl};
 
 use crate::governance::GovernanceRules;
@@ -75,7 +76,7 @@ pub(crate) fn unusable_reason(
     let Some(protocol) = url.protocol() else {
         return Some("it has no protocol");
     };
-    if protocol == "empty" {
+    if protocol == EMPTY_PROTOCOL {
         return Some("it is an `empty://` marker in a list with other entries");
     }
     if url.host().is_none() || url.port().is_none() {

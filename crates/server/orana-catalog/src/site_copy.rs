@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use orana_access::resources::MAX_DIRECTORY_BYTES;
+use orana_core::registry::is_reserved_protocol;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::setting::InstanceSetting;
@@ -170,7 +171,7 @@ fn dubbo_category(id: &ServiceId) -> Option<Category> {
 pub fn site_copy_name(site: &str, directory: &ServiceDirectory, name: &str) -> Result<String, String> {
     let copied = if tree::category_of_directory(&directory.path).is_some() {
         let url = ServiceUrl::from_node_name(name).map_err(|error| format!("its name is not a valid URL: {error}"))?;
-        let is_callable = url.protocol().is_some_and(|protocol| !is_rule_protocol(protocol));
+        let is_callable = url.protocol().is_some_and(|protocol| !is_reserved_protocol(protocol));
         if !is_callable || url.host().is_none() || url.category() != Some(Category::Providers) {
             return Err("its URL is not a provider".to_owned());
         }
@@ -186,12 +187,6 @@ pub fn site_copy_name(site: &str, directory: &ServiceDirectory, name: &str) -> R
         return Err("its name is invalid".to_owned());
     }
     Ok(copied)
-}
-
-/// With such a protocol, a URL changes or empties the list of a Dubbo consumer.
-fn is_rule_protocol(protocol: &str) -> bool {
-    let protocol = protocol.trim().to_ascii_lowercase();
-    orana_core::Category::of_rule_protocol(&protocol).is_some() || matches!(&*protocol, "consumer" | "empty")
 }
 
 /// The copy of an instance that `site` offers. `name` comes from [`site_copy_name`], and the directory has passed
@@ -222,7 +217,7 @@ pub fn make_site_copy(
     if is_provider || dubbo_category(&ServiceId::of_directory(directory, None)).is_some() {
         // A Dubbo consumer of Nacos makes its URL of the metadata.
         let (protocol, category) = (record.metadata.get("protocol"), record.metadata.get("category"));
-        if protocol.is_some_and(|protocol| is_rule_protocol(protocol))
+        if protocol.is_some_and(|protocol| is_reserved_protocol(protocol))
             || category.is_some_and(|category| category != Category::Providers.name())
         {
             return Err("its metadata describe no provider".to_owned());

@@ -16,9 +16,6 @@ pub const MAX_SENT_BYTES: usize = 2048;
 /// it sends.
 pub const MAX_RECEIVED_BYTES: usize = 8192;
 
-/// A URL with this protocol marks an empty list. It occurs in notifications, not in datagrams.
-const EMPTY: &str = "empty";
-
 /// The command of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum RegistryCommand {
@@ -123,7 +120,7 @@ impl fmt::Display for RegistryCommand {
 pub fn decode(datagram: &[u8]) -> Result<RegistryMessage, DatagramDecodeError> {
     let (command, rest) = split_datagram(datagram)?;
     let url = ServiceUrl::parse(rest)?;
-    if url.protocol() == Some(EMPTY) {
+    if url.is_empty_marker() {
         return Err(DatagramDecodeError::EmptyUrl);
     }
     Ok(RegistryMessage { command, url })
@@ -163,7 +160,7 @@ fn split_datagram(datagram: &[u8]) -> Result<(RegistryCommand, &str), DatagramDe
 /// # Errors
 /// If peers could not read the datagram.
 pub fn encode(command: RegistryCommand, url: &ServiceUrl) -> Result<Box<[u8]>, DatagramEncodeError> {
-    if url.protocol() == Some(EMPTY) {
+    if url.is_empty_marker() {
         return Err(DatagramEncodeError::EmptyUrl);
     }
     let line = format!("{command} {}", url.full_text());

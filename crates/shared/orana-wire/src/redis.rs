@@ -3,6 +3,7 @@
 
 use std::str;
 
+use orana_core::registry::EMPTY_PROTOCOL;
 use orana_core::{Category, ServiceUrl, UrlPool};
 
 /// A registered URL: one field of a hash and its value.
@@ -55,7 +56,7 @@ impl RegistryEntry {
         match url.protocol() {
             None => return Err(EntryError::Url("the url has no protocol".into())),
             // In a notification this URL clears a list. In a hash it is a mistake.
-            Some("empty") => return Err(EntryError::Empty),
+            Some(EMPTY_PROTOCOL) => return Err(EntryError::Empty),
             Some(_) => {}
         }
         let expiry = EntryExpiry::of(&url, value)?;

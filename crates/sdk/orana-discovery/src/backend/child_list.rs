@@ -10,6 +10,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use indexmap::IndexMap;
+use orana_core::registry::EMPTY_PROTOCOL;
 use orana_core::{ServiceUrl, UrlPool};
 
 use crate::snapshot::SkippedEntries;
@@ -156,7 +157,7 @@ fn parse_child(name: &str, pool: &UrlPool) -> Result<ServiceUrl, String> {
     match url.protocol() {
         None => Err(invalid_name(&"no protocol")),
         // `empty://` clears a list in a notification. As a registered URL it can only be a mistake.
-        Some("empty") => Err(invalid_name(&"`empty://` urls cannot be registered")),
+        Some(EMPTY_PROTOCOL) => Err(invalid_name(&"`empty://` urls cannot be registered")),
         Some(_) => Ok(url),
     }
 }

@@ -85,7 +85,7 @@ impl ProviderSet {
         let mut skipped = UnusableEntries::default();
         self.providers = Some(Arc::clone(providers));
         self.first_skipped = None;
-        if providers.iter().all(|url| url.protocol() == Some("empty")) {
+        if providers.iter().all(|url| url.is_empty_marker()) {
             self.state = DirectoryState::Forbidden;
             self.previous = PreviousList::default();
             self.table = ProviderTable::default();

@@ -47,7 +47,7 @@ pub(super) fn candidate_stages(
     governance: &GovernanceRules,
     connector: &dyn Connector,
 ) -> CandidateStages {
-    let providers: Vec<&ServiceUrl> = entries.iter().filter(|url| url.protocol() != Some("empty")).collect();
+    let providers: Vec<&ServiceUrl> = entries.iter().filter(|url| !url.is_empty_marker()).collect();
     let mut skipped: IndexMap<&'static str, Vec<Arc<str>>, RandomState> = IndexMap::default();
     let mut summaries: Vec<OverrideSummary> = Vec::new();
     let mut disabled_by_program: Vec<Arc<str>> = Vec::new();

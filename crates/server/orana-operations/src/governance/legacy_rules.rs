@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use orana_catalog::{ConfigId, Listing};
-use orana_core::registry::tree;
+use orana_core::registry::{RuleProtocol, tree};
 use orana_core::{ServiceKey, ServiceUrl, UrlBuilder, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, InstanceAddress, NodeLifetime, ServiceDirectory, State, WriteOp};
@@ -101,8 +101,8 @@ fn copies(service: &ServiceKey, category: &str, document: &RuleValue) -> Vec<Ser
     }
     let mut copies = Vec::new();
     for condition in document.texts("conditions") {
-        let route = copy_url(service, "route", category, "0.0.0.0")
-            .set("router", "condition")
+        let route = copy_url(service, RuleProtocol::Route.name(), category, "0.0.0.0")
+            .set("router", RuleProtocol::Condition.name())
             .set("runtime", true);
         copies.push(
             route
@@ -114,7 +114,8 @@ fn copies(service: &ServiceKey, category: &str, document: &RuleValue) -> Vec<Ser
     for item in &items {
         for address in &item.addresses {
             for application in &item.applications {
-                let url = copy_url(service, "override", category, address).extend(item.parameters.iter().copied());
+                let url = copy_url(service, RuleProtocol::Override.name(), category, address)
+                    .extend(item.parameters.iter().copied());
                 copies.push(url.set("application", application).build());
             }
         }

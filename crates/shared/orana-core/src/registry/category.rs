@@ -46,16 +46,6 @@ impl Category {
     pub fn from_name(name: &str) -> Option<Category> {
         Category::ALL.into_iter().find(|category| category.name() == name)
     }
-
-    /// The category of the rules with this URL protocol; `None` if the protocol is not one of a rule.
-    #[doc(hidden)]
-    pub fn of_rule_protocol(protocol: &str) -> Option<Category> {
-        match protocol {
-            "override" | "absent" => Some(Category::Configurators),
-            "route" | "condition" | "script" => Some(Category::Routers),
-            _ => None,
-        }
-    }
 }
 
 impl fmt::Display for Category {

@@ -3,9 +3,11 @@
 //! provider.
 
 mod category;
+mod protocol;
 mod provider_id;
 mod subscription;
 pub mod tree;
 
 pub use category::{Category, category_matches, selected_categories};
+pub use protocol::{CONSUMER_PROTOCOL, EMPTY_PROTOCOL, RuleProtocol, is_reserved_protocol};
 pub use provider_id::ProviderId;

@@ -3,6 +3,7 @@
 //! These rules apply to interface-level registries, not to application-level discovery.
 
 use super::category::{ANY, Category, category_matches};
+use super::protocol::{CONSUMER_PROTOCOL, EMPTY_PROTOCOL, RuleProtocol};
 use crate::url::{ServiceUrl, non_empty};
 
 impl ServiceUrl {
@@ -49,7 +50,7 @@ impl ServiceUrl {
     #[doc(hidden)]
     pub fn to_subscription(&self) -> ServiceUrl {
         let interface = self.interface().unwrap_or_default();
-        let mut url = ServiceUrl::builder("consumer", "0.0.0.0")
+        let mut url = ServiceUrl::builder(CONSUMER_PROTOCOL, "0.0.0.0")
             .path(interface)
             .set("interface", interface);
         for key in ["category", "group", "version", "classifier", "enabled"] {
@@ -66,10 +67,22 @@ impl ServiceUrl {
         self.parameter(key) == Some(ANY)
     }
 
+    /// Whether this is the `empty://` marker that a registry sends in place of an empty list.
+    #[doc(hidden)]
+    pub fn is_empty_marker(&self) -> bool {
+        self.protocol() == Some(EMPTY_PROTOCOL)
+    }
+
+    /// The protocol, if it is that of a rule.
+    #[doc(hidden)]
+    pub fn rule_protocol(&self) -> Option<RuleProtocol> {
+        self.protocol().and_then(RuleProtocol::from_name)
+    }
+
     /// Whether the protocol is one of a rule, whatever the category says.
     #[doc(hidden)]
     pub fn has_rule_protocol(&self) -> bool {
-        self.protocol().and_then(Category::of_rule_protocol).is_some()
+        self.rule_protocol().is_some()
     }
 
     /// Whether the URL is a configurator, which overrides parameters of other URLs.
@@ -86,7 +99,7 @@ impl ServiceUrl {
 
     /// As in Dubbo, the protocol or the category is enough (`UrlUtils.isConfigurator`, `isRoute`).
     fn is_rule_of(&self, category: Category) -> bool {
-        self.protocol().and_then(Category::of_rule_protocol) == Some(category) || self.category() == Some(category)
+        self.rule_protocol().map(RuleProtocol::category) == Some(category) || self.category() == Some(category)
     }
 }
 

@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::registry::EMPTY_PROTOCOL;
 use orana_core::{Category, ServiceUrl, UrlPool};
 use serde::Serialize;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess};
@@ -116,7 +117,7 @@ impl Instance {
         };
         let url = pool.parse(text).map_err(|error| self.error(error.to_string()))?;
         match url.protocol() {
-            None | Some("empty") => Err(self.error(format!("`{}` is never registered", truncate(text, 80)))),
+            None | Some(EMPTY_PROTOCOL) => Err(self.error(format!("`{}` is never registered", truncate(text, 80)))),
             Some(_) => Ok(url),
         }
     }
@@ -134,7 +135,7 @@ impl Instance {
             .or_else(|| own("interface"))
             .ok_or_else(|| self.error("the metadata have no path".into()))?;
         let is_name = |letter: char| letter.is_ascii_alphanumeric() || "+-._".contains(letter);
-        if protocol == "empty" || !protocol.chars().all(is_name) {
+        if protocol == EMPTY_PROTOCOL || !protocol.chars().all(is_name) {
             return Err(self.error(format!("invalid protocol `{}`", truncate(protocol, 80))));
         }
         if self.ip.is_empty()

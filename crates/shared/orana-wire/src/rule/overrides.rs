@@ -70,7 +70,7 @@ fn parse_url_array(
             ));
         };
         let url = ServiceUrl::parse(text).map_err(|error| document.error(item, error.to_string()))?;
-        if url.protocol() == Some("empty") {
+        if url.is_empty_marker() {
             overrides.clear();
             break;
         }

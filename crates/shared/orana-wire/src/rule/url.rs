@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use orana_core::registry::RuleProtocol;
 use orana_core::rule::{Condition, ConditionRule, OverrideRule, RuleError, RuleLocation, RuleScope};
 use orana_core::{ServiceUrl, percent};
 
@@ -33,7 +34,7 @@ pub enum UrlRule {
 /// # Errors
 /// URLs that Dubbo would log and ignore. The other URLs of the list stay in force.
 pub fn parse_url_rule(url: &ServiceUrl) -> Result<UrlRule, RuleError> {
-    if url.protocol() == Some("empty") {
+    if url.is_empty_marker() {
         return Ok(UrlRule::Cleared);
     }
     if url.parameter("compatible_config").is_some_and(|mark| !mark.is_empty()) {
@@ -61,14 +62,15 @@ pub fn parse_url_rule(url: &ServiceUrl) -> Result<UrlRule, RuleError> {
 
 fn parse_router(url: &ServiceUrl, location: RuleLocation) -> Result<UrlRule, RuleError> {
     let named = url.parameter("router").filter(|name| !name.is_empty());
-    match named.or(url.protocol()) {
-        Some("condition") => parse_condition(url, location).map(UrlRule::Condition),
-        Some("route") | None => Err(RuleError::new(
+    let router = named.or(url.protocol()).unwrap_or(RuleProtocol::Route.name());
+    match RuleProtocol::from_name(router) {
+        Some(RuleProtocol::Condition) => parse_condition(url, location).map(UrlRule::Condition),
+        Some(RuleProtocol::Route) => Err(RuleError::new(
             location,
             "the url has no parameter `router`; use `router=condition`",
         )),
-        Some(other) => Ok(UrlRule::Unsupported(RuleWarning {
-            text: format!("routers of type `{other}` are not supported; the rule has no effect"),
+        _ => Ok(UrlRule::Unsupported(RuleWarning {
+            text: format!("routers of type `{router}` are not supported; the rule has no effect"),
             location,
         })),
     }

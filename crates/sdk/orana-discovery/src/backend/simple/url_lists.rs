@@ -15,9 +15,6 @@ use super::registry_service::DecodedUrls;
 use crate::query::ServiceQuery;
 use crate::snapshot::{ServiceSnapshot, SkippedEntries};
 
-/// Protocol of the URL that marks an empty category.
-const EMPTY_PROTOCOL: &str = "empty";
-
 /// What a callback says about one interface.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct PushedLists {
@@ -66,7 +63,7 @@ pub(super) fn pushed_lists(query: &ServiceQuery, listed: DecodedUrls) -> PushedL
     let urls = deduplicate(urls);
     let mut lists: BTreeMap<Category, Vec<ServiceUrl>> = BTreeMap::new();
     for url in urls {
-        if url.protocol() == Some(EMPTY_PROTOCOL) {
+        if url.is_empty_marker() {
             let named = url
                 .category_name()
                 .split(',')
@@ -97,7 +94,7 @@ fn classify<'u>(
 ) -> Option<(&'u str, Category)> {
     let interface = url.interface().unwrap_or_default();
     if interface.is_empty() || interface == "*" {
-        if url.protocol() != Some(EMPTY_PROTOCOL) {
+        if !url.is_empty_marker() {
             skipped.add(|| "a url has no interface".to_owned());
         }
         return None;
@@ -107,7 +104,7 @@ fn classify<'u>(
         return None;
     }
     let category = url.category()?;
-    (url.protocol() != Some(EMPTY_PROTOCOL) && query.matches(url)).then_some((interface, category))
+    (!url.is_empty_marker() && query.matches(url)).then_some((interface, category))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use orana_core::ServiceUrl;
-use orana_core::registry::selected_categories;
+use orana_core::registry::{EMPTY_PROTOCOL, selected_categories};
 
 use super::layout;
 
@@ -97,7 +97,13 @@ impl SubscriptionQuery {
     /// itself.
     pub(super) fn empty_url(&self, category: &str) -> Option<ServiceUrl> {
         let applies = !REGISTRY_SERVICES.contains(&&*self.interface);
-        applies.then(|| self.url.edit().protocol("empty").set("category", category).build())
+        applies.then(|| {
+            self.url
+                .edit()
+                .protocol(EMPTY_PROTOCOL)
+                .set("category", category)
+                .build()
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orana_core::ServiceUrl;
+use orana_core::registry::RuleProtocol;
 use orana_core::rule::{Override, OverrideMode, RuleLocation};
 
 /// Keys that control where and how an override applies. They are not applied to the URL of a provider.
@@ -49,11 +50,11 @@ pub(in crate::rule) fn parse_override_url(
     location: RuleLocation,
     text: Arc<str>,
 ) -> Result<Override, String> {
-    let mode = match url.protocol() {
-        Some("override") => OverrideMode::Override,
-        Some("absent") => OverrideMode::Absent,
-        other => {
-            let other = other.unwrap_or_default();
+    let mode = match url.rule_protocol() {
+        Some(RuleProtocol::Override) => OverrideMode::Override,
+        Some(RuleProtocol::Absent) => OverrideMode::Absent,
+        _ => {
+            let other = url.protocol().unwrap_or_default();
             return Err(format!(
                 "`{other}://` is not a configurator; use `override://` or `absent://`"
             ));
