@@ -20,5 +20,6 @@ pub mod nacos;
 pub mod proxy;
 pub mod redis;
 pub mod rule;
+pub mod spring;
 pub mod triple;
 pub mod zookeeper;

@@ -28,6 +28,7 @@ use std::sync::Arc;
 
 use orana_core::{Category, ServiceUrl, UrlPool};
 use orana_wire::eureka::{AppInstanceKey, InstanceInfo, InstancePort, InstanceStatus, LeaseInfo, MAX_METADATA_ENTRIES};
+use orana_wire::spring::MANAGEMENT_PORT_KEY;
 
 use super::settings::{EurekaSettings, whole_seconds};
 use crate::error::{RegistryError, RegistryErrorKind};
@@ -138,7 +139,7 @@ impl EurekaSettings {
         }
         let has_port = key.port != 0;
         if has_port {
-            metadata.insert("management.port".into(), key.port.to_string());
+            metadata.insert(MANAGEMENT_PORT_KEY.into(), key.port.to_string());
             metadata.insert("dubbo.endpoints".into(), endpoints(key, urls));
         }
         for (nth, url) in urls.iter().enumerate() {

@@ -10,14 +10,13 @@ use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, TargetKind
 use orana_api::processes::InstanceState;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_state::{InstanceAddress, InstanceRecord};
+use orana_wire::spring::{ManagementMetadata, is_management_key};
 
 use super::labels::LabelSet;
 use super::{ReadableServices, ServiceEntry, better_state, group_by_labels};
 
 const DEFAULT_QOS_PORT: u16 = 22_222;
 const DEFAULT_PATH: &str = "/metrics";
-const DEFAULT_ACTUATOR_PATH: &str = "/actuator";
-const MAX_PATH_BYTES: usize = 256;
 
 /// An application on a host.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -106,7 +105,7 @@ fn distinct(mut targets: Vec<Target>, path: Option<&str>) -> impl Iterator<Item 
 fn is_spring(record: &InstanceRecord) -> bool {
     record.metadata.iter().any(|(key, value)| {
         (key == "preserved.register.source" && value == "SPRING_CLOUD")
-            || key.starts_with("management.")
+            || is_management_key(key)
             || key == "instance_status"
     })
 }
@@ -118,22 +117,6 @@ fn dubbo_kind(entry: ServiceEntry<'_>) -> TargetKind {
     } else {
         TargetKind::Dubbo3
     }
-}
-
-/// A client chooses only directories, so the path always ends in `/prometheus`. A part with other signs is ignored.
-fn actuator_path(metadata: &BTreeMap<String, String>) -> String {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '/' | '-' | '_' | '.');
-    let part = |key: &str| {
-        let text = metadata.get(key).map(String::as_str);
-        text.filter(|text| text.len() <= MAX_PATH_BYTES && text.chars().all(is_legal) && !text.contains(".."))
-    };
-    let context = part("management.context-path").unwrap_or_default();
-    let base = part("management.endpoints.web.base-path").unwrap_or(DEFAULT_ACTUATOR_PATH);
-    let names = context.split('/').chain(base.split('/')).chain(["prometheus"]);
-    names
-        .filter(|name| !name.is_empty())
-        .flat_map(|name| ["/", name])
-        .collect()
 }
 
 impl<'s> HostKey<'s> {
@@ -220,10 +203,9 @@ impl Target {
     }
 
     fn of_spring(entry: ServiceEntry<'_>, record: InstanceRecord) -> Option<Target> {
-        let management = record.metadata.get("management.port");
-        let management = management.and_then(|port| port.parse::<u16>().ok());
-        let port = management.filter(|port| *port != 0).unwrap_or(record.port);
-        let path = actuator_path(&record.metadata);
+        let management = ManagementMetadata::read(&record.metadata);
+        let port = management.port.unwrap_or(record.port);
+        let path = management.prometheus_path();
         let target = Target::new(entry, TargetKind::Spring, port, record)?;
         Some(Target { path, ..target })
     }

@@ -11,6 +11,7 @@ use orana_state::{
 use orana_wire::eureka::{
     DocumentFormat, InstanceDetail, InstanceInfo, InstancePort, InstanceStatus, LeaseInfo, decode_instance,
 };
+use orana_wire::spring::ManagementMetadata;
 use serde::Deserialize;
 
 use super::status_rules::effective_status;
@@ -196,25 +197,14 @@ fn of_other_protocol(service: &str, record: InstanceRecord, times: RecordTimes) 
 /// Every client of Eureka registers such a URL, so Spring Boot Admin drops an instance without one. This is the URL
 /// that it would derive from the metadata in any other registry.
 fn health_url(scheme: &str, record: &InstanceRecord) -> String {
-    let metadata = |key: &str| {
-        record
-            .metadata
-            .get(key)
-            .map(String::as_str)
-            .filter(|value| !value.is_empty())
-    };
-    let scheme = metadata("management.scheme").unwrap_or(scheme);
-    let host = metadata("management.address").unwrap_or(&record.host);
-    let port = metadata("management.port").and_then(|port| port.parse().ok());
+    let management = ManagementMetadata::read(&record.metadata);
+    let scheme = management.scheme.unwrap_or(scheme);
+    let host = management.host.unwrap_or(&record.host);
     let address = InstanceAddress {
         host: host.into(),
-        port: port.unwrap_or(record.port),
+        port: management.port.unwrap_or(record.port),
     };
-    let base = metadata("management.context-path").unwrap_or("actuator");
-    let health = metadata("health.path").unwrap_or("health");
-    let segments = base.split('/').chain(health.split('/'));
-    let segments: Vec<&str> = segments.filter(|segment| !segment.is_empty()).collect();
-    format!("{scheme}://{address}/{}", segments.join("/"))
+    format!("{scheme}://{address}{}", management.health_path())
 }
 
 pub(super) fn to_eureka_status(status: ServingStatus) -> InstanceStatus {
