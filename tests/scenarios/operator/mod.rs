@@ -20,4 +20,5 @@ mod one_truth;
 mod openapi;
 mod provisional;
 mod rule_namespaces;
+mod wildcard_consumers;
 mod zookeeper_data;

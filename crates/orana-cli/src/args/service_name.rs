@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::Service;
-use orana_core::ServiceKey;
+use orana_core::{ServiceKey, ServiceSelector};
 
 /// The group of a registry, if a name has none.
 const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
@@ -94,16 +94,24 @@ impl ServiceName {
         } else if self.literal != self.key.interface() && services.iter().any(has_name) {
             services.retain(has_name);
         } else {
-            services.retain(|service| has_id(service) || self.matches(service));
+            let selector = self.selector();
+            services.retain(|service| has_id(service) || self.matches(&selector, service));
         }
     }
 
-    fn matches(&self, service: &Service) -> bool {
-        let fits = |wanted: Option<&str>, actual: Option<&str>| matches!(wanted, None | Some("*")) || wanted == actual;
-        fits(Some(self.key.interface()), Some(&service.interface))
-            && fits(self.key.group(), service.dubbo_group.as_deref())
-            && fits(self.key.version(), service.version.as_deref())
-            && fits(self.registry_group.as_deref(), Some(&service.group))
+    /// The Dubbo services that the name selects. An omitted group or version matches all.
+    pub(crate) fn selector(&self) -> ServiceSelector {
+        ServiceSelector::from_partial_key(&self.key)
+    }
+
+    fn matches(&self, selector: &ServiceSelector, service: &Service) -> bool {
+        let key = ServiceKey::new(
+            &service.interface,
+            service.dubbo_group.as_deref(),
+            service.version.as_deref(),
+        );
+        let is_in_group = |group: &str| group == ServiceSelector::ANY || group == service.group;
+        selector.matches(&key) && self.registry_group.as_deref().is_none_or(is_in_group)
     }
 }
 

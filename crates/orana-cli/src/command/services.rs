@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use clap::{Args, Subcommand};
 use orana_api::services::{GetService, ListServices, RemoveService, Service, ServiceState};
-use orana_core::{Category, ServiceKey, ServiceUrl};
+use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl};
 use serde::Serialize;
 
 use super::consumers::ConsumersCommand;
@@ -281,17 +281,37 @@ impl ServiceListing {
     }
 }
 
-/// Counts the providers and consumers of each service.
+/// Counts the providers and consumers of each service. A wildcard consumer counts for each service that it matches,
+/// and gets a row of its own only if it matches none.
 fn count_services<'a>(urls: impl Iterator<Item = &'a ServiceUrl>) -> Vec<ServiceCounts> {
     let mut counts: HashMap<ServiceKey, (usize, usize)> = HashMap::new();
+    let mut selectors: HashMap<ServiceSelector, usize> = HashMap::new();
     for url in urls {
         let Some(key) = url.service_key() else { continue };
-        let (providers, consumers) = counts.entry(key).or_default();
-        match url.category() {
-            Some(Category::Consumers) => *consumers += 1,
-            _ => *providers += 1,
+        if url.category() == Some(Category::Consumers) {
+            *selectors.entry(ServiceSelector::new(key)).or_default() += 1;
+        } else {
+            let (providers, _) = counts.entry(key).or_default();
+            *providers += 1;
         }
     }
+    let (exact, wildcards): (Vec<_>, Vec<_>) = selectors.into_iter().partition(|(selector, _)| selector.is_exact());
+    for (selector, count) in exact {
+        let (_, consumers) = counts.entry(selector.as_key().clone()).or_default();
+        *consumers += count;
+    }
+    let mut unmatched = Vec::new();
+    for (selector, count) in wildcards {
+        let mut is_matched = false;
+        for (_, (_, consumers)) in counts.iter_mut().filter(|(key, _)| selector.matches(key)) {
+            *consumers += count;
+            is_matched = true;
+        }
+        if !is_matched {
+            unmatched.push((selector.as_key().clone(), (0, count)));
+        }
+    }
+    counts.extend(unmatched);
     let service = |(key, (providers, consumers)): (ServiceKey, _)| ServiceCounts {
         interface: key.interface().to_owned(),
         group: key.group().map(str::to_owned),
@@ -314,5 +334,25 @@ impl ServiceCounts {
             self.providers.to_string(),
             self.consumers.to_string(),
         ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wildcard_consumer_counts_for_each_matching_service() {
+        let urls = [
+            "dubbo://h:1/a.B?group=a",
+            "dubbo://h:1/a.B?group=b",
+            "consumer://h/a.B?category=consumers&group=a",
+            "consumer://h/a.B?category=consumers&group=*",
+            "consumer://h/a.B?category=consumers&group=x,y",
+        ];
+        let urls = urls.map(|text| ServiceUrl::parse(text).unwrap());
+        let services = count_services(urls.iter());
+        let rows: Vec<_> = services.iter().map(|service| service.row().join(" ")).collect();
+        assert_eq!(rows, ["a.B a - 1 2", "a.B b - 1 1", "a.B x,y - 0 1"]);
     }
 }

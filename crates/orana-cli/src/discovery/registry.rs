@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::LocalBoxFuture;
 use orana::ErrorCode;
-use orana_core::{Category, ServiceKey, ServiceUrl, UrlError, mask_credentials};
+use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl, UrlError, mask_credentials};
 use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
 use serde::Serialize;
 use tokio::time::timeout;
@@ -79,6 +79,7 @@ impl ServiceArgs {
         let (mut results, applications) = block_on(async {
             match category {
                 Category::Providers => tokio::try_join!(query_all(&urls, &query), query_applications(&urls, &query)),
+                Category::Consumers => Ok((self.query_consumers(&urls).await?, Vec::new())),
                 _ => Ok((query_all(&urls, &query).await?, Vec::new())),
             }
         })?;
@@ -133,6 +134,22 @@ impl ServiceArgs {
             return Err(self.not_found(category, registries, &urls));
         }
         Ok(())
+    }
+
+    /// A registry treats a registered `group=*` as a literal name, so this reads all consumers of the interface and
+    /// keeps those that ask for the service.
+    async fn query_consumers(&self, registries: &[ServiceUrl]) -> Result<Vec<RegistryResult>, CommandError> {
+        let interface = ServiceKey::new(self.service.key.interface(), None, None);
+        let query = ServiceQuery::from_url(&query_url(&interface, Category::Consumers.name()))?;
+        let mut results = query_all(registries, &query).await?;
+        let wanted = self.service.selector();
+        let is_wanted = |key: ServiceKey| ServiceSelector::new(key).overlaps(&wanted);
+        for result in &mut results {
+            if let Ok(consumers) = &mut result.outcome {
+                consumers.retain(|url| url.service_key().is_some_and(is_wanted));
+            }
+        }
+        Ok(results)
     }
 
     /// The error for an empty list, with a suggestion for a misspelled name.

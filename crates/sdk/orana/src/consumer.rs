@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, select_all};
+use orana_core::registry::selects_several_groups;
 use orana_core::{BoxFuture, Connector, Invoker, ServiceKey, ServiceUrl, build_filter_chain};
 use orana_routing::configurator::ServiceSide;
 use orana_routing::filter::{self, CustomFilter};
@@ -431,7 +432,7 @@ impl<C> ReferenceBuilder<C> {
         if !balances.is_known(balance) {
             return Err(named(balance, balances.names(), "load balance"));
         }
-        let several_groups = service.group().is_some_and(|group| group == "*" || group.contains(','));
+        let several_groups = service.group().is_some_and(selects_several_groups);
         let default_cluster = if several_groups { "mergeable" } else { cluster::DEFAULT };
         // `zone-aware` selects among registries, not among providers.
         let named_cluster = url

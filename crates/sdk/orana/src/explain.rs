@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use orana_core::registry::selects_several_groups;
 use orana_core::{
     BoxFuture, Connector, Invocation, Invoker, RpcError, RpcErrorCode, RpcReply, ServiceMethod, ServiceUrl,
 };
@@ -136,11 +137,7 @@ impl Reference {
     /// The cluster strategy of this reference, with its origin.
     fn cluster(&self) -> SourcedValue<String> {
         let bound = &self.state;
-        if bound
-            .service
-            .group()
-            .is_some_and(|group| group == "*" || group.contains(','))
-        {
+        if bound.service.group().is_some_and(selects_several_groups) {
             return SourcedValue::new("mergeable".to_owned(), "several groups are requested");
         }
         // `zone-aware` selects among registries, not among providers.

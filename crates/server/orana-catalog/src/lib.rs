@@ -45,8 +45,8 @@ pub use instance::{
 pub use namespace::{Namespace, NamespaceLabel};
 pub use orana_state::CorruptRecord;
 pub use service::{
-    ClusterSettings, Consumer, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector, Service,
-    ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
+    ClusterSettings, Consumer, ConsumerGroup, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector,
+    Service, ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
 };
 pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;

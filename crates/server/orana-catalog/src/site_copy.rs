@@ -5,8 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use orana_access::resources::MAX_DIRECTORY_BYTES;
-use orana_core::registry::is_reserved_protocol;
-use orana_core::registry::tree;
+use orana_core::registry::{is_reserved_protocol, tree};
 use orana_core::{Category, ServiceUrl};
 use orana_state::setting::InstanceSetting;
 use orana_state::site::{SITE_KEY, SiteCopy};

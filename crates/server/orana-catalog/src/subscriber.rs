@@ -1,6 +1,7 @@
 //! The clients that follow a list or a configuration, whichever protocol and member they use.
 
 pub(crate) mod clients;
+mod selector_encoding;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_access::{Caller, ProtocolKind};
+use orana_core::ServiceSelector;
 use orana_core::registry::tree;
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
@@ -54,6 +56,9 @@ pub struct Subscriber {
     pub lease: Option<LeaseId>,
     /// The [`ServiceId::name`] that it follows, unless it reads all versions and groups in the directory.
     pub service: Option<Arc<str>>,
+    /// The services that it has asked for, if its protocol sends a selector to the server, as `dubbo://` does.
+    #[serde(with = "selector_encoding")]
+    pub selector: Option<ServiceSelector>,
 }
 
 /// A subscriber with the directories that it follows.
@@ -137,9 +142,18 @@ impl Subscriber {
         (self.protocol, self.address)
     }
 
+    /// Whether it has subscribed with `interface=*`. Such a client does not depend on any particular service, so it
+    /// neither makes an empty service a problem nor prevents its removal.
+    pub(crate) fn selects_any_interface(&self) -> bool {
+        self.selector
+            .as_ref()
+            .is_some_and(|selector| selector.as_key().interface() == ServiceSelector::ANY)
+    }
+
     /// Whether a subscriber of the directory of `service` follows this service.
     pub fn subscribes_to(&self, service: &ServiceId) -> bool {
-        self.service.as_ref().is_none_or(|name| *name == service.name)
+        let selects = |selector: &ServiceSelector| service.key().is_some_and(|key| selector.matches(key));
+        self.service.as_ref().is_none_or(|name| *name == service.name) && self.selector.as_ref().is_none_or(selects)
     }
 }
 
@@ -342,6 +356,7 @@ impl ListReads {
                             revision,
                             lease: client.lease,
                             service: service.clone(),
+                            selector: None,
                         },
                         directories,
                     }),
@@ -442,8 +457,17 @@ fn by_directory(responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<
         }
     }
     for list in &mut lists {
-        list.sort_by_key(|one| (one.client(), one.service.clone(), std::cmp::Reverse(one.revision)));
-        list.dedup_by(|one, other| one.client() == other.client() && one.service == other.service);
+        list.sort_by_cached_key(|one| {
+            (
+                one.client(),
+                one.service.clone(),
+                one.selector.clone(),
+                std::cmp::Reverse(one.revision),
+            )
+        });
+        list.dedup_by(|one, other| {
+            one.client() == other.client() && one.service == other.service && one.selector == other.selector
+        });
     }
     lists
 }
@@ -481,6 +505,7 @@ mod tests {
                 revision,
                 lease: None,
                 service: None,
+                selector: None,
             },
             directories: vec![1, 7],
         };

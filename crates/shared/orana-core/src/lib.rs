@@ -37,7 +37,7 @@ pub use key::ServiceKey;
 pub use log_throttle::LogThrottle;
 pub use message_stream::{MessageStream, StreamAttachments, ValueEncoding};
 pub use nearest_name::nearest_name;
-pub use registry::{Category, ProviderId};
+pub use registry::{Category, ProviderId, ServiceSelector};
 pub use reply::{ReplyLayout, RpcReply};
 pub use secret_name::{is_secret_name, mentions_secret};
 pub use url::{ParameterError, ServiceUrl, UrlBuilder, UrlError, UrlParts, UrlPool, mask_credentials};

@@ -42,7 +42,7 @@ pub fn is_secret_name(name: &str) -> bool {
         || mentions_secret(name)
 }
 
-/// Whether a word such as `password` occurs anywhere in `text`. Use it for text that cannot be split into names and values.
+/// Whether a word such as `password` occurs anywhere in `text`. Use it for unstructured text.
 pub fn mentions_secret(text: &str) -> bool {
     let mut joined = text.to_ascii_lowercase();
     joined.retain(|letter| !WORD_SEPARATORS.contains(&letter));

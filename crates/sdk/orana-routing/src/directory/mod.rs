@@ -18,6 +18,7 @@ mod version;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::registry::selects_several_groups;
 use orana_core::{Connector, RpcError, RpcErrorCode, ServiceUrl};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -126,9 +127,7 @@ impl Directory {
             settled_sender,
         ));
         Directory {
-            has_several_groups: consumer
-                .parameter("group")
-                .is_some_and(|group| group == "*" || group.contains(',')),
+            has_several_groups: consumer.parameter("group").is_some_and(selects_several_groups),
             origin: origin.into(),
             consumer,
             connector,

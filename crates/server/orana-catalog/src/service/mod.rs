@@ -1,5 +1,6 @@
 //! A service as operators see it: its providers, whichever protocol and directory has them, and its consumers.
 
+mod consumers;
 mod id;
 mod permissions;
 mod removal;
@@ -14,8 +15,9 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::{ServiceDirectory, path};
 
-use crate::{IgnoredEntry, Instance, InstanceGroup, Subscriber};
+use crate::{IgnoredEntry, Instance, Subscriber};
 
+pub use consumers::ConsumerGroup;
 pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
 pub(crate) use removal::EmptyServices;
 pub use settings::{ClusterSettings, DEFAULT_CLUSTER, HealthChecker, Selector, ServiceMetadata, ServiceSettings};
@@ -52,6 +54,8 @@ pub struct Service {
     pub mapped_applications: Vec<String>,
     /// Of an interface: the processes that have registered as its consumers.
     pub registered_consumers: Arc<[Instance]>,
+    /// The same consumers, by the selector that they have registered.
+    pub consumer_groups: Vec<ConsumerGroup>,
     /// The entries in its directories that are neither providers nor consumers.
     pub ignored: Vec<IgnoredEntry>,
     /// Whether an ACL hides its instances from ZooKeeper clients without a password.
@@ -67,7 +71,7 @@ pub struct Service {
     /// The applications of its registered consumers.
     pub called_by: BTreeSet<Arc<str>>,
     /// The consumers of all versions and groups of the interface, which follow the same directory.
-    neighbors: Arc<[InstanceGroup]>,
+    neighbors: Arc<[ConsumerGroup]>,
 }
 
 /// An instance of an application that provides an interface.
@@ -127,6 +131,8 @@ impl Service {
     pub fn consumers<'s>(&'s self, subscribers: &'s [Arc<Subscriber>]) -> Vec<Consumer<'s>> {
         let subscribers = subscribers.iter().map(|subscriber| &**subscriber);
         let subscribers = subscribers.filter(|subscriber| subscriber.subscribes_to(&self.id));
+        let has_providers = self.provider_count() > 0;
+        let subscribers = subscribers.filter(|subscriber| has_providers || !subscriber.selects_any_interface());
         let by_client = crate::subscriber::ByClient::new(subscribers.clone());
         let mut consumers: Vec<Consumer<'s>> = Vec::new();
         for instance in self.registered_consumers.iter() {
@@ -137,14 +143,20 @@ impl Service {
         }
         let registered = self.neighbors.iter().flat_map(|group| group.instances.iter());
         let registered = registered.flat_map(|instance| by_client.find(instance));
-        let registered: BTreeSet<_> = registered.map(Subscriber::client).collect();
-        for subscriber in subscribers.filter(|subscriber| !registered.contains(&subscriber.client())) {
+        let mut counted: BTreeSet<_> = registered.map(Subscriber::client).collect();
+        for subscriber in subscribers.filter(|subscriber| counted.insert(subscriber.client())) {
             consumers.push(Consumer {
                 registered: None,
                 subscriber: Some(subscriber),
             });
         }
         consumers
+    }
+
+    /// The keys other than its own under which its consumers have registered, such as `a.B:*`.
+    pub fn wildcard_keys(&self) -> impl Iterator<Item = &ServiceKey> {
+        let keys = self.consumer_groups.iter().map(|group| group.selector.as_key());
+        keys.filter(move |key| Some(*key) != self.id.key())
     }
 
     /// Whether a process of this application provides or calls the service.

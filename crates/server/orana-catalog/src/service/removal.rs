@@ -178,7 +178,7 @@ impl Catalog {
         let report = self.subscribers(&providers, 0).await;
         for (directory, subscribers) in due.iter().zip(&report.by_directory) {
             known.0.remove(directory);
-            if !subscribers.is_empty() {
+            if subscribers.iter().any(|subscriber| !subscriber.selects_any_interface()) {
                 continue;
             }
             for directory in self.member.read(|state| own_directories(state, directory)) {

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ahash::RandomState;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey};
+use orana_core::{Category, ServiceKey, ServiceSelector};
 use orana_state::{InstanceAddress, ServiceDirectory, State};
 
+use super::consumers::{ConsumerGroup, any_interface_directory, distinct_processes, is_redundant};
 use super::{
     MappedProvider, Service, ServiceId, ServiceKind, ServiceSettings, application_directory, interface_of, sibling,
 };
@@ -58,7 +59,29 @@ struct ServiceSources<'l> {
     directory: &'l ServiceDirectory,
     own: Option<&'l Listing>,
     consumers: Option<&'l Listing>,
+    /// The consumers with `interface=*`.
+    any_interface_consumers: Option<&'l Listing>,
     applications: Vec<&'l Listing>,
+}
+
+/// What the applications that Dubbo 3 maps to an interface provide.
+#[derive(Default)]
+struct MappedKeys {
+    /// The groups and versions of the interface in their metadata documents.
+    known: BTreeSet<ServiceKey>,
+    /// Whether an instance has no metadata document, so that it may provide any group and version.
+    has_unknown: bool,
+}
+
+/// Why a service is listed, which decides the consumers that it gets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum KeyOrigin {
+    /// A provider, a consumer or a setting names exactly this service.
+    Named,
+    /// Only the directory or the mapping exists. The service stands for all versions and groups.
+    Placeholder,
+    /// The key is a selector that matches no service. It is listed to show that its consumers have no provider.
+    UnmatchedSelector,
 }
 
 impl Catalog {
@@ -149,7 +172,8 @@ impl ServiceCache {
             self.by_directory.insert(directory, built);
         }
         let built = self.by_directory.values().flat_map(|built| &built.services);
-        let mut services: Vec<Arc<Service>> = built.cloned().collect();
+        let listed = built.clone().filter(|service| !is_redundant(service, built.clone()));
+        let mut services: Vec<Arc<Service>> = listed.cloned().collect();
         services.sort_unstable_by(|one, other| sort_key(&one.id).cmp(&sort_key(&other.id)));
         self.services = services.into();
     }
@@ -174,38 +198,47 @@ impl<'l> ServiceSources<'l> {
             directory,
             own,
             consumers: sibling(directory, Category::Consumers).and_then(|consumers| listings.get(&consumers).copied()),
+            any_interface_consumers: any_interface_directory(directory).and_then(|any| listings.get(&any).copied()),
             applications: applications.collect(),
         }
     }
 
     fn serials(&self) -> Vec<u64> {
         let listings = self.own.iter().chain(&self.consumers).chain(&self.applications);
-        listings.map(|listing| listing.serial).collect()
+        listings
+            .chain(&self.any_interface_consumers)
+            .map(|listing| listing.serial)
+            .collect()
     }
 
     /// One service for an application, and one for each version and group of an interface.
     fn build(&self, state: &State) -> Vec<Arc<Service>> {
         let with_settings = ServiceSettings::services_in(state, self.directory);
         let own_groups = self.own.map_or(&[][..], |own| &own.groups);
-        let consumer_groups: Arc<[InstanceGroup]> = self.consumers.map_or(&[][..], |listing| &listing.groups).into();
-        let groups = own_groups.iter().chain(consumer_groups.iter());
-        let mut keys: BTreeSet<Option<ServiceKey>> = groups
-            .filter(|group| group.role != EntryRole::Rule)
-            .map(|group| group.key.clone())
-            .collect();
-        keys.extend(with_settings.iter().map(|service| service.key().cloned()));
-        // A service that only its directory or the mapping has made stands for all versions and groups.
-        let has_placeholder = keys.is_empty();
-        // Under the policy `local`, a service can be without instances. Operators must still find it.
-        keys.extend(state.site_policies(self.directory).into_iter().map(|(key, _)| key));
-        if has_placeholder && (keys.is_empty() || !self.applications.is_empty()) {
-            keys.insert(interface_of(self.directory));
-        }
-        let build = |key: Option<ServiceKey>| {
-            let is_placeholder = has_placeholder && key == interface_of(self.directory);
+        let own_consumers = self.consumers.map(ConsumerGroup::all_in).unwrap_or_default();
+        let mut all_consumers = own_consumers.clone();
+        all_consumers.extend(self.any_interface_consumers.into_iter().flat_map(ConsumerGroup::all_in));
+        let all_consumers: Arc<[ConsumerGroup]> = all_consumers.into();
+        let mapped = if all_consumers.iter().all(|group| group.selector.is_exact()) {
+            MappedKeys::default()
+        } else {
+            self.mapped_keys(state)
+        };
+        let configured = with_settings.iter().map(|service| service.key().cloned());
+        let keys = self.service_keys(state, configured.collect(), &own_consumers, &mapped);
+        let build = |(key, origin): (Option<ServiceKey>, KeyOrigin)| {
+            let is_placeholder = origin == KeyOrigin::Placeholder;
             let id = ServiceId::of_directory(self.directory, key.as_ref());
             let instances = instances_of(own_groups, key.as_ref());
-            let registered_consumers = instances_of(&consumer_groups, key.as_ref());
+            let mapped_providers = self.mapped_providers(state, key.as_ref(), is_placeholder, &instances);
+            // A consumer of all interfaces must not turn every empty directory into a problem.
+            let mut consumer_groups = if instances.is_empty() && mapped_providers.is_empty() {
+                own_consumers.clone()
+            } else {
+                all_consumers.to_vec()
+            };
+            consumer_groups.retain(|group| selects(&group.selector, key.as_ref(), origin, &mapped));
+            let registered_consumers = distinct_processes(&consumer_groups);
             let ignored = self
                 .own
                 .iter()
@@ -215,7 +248,7 @@ impl<'l> ServiceSources<'l> {
                 kind: self.kind(&instances),
                 serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
                 revision: self.own.map_or(0, |own| own.revision),
-                mapped_providers: self.mapped_providers(state, key.as_ref(), is_placeholder, &instances),
+                mapped_providers,
                 mapped_applications: self.own.map_or(Vec::new(), |own| own.mapped_applications.clone()),
                 ignored: ignored.cloned().collect(),
                 is_protected: self.own.is_some_and(|own| own.is_protected),
@@ -224,10 +257,11 @@ impl<'l> ServiceSources<'l> {
                 unconfirmed: 0,
                 provided_by: BTreeSet::new(),
                 called_by: applications_of(registered_consumers.iter()),
-                neighbors: consumer_groups.clone(),
+                neighbors: all_consumers.clone(),
                 id,
                 instances,
                 registered_consumers,
+                consumer_groups,
             };
             service.provided_by = applications_of(service.providers());
             service.serving = service.providers().filter(|provider| provider.is_serving()).count();
@@ -236,6 +270,65 @@ impl<'l> ServiceSources<'l> {
             Arc::new(service)
         };
         keys.into_iter().map(build).collect()
+    }
+
+    /// Decides which services the directory has. `configured` has the keys of the services with settings.
+    fn service_keys(
+        &self,
+        state: &State,
+        configured: BTreeSet<Option<ServiceKey>>,
+        consumers: &[ConsumerGroup],
+        mapped: &MappedKeys,
+    ) -> BTreeMap<Option<ServiceKey>, KeyOrigin> {
+        let mut named = configured;
+        let groups = self.own.iter().flat_map(|own| &own.groups);
+        let providers = groups.filter(|group| group.role != EntryRole::Rule);
+        named.extend(providers.map(|group| group.key.clone()));
+        for ConsumerGroup { selector, .. } in consumers {
+            if selector.is_exact() {
+                named.insert(Some(selector.as_key().clone()));
+            } else {
+                let matching = mapped.known.iter().filter(|key| selector.matches(key));
+                named.extend(matching.cloned().map(Some));
+            }
+        }
+        let has_placeholder = named.is_empty() && (consumers.is_empty() || mapped.has_unknown);
+        // Under the policy `local`, a service can be without instances. Operators must still find it.
+        named.extend(state.site_policies(self.directory).into_iter().map(|(key, _)| key));
+
+        let mut keys: BTreeMap<_, _> = named.into_iter().map(|key| (key, KeyOrigin::Named)).collect();
+        if has_placeholder && (keys.is_empty() || !self.applications.is_empty()) {
+            keys.insert(interface_of(self.directory), KeyOrigin::Placeholder);
+        }
+        for ConsumerGroup { selector, .. } in consumers {
+            let is_matched = selector.is_exact()
+                || keys
+                    .iter()
+                    .any(|(key, origin)| selects(selector, key.as_ref(), *origin, mapped));
+            if !is_matched {
+                keys.insert(Some(selector.as_key().clone()), KeyOrigin::UnmatchedSelector);
+            }
+        }
+        keys
+    }
+
+    fn mapped_keys(&self, state: &State) -> MappedKeys {
+        let mut mapped = MappedKeys::default();
+        let Some(interface) = interface_of(self.directory) else {
+            return mapped;
+        };
+        for listing in &self.applications {
+            let read = || read_providers(state, &listing.directory, listing.instances_of(None));
+            for provider in listing.providers.get_or_init(read) {
+                let Some(services) = &provider.services else {
+                    mapped.has_unknown = true;
+                    continue;
+                };
+                let keys = services.iter().filter(|key| key.interface() == interface.interface());
+                mapped.known.extend(keys.cloned());
+            }
+        }
+        mapped
     }
 
     fn kind(&self, instances: &[Instance]) -> ServiceKind {
@@ -288,6 +381,15 @@ impl<'l> ServiceSources<'l> {
             }
         }
         mapped
+    }
+}
+
+/// Whether the consumers with `selector` belong to the service with `key`.
+fn selects(selector: &ServiceSelector, key: Option<&ServiceKey>, origin: KeyOrigin, mapped: &MappedKeys) -> bool {
+    match origin {
+        KeyOrigin::Named => key.is_some_and(|key| selector.matches(key)),
+        KeyOrigin::Placeholder => mapped.has_unknown || mapped.known.iter().any(|key| selector.matches(key)),
+        KeyOrigin::UnmatchedSelector => key == Some(selector.as_key()),
     }
 }
 

@@ -322,6 +322,7 @@ mod tests {
             revision: *revision,
             lease: None,
             service: None,
+            selector: None,
         };
         SubscriberReport {
             by_directory: revisions

@@ -12,6 +12,7 @@ use orana_core::ServiceUrl;
 
 use super::caller_effects::{CallerEffects, settings_of};
 use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subject};
+use super::rule_subject_of;
 use super::tried_methods::tried_methods;
 use crate::{OperationError, OperationResult};
 
@@ -121,7 +122,43 @@ pub(super) async fn explain(
         .set("side", "consumer")
         .set_if_absent("register.ip", host)
         .build();
-    registry.explain(&url, method).await.map_err(OperationError::internal)
+    match consumer.wildcard_subject() {
+        Some(subject) => explain_wildcard_call(registry, &url, &subject, method).await,
+        None => registry.explain(&url, method).await.map_err(OperationError::internal),
+    }
+}
+
+/// Explains a wildcard consumer's call to one of its services. A rule stored under `wildcard_subject` takes precedence.
+/// Whether the service's own rule applies otherwise depends on the client, so the dry run assumes that it does: a
+/// needless warning is safer than a missing one.
+async fn explain_wildcard_call(
+    registry: &RegistrySnapshot<'_>,
+    consumer: &ServiceUrl,
+    wildcard_subject: &str,
+    method: &str,
+) -> OperationResult<Explanation> {
+    let service_subject = rule_subject(&registry.service);
+    let document = |key: &str| {
+        let (subject, kind) = rule_subject_of(key);
+        if subject == service_subject
+            && let Some(text) = (registry.document)(&format!("{wildcard_subject}.{kind}"))
+        {
+            return Some(text);
+        }
+        (registry.document)(key)
+    };
+    let view = RegistrySnapshot {
+        service: registry.service.clone(),
+        providers: registry.providers.clone(),
+        rule_urls: registry.rule_urls.clone(),
+        document: &document,
+    };
+    let mut explanation = view.explain(consumer, method).await.map_err(OperationError::internal)?;
+    explanation.notes.push(format!(
+        "this is an estimate: the consumer asks for `{wildcard_subject}`, so it may also call other services, and its \
+         client may read service rules only under that name"
+    ));
+    Ok(explanation)
 }
 
 /// One consumer of each application and host, or else one that stands in.

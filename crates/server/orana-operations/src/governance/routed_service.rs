@@ -7,7 +7,7 @@ use std::sync::Arc;
 use orana::explain::RegistrySnapshot;
 use orana_access::ProtocolKind;
 use orana_catalog::{Service, Subscriber};
-use orana_core::{ServiceKey, ServiceUrl};
+use orana_core::{ServiceKey, ServiceSelector, ServiceUrl};
 use orana_state::InstanceAddress;
 
 use super::rule_value::RuleValue;
@@ -85,6 +85,13 @@ pub(crate) fn subscriber_name(subscriber: &Subscriber) -> String {
 }
 
 impl RoutedConsumer {
+    /// The subject of the service rules that a wildcard consumer listens to, such as `a.B:*:`. Returns `None` for a
+    /// consumer of a single service.
+    pub(super) fn wildcard_subject(&self) -> Option<String> {
+        let selector = ServiceSelector::new(self.url.service_key()?);
+        (!selector.is_exact()).then(|| rule_subject(selector.as_key()))
+    }
+
     pub(super) fn application(&self) -> &str {
         self.url.parameter("application").unwrap_or_default()
     }
@@ -119,6 +126,7 @@ impl RoutedService {
             .into_iter()
             .map(str::to_owned)
             .chain([rule_subject(&self.key)])
+            .chain(self.consumers.iter().filter_map(RoutedConsumer::wildcard_subject))
             .collect()
     }
 

@@ -9,7 +9,7 @@ use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, path};
 
 use super::routed_service::{
-    RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, unresponsive_consumers,
+    RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, rule_subject, unresponsive_consumers,
 };
 use crate::{OperationResult, Operations};
 
@@ -48,7 +48,9 @@ pub(crate) fn governs(rule: &ConfigId, service: &Service) -> bool {
     }
     let key = rule.dubbo_key();
     let (subject, _) = rule_subject_of(&key);
-    service.involves(subject) || service.id.short_name() == subject
+    service.involves(subject)
+        || service.id.short_name() == subject
+        || service.wildcard_keys().any(|key| rule_subject(key) == subject)
 }
 
 impl RuleIndex {
@@ -107,6 +109,9 @@ impl RuleIndex {
         };
         if service.kind == ServiceKind::Interface {
             add(&name);
+            for key in service.wildcard_keys() {
+                add(&rule_subject(key));
+            }
         }
         applications.for_each(|application| add(application));
         found

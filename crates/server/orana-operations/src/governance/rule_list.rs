@@ -9,6 +9,7 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{ConfigId, Service};
 
 use super::clause_origins::add_authors;
+use super::routed_service::rule_subject;
 use super::rule_value::RuleValue;
 use super::versions::summarize_config;
 use super::{RuleIndex, clauses, describe_config_id, governs, rule_subject_of, validation};
@@ -56,6 +57,7 @@ fn count_by_subject(services: &[Arc<Service>]) -> HashMap<(&str, String), Subjec
             .map(ToString::to_string)
             .collect();
         subjects.insert(service.id.short_name().into_owned());
+        subjects.extend(service.wildcard_keys().map(rule_subject));
         for subject in subjects {
             let is_provider = service.provided_by.contains(subject.as_str());
             let of_subject = counts.entry((&*service.id.namespace, subject)).or_default();

@@ -4,6 +4,7 @@
 
 use super::category::{ANY, Category, category_matches};
 use super::protocol::{CONSUMER_PROTOCOL, EMPTY_PROTOCOL, RuleProtocol};
+use super::selector::{group_matches, value_matches};
 use crate::url::{ServiceUrl, non_empty};
 
 impl ServiceUrl {
@@ -11,7 +12,7 @@ impl ServiceUrl {
     #[doc(hidden)]
     pub fn subscribes_to(&self, registered: &ServiceUrl) -> bool {
         let (interface, offered) = (self.interface(), registered.interface());
-        (interface == offered || interface == Some(ANY) || offered == Some(ANY))
+        (value_matches(interface, offered) || offered == Some(ANY))
             && category_matches(self.category_name(), registered.category_name())
             && self.accepts_parameters_of(registered)
     }
@@ -25,15 +26,9 @@ impl ServiceUrl {
             return false;
         }
         // No group is different from every group, and the same holds for versions.
-        let group = registered.parameter("group");
-        let is_listed = || {
-            let group = group.and_then(non_empty);
-            group.is_some_and(|group| self.list("group").any(|item| item == group))
-        };
-        if !self.is_any_value("group") && self.parameter("group") != group && !is_listed() {
-            return false;
-        }
-        if !self.is_any_value("version") && self.parameter("version") != registered.parameter("version") {
+        if !group_matches(self.parameter("group"), registered.parameter("group"))
+            || !value_matches(self.parameter("version"), registered.parameter("version"))
+        {
             return false;
         }
         let classifier = |url| {

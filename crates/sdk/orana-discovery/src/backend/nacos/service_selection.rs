@@ -1,11 +1,11 @@
 //! Selects the Nacos services for a query: by name, or all that match a pattern.
 
-use orana_core::Category;
+use orana_core::{ServiceKey, ServiceSelector};
 use orana_wire::nacos::ServiceName;
 
 use crate::query::ServiceQuery;
 
-const ANY: &str = "*";
+const ANY: &str = ServiceSelector::ANY;
 
 /// The services of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,16 +35,9 @@ pub(super) fn select_services(query: &ServiceQuery) -> ServiceSelection {
 
 /// Whether a service matches `query`.
 pub(super) fn matches_query(query: &ServiceQuery, name: &ServiceName) -> bool {
-    let category = |category: &Category| *category == name.category;
-    let version = match query.version() {
-        Some(ANY) => true,
-        version => version.unwrap_or_default() == &*name.version,
-    };
-    let group = query.group() == Some(ANY) || groups(query).any(|group| *group == *name.group);
-    query.categories().iter().any(category)
-        && (query.any_interface() || **query.interface() == *name.interface)
-        && version
-        && group
+    let selector = ServiceSelector::new(ServiceKey::new(query.interface(), query.group(), query.version()));
+    let service = ServiceKey::new(&name.interface, Some(&name.group), Some(&name.version));
+    query.categories().contains(&name.category) && selector.matches(&service)
 }
 
 /// The groups in the list of the query: the empty group if there is none, and also the complete text,

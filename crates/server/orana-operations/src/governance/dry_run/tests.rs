@@ -131,3 +131,19 @@ async fn a_decision_names_the_clause_of_a_rule_that_is_a_url() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_wildcard_consumer_is_evaluated_with_the_rules_of_its_selector_and_of_the_service() {
+    let mut service = RoutedService::example(2, 2);
+    service.consumers[0].url = service.consumers[0].url.edit().set("group", "*").build();
+    let text = rule("=> region=r9")("a.B::.condition-router");
+    for (key, blocked) in [
+        ("a.B::*.condition-router", 1),
+        ("a.B::.condition-router", 2),
+        ("a.B:*:.condition-router", 0),
+    ] {
+        let rules = |wanted: &str| text.clone().filter(|_| wanted == key);
+        let decision = evaluate(&service, &rules, far_deadline()).await.unwrap();
+        assert_eq!(decision.blocked.values().flatten().count(), blocked, "{key}");
+    }
+}

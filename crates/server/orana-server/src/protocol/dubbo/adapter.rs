@@ -181,9 +181,14 @@ impl SubscriberSource for DubboAdapter {
             for subscription in subscriptions {
                 let query = &subscription.query;
                 let wants_providers = query.categories().iter().any(|category| **category == *"providers");
-                let Some(directories) = positions.get(&**query.interface()).filter(|_| wants_providers) else {
-                    continue;
+                let directories: Vec<usize> = if query.is_wildcard() {
+                    positions.values().flatten().copied().collect()
+                } else {
+                    positions.get(&**query.interface()).cloned().unwrap_or_default()
                 };
+                if !wants_providers || directories.is_empty() {
+                    continue;
+                }
                 found.push(ClientSubscriptions {
                     subscriber: Subscriber {
                         protocol: ProtocolKind::Dubbo,
@@ -192,8 +197,9 @@ impl SubscriberSource for DubboAdapter {
                         revision: if subscription.is_delivering() { 0 } else { i64::MAX },
                         lease,
                         service: None,
+                        selector: query.selector(),
                     },
-                    directories: directories.clone(),
+                    directories,
                 });
             }
         }

@@ -7,13 +7,10 @@
 
 use std::sync::Arc;
 
-use orana_core::ServiceUrl;
 use orana_core::registry::{EMPTY_PROTOCOL, selected_categories};
+use orana_core::{ServiceSelector, ServiceUrl};
 
 use super::layout;
-
-/// Wildcard for interfaces.
-const ANY: &str = "*";
 
 /// Interfaces of the registry itself. Registry clients look up the members of the registry with them. An
 /// `empty://` URL would make these clients drop the registry.
@@ -72,7 +69,12 @@ impl SubscriptionQuery {
 
     /// Whether the query covers all interfaces.
     pub(super) fn is_wildcard(&self) -> bool {
-        &*self.interface == ANY
+        &*self.interface == ServiceSelector::ANY
+    }
+
+    /// The services that the query asks for.
+    pub(super) fn selector(&self) -> Option<ServiceSelector> {
+        self.url.service_key().map(ServiceSelector::new)
     }
 
     /// The interface.

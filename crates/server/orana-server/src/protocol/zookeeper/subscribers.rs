@@ -145,6 +145,7 @@ impl SubscriberSource for ZooKeeperAdapter {
                             revision,
                             lease: connection.session.get().map(|session| session.lease),
                             service: None,
+                            selector: None,
                         },
                         directories,
                     }),

@@ -1,8 +1,8 @@
 //! Remarks on the parts of a document of configurators that Dubbo accepts and then ignores, or applies to fewer
 //! programs than the author may expect. They change nothing in the rule.
 
-use orana_core::ServiceKey;
 use orana_core::rule::RuleScope;
+use orana_core::{ServiceKey, ServiceSelector};
 
 use super::override_url::is_control_key;
 use super::{KEY_SUFFIX, OverrideHeader, OverrideItem};
@@ -49,13 +49,11 @@ fn key_warning(subject: &str, scope: RuleScope, key: &str) -> Option<String> {
     }
     let (version, group) = rest.split_once(':').unwrap_or((rest, ""));
     // A consumer can ask for several groups or any version.
-    let includes =
-        |asked: &str, part: Option<&str>| asked == "*" || asked.split(',').any(|one| one == part.unwrap_or_default());
-    let service = ServiceKey::parse(key);
-    if service.interface() == interface && includes(version, service.version()) && includes(group, service.group()) {
+    let selector = ServiceSelector::new(ServiceKey::new(interface, Some(group), Some(version)));
+    if selector.matches(&ServiceKey::parse(key)) {
         return None;
     }
-    let reader = truncate(&ServiceKey::new(interface, Some(group), Some(version)).to_string());
+    let reader = truncate(&selector.as_key().to_string());
     Some(format!(
         "`key` is `{shown}`, but this document is read for the service `{reader}`, so it has no effect"
     ))

@@ -185,6 +185,7 @@ impl SubscriberSource for NacosGrpcAdapter {
                     revision: if is_behind { 0 } else { i64::MAX },
                     lease: connection.lease(),
                     service: Some(service.name.clone()),
+                    selector: None,
                 };
                 found.push(ClientSubscriptions {
                     subscriber,

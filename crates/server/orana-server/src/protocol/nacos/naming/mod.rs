@@ -14,8 +14,9 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
+use orana_core::Category;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
-use orana_wire::nacos::Instance;
+use orana_wire::nacos::{Instance, ServiceName};
 
 use crate::protocol::gzip;
 
@@ -272,15 +273,17 @@ impl NamingService {
                 if !service.instances.is_empty() || service.has_settings {
                     ids.push(id.clone());
                 }
-                if service.registered_consumers.iter().any(is_of_nacos_client) {
-                    ids.push(ServiceId::new(
-                        &namespace,
-                        &id.group,
-                        &id.name.replacen("providers", "consumers", 1),
-                    ));
+                // A consumer is listed under the name that it has registered, which can contain wildcards.
+                for group in &service.consumer_groups {
+                    if group.instances.iter().any(is_of_nacos_client) {
+                        let key = group.selector.as_key();
+                        let name = ServiceName::new(Category::Consumers, key.interface(), key.version(), key.group());
+                        ids.push(ServiceId::new(&namespace, &id.group, &name.to_string()));
+                    }
                 }
             }
             ids.sort_unstable();
+            ids.dedup();
             ids
         });
         Ok(listing.await?)
