@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-fn with_server(name: &str, test: impl FnOnce(&mut ProtocolCluster, &ProtocolClients) -> Result<()>) {
+pub(super) fn with_server(name: &str, test: impl FnOnce(&mut ProtocolCluster, &ProtocolClients) -> Result<()>) {
     run_scenario(name, 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let clients = ProtocolClients::new(cluster.ports[0])?;

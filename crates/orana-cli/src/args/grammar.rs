@@ -1,13 +1,11 @@
 //! The one way in which all commands read a duration, and the one in which they read an address.
 
-use std::fmt;
-use std::net::Ipv6Addr;
-use std::str::FromStr;
 use std::time::Duration;
 
 use chrono::DateTime;
 use orana_api::changes::CallTimeout;
 use orana_api::{InvalidTime, PointInTime, TimeSpan};
+use orana_core::InstanceAddress;
 
 /// In the year 2001.
 const EARLIEST_TIME_MS: i64 = 1_000_000_000_000;
@@ -41,59 +39,14 @@ pub(crate) fn parse_time(text: &str) -> Result<PointInTime, &'static str> {
     }
 }
 
-/// Checks an [`Address`], and writes it as the server does.
+/// Reads `HOST` or `HOST:PORT`. An IPv6 address needs brackets only before a port.
+pub(crate) fn read_address(text: &str) -> Result<InstanceAddress<'static>, &'static str> {
+    text.parse().map_err(|_| ADDRESS_FORMS)
+}
+
+/// Checks an address, and writes it as the server does.
 pub(crate) fn parse_address(text: &str) -> Result<String, &'static str> {
-    text.parse().map(|address: Address| address.to_string())
-}
-
-/// `HOST` or `HOST:PORT`. An IPv6 address needs brackets only before a port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Address {
-    /// A name or an IP address, without brackets.
-    pub(crate) host: String,
-    pub(crate) port: Option<u16>,
-}
-
-impl Address {
-    /// Adds the port, if the address has none.
-    pub(crate) fn or_port(self, port: u16) -> Address {
-        Address {
-            port: self.port.or(Some(port)),
-            ..self
-        }
-    }
-}
-
-impl FromStr for Address {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Address, &'static str> {
-        let is_ipv6 = |host: &str| host.parse::<Ipv6Addr>().is_ok();
-        let (host, port) = match text.rsplit_once(':') {
-            Some((host, port)) if !is_ipv6(text) && !text.ends_with(']') => {
-                (host, Some(port.parse().map_err(|_| ADDRESS_FORMS)?))
-            }
-            _ => (text, None),
-        };
-        let is_of_name = |letter: char| letter.is_alphanumeric() || "-._".contains(letter);
-        let host = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-            Some(inner) if is_ipv6(inner) => inner,
-            None if is_ipv6(text) || (!host.is_empty() && host.chars().all(is_of_name)) => host,
-            _ => return Err(ADDRESS_FORMS),
-        };
-        let host = host.to_owned();
-        Ok(Address { host, port })
-    }
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.port {
-            Some(port) if self.host.contains(':') => write!(formatter, "[{}]:{port}", self.host),
-            Some(port) => write!(formatter, "{}:{port}", self.host),
-            None => formatter.write_str(&self.host),
-        }
-    }
+    read_address(text).map(|address| address.to_string())
 }
 
 #[cfg(test)]
@@ -118,6 +71,7 @@ mod tests {
             ("::1", Some("::1")),
             ("[::1]", Some("::1")),
             ("[::1]:80", Some("[::1]:80")),
+            ("[0:0::A%eth0]:80", Some("[::a]:80")),
             ("[shop]:80", None),
             ("shop:", None),
             (":80", None),
@@ -125,7 +79,7 @@ mod tests {
             ("user@shop:80", None),
             ("dubbo://shop:80", None),
         ] {
-            let address = text.parse::<Address>().ok().map(|address| address.to_string());
+            let address = parse_address(text).ok();
             assert_eq!(address.as_deref(), expected, "{text}");
         }
     }

@@ -108,9 +108,7 @@ impl ServerArgs {
         let missing = || CommandError::new(FailureKind::Failed, "the server has no port for ZooKeeper clients");
         let port = status.zookeeper.ok_or_else(missing)?;
         let target = self.target()?;
-        let mut address = target.server.address.clone();
-        address.port = Some(port.port);
-        let address = address.to_string();
+        let address = target.server.address.with_port(port.port).to_string();
         let tls = match &target.tls {
             _ if !port.tls => None,
             Some(files) => Some(load_client(files)?),

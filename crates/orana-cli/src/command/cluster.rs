@@ -11,7 +11,7 @@ use orana_api::cluster::{
 };
 use orana_api::status::ProvisionalChanges;
 
-use crate::args::grammar::{Address, parse_address};
+use crate::args::grammar::{parse_address, read_address};
 use crate::args::operator_args::OperatorArgs;
 use crate::command::operations::self_check;
 use crate::command::status::format_size;
@@ -244,8 +244,8 @@ fn find<'a>(cluster: &'a Cluster, name: &str) -> Result<&'a ClusterMember, Comma
     if let Some(member) = cluster.members.iter().find(exact) {
         return Ok(member);
     }
-    let is_at = |address: &String| match (address.parse::<Address>(), name.parse::<Address>()) {
-        (Ok(address), Ok(wanted)) => address == wanted || (wanted.port.is_none() && address.host == wanted.host),
+    let is_at = |address: &String| match (read_address(address), read_address(name)) {
+        (Ok(address), Ok(wanted)) => wanted.covers(&address),
         _ => false,
     };
     let is_meant = |member: &&ClusterMember| is_at(&member.address) || member.client_address.iter().any(is_at);

@@ -1,12 +1,12 @@
 //! Decides how a command reaches its server: address, TLS and account. The command line wins against a saved
 //! context, and that against what a member on this host tells.
 
-use std::net::IpAddr;
 use std::str::FromStr;
 
+use orana_core::InstanceAddress;
 use orana_tls::TlsClientFiles;
 
-use crate::args::grammar::Address;
+use crate::args::grammar::read_address;
 use crate::connection::contexts::{SavedContext, SavedContexts};
 
 /// The HTTP port of a server with the default settings.
@@ -18,7 +18,7 @@ pub(crate) struct ServerAddress {
     /// What the scheme says; `None` without one.
     pub(crate) is_encrypted: Option<bool>,
     /// It has a port.
-    pub(crate) address: Address,
+    pub(crate) address: InstanceAddress<'static>,
     /// The path of the server behind a proxy, such as `/orana`, or nothing.
     pub(crate) prefix: String,
 }
@@ -53,9 +53,13 @@ impl FromStr for ServerAddress {
             Some(_) => return Err("expected HOST[:PORT] or https://HOST:PORT; `--registry` names other products"),
         };
         let (address, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let mut address = read_address(address)?;
+        if address.port == 0 {
+            address.port = port;
+        }
         Ok(ServerAddress {
             is_encrypted,
-            address: address.parse::<Address>()?.or_port(port),
+            address,
             prefix: prefix.trim_end_matches('/').to_owned(),
         })
     }
@@ -83,8 +87,8 @@ impl ServerTarget {
 
     /// Whether no other host can read what is sent to the server.
     pub(crate) fn is_private(&self) -> bool {
-        let host = &self.server.address.host;
-        self.tls.is_some() || host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        let address = &self.server.address;
+        self.tls.is_some() || address.host == "localhost" || address.ip().is_some_and(|ip| ip.is_loopback())
     }
 }
 

@@ -4,6 +4,7 @@
 //! are those that all protocols use unchanged: service URLs, service keys and ZooKeeper node names. The `audit`
 //! feature adds the audit events that the server shares with its API clients.
 
+mod address;
 mod attachments;
 #[cfg(feature = "audit")]
 pub mod audit;
@@ -25,6 +26,7 @@ pub mod rule;
 mod secret_name;
 mod url;
 
+pub use address::{InstanceAddress, InvalidAddress, join_host_port, split_host_port};
 pub use attachments::Attachments;
 pub use backoff::{Backoff, jitter};
 pub use callback::{CallbackArgument, CallbackListener, WeakCallbackListener};

@@ -8,7 +8,7 @@ use orana_api::instances::ListedInstance;
 use orana_api::processes::{self, Process};
 use orana_api::services::{Service, ServiceKind};
 use orana_api::{MAX_PAGE_SIZE, Protocol};
-use orana_core::Category;
+use orana_core::{Category, InstanceAddress};
 use serde::Serialize;
 
 use super::{InstanceArgs, suspects};
@@ -143,7 +143,9 @@ fn read_instances<'a>(
     let instances = found.instances(service)?;
     let registrations = http_registrations(server, service)?;
     let entries = instances.into_iter().map(|instance| {
-        let registration = registrations.iter().find(|one| one.address == instance.process.address);
+        let registration = registrations
+            .iter()
+            .find(|one| InstanceAddress::parse(&one.address) == InstanceAddress::parse(&instance.process.address));
         let details = InstanceDetails {
             id: registration.map(|one| one.id.clone()),
             expires_in_ms: registration.and_then(|one| one.expires_in_ms),

@@ -45,10 +45,7 @@ pub(super) fn describe(check: &HealthCheck, address: &InstanceAddress<'_>) -> St
 
 /// Follows no redirect, so the only connection is the one to the instance.
 pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reach: &AllowedTargets) -> CheckResult {
-    let target = InstanceAddress {
-        host: address.host.clone(),
-        port: check.port.unwrap_or(address.port),
-    };
+    let target = address.with_port(check.port.unwrap_or(address.port));
     let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(result)) => return result,
@@ -187,10 +184,7 @@ mod tests {
             "2130706433",
             "127.1",
         ] {
-            let address = InstanceAddress {
-                host: host.into(),
-                port: 1,
-            };
+            let address = InstanceAddress::new(host, 1);
             let result = run(&check, &address, &AllowedTargets::Networks([].into())).await;
             assert_eq!(result, CheckResult::OutOfReach, "{host}");
         }

@@ -164,6 +164,18 @@ impl ListedEntry<'_> {
 
     /// The facts of the instance with its setting, in the form that the reader knows.
     pub fn record(&self) -> InstanceRecord {
+        let mut record = self.record_with_original_host();
+        // Dubbo's rules compare hosts as text, and `orana import` compares its copies with their source.
+        let keeps_spelling = self.reader.owns(self.registration)
+            || self.registration.kind != InstanceKind::Plain
+            || self.registration.protocol == Some(ClientProtocol::Import);
+        if !keeps_spelling {
+            record.normalize_host();
+        }
+        record
+    }
+
+    fn record_with_original_host(&self) -> InstanceRecord {
         if self.reader != ListReader::Nacos {
             let mut record = self.instance.record_of(self.registration);
             zone_to_metadata(&mut record);

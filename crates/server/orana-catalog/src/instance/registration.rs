@@ -121,7 +121,7 @@ impl Registration {
             if let Some(start) = record.metadata.get("timestamp").and_then(|start| start.parse().ok()) {
                 registration.started_at = start;
             }
-            return Ok((address(record.host, record.port), registration));
+            return Ok((InstanceAddress::new(record.host, record.port), registration));
         };
         let url =
             ServiceUrl::from_node_name(&entry.name).map_err(|error| format!("its name is not a valid URL: {error}"))?;
@@ -143,8 +143,8 @@ impl Registration {
             Some(_) => url.flag_or("disabled", false),
             None => !url.flag_or("enabled", true),
         };
-        let host = host.trim_matches(['[', ']']).to_owned();
-        Ok((address(host, url.port().unwrap_or(0)), registration))
+        let address = InstanceAddress::new(host, url.port().unwrap_or(0));
+        Ok((address.into_owned(), registration))
     }
 
     fn new(
@@ -253,13 +253,6 @@ impl Registration {
         };
         // `parse` has read the same bytes.
         record.unwrap_or_else(|| InstanceRecord::new(&address.host, address.port, BTreeMap::new()))
-    }
-}
-
-fn address(host: String, port: u16) -> InstanceAddress<'static> {
-    InstanceAddress {
-        host: host.into(),
-        port,
     }
 }
 

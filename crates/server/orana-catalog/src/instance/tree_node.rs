@@ -8,8 +8,8 @@ use orana_core::registry::tree;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::InstanceKey;
 use orana_state::{
-    ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State,
-    is_instance_node, path,
+    ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State, is_instance_node,
+    path,
 };
 use orana_wire::discovery::{CuratorInstance, CuratorNode, PayloadKind, ServiceInstance, tls_port_of_node};
 use serde::{Deserialize, Serialize};
@@ -78,14 +78,15 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
     };
     let is_spring_reader = reader.is_some_and(|session| is_spring_session(state, session));
     let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(path));
-    let instance = InstanceKey::of_address(&InstanceAddress {
-        host: record.host.as_str().into(),
-        port: record.port,
-    });
+    let instance = InstanceKey::of_address(&record.normalized_address());
     if let Some(setting) = state.setting(&directory, &instance).and_then(|stored| stored.setting) {
         setting.apply_to(&mut record);
     }
     zone_to_metadata(&mut record);
+    let is_from_zookeeper = !matches!(usual_payload, PayloadKind::Other);
+    if registration.kind == InstanceKind::Plain && !is_from_zookeeper {
+        record.normalize_host();
+    }
     let tls_port = record.tls_port;
     let application = directory.path.rsplit('/').next().unwrap_or_default();
     let mut instance = to_service_instance(application, record);

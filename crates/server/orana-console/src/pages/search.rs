@@ -5,6 +5,7 @@ use orana_api::configs::ConfigName;
 use orana_api::overview::{Search, SearchHit, SearchHitKind as Kind};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::ServiceState;
+use orana_core::InstanceAddress;
 
 use super::services;
 use crate::html::Html;
@@ -101,7 +102,11 @@ async fn find(request: &PageRequest) -> ApiResult<Vec<SearchHit>> {
 
 /// The address that was typed in full, or the only hit of the present namespace.
 fn obvious_hit<'h>(hits: &'h [SearchHit], typed: &str, namespace: &str) -> Option<&'h SearchHit> {
-    if let Some(address) = hits.iter().find(|hit| hit.kind == Kind::Address && hit.id == typed) {
+    let normalized = InstanceAddress::parse(typed).to_string();
+    if let Some(address) = hits
+        .iter()
+        .find(|hit| hit.kind == Kind::Address && hit.id == normalized)
+    {
         return Some(address);
     }
     let is_own = |hit: &&SearchHit| hit.namespace.as_deref().is_none_or(|other| other == namespace);

@@ -164,7 +164,7 @@ impl TableBuilder {
         for reported in report.clients {
             let key = ClientKey {
                 protocol: describe_protocol_kind(reported.protocol),
-                host: reported.address.ip().to_string(),
+                host: reported.address.ip().to_canonical().to_string(),
                 port: reported.address.port(),
             };
             let position = self.position(key, kind_of_connection(reported.protocol, reported.address.port()));
@@ -256,17 +256,13 @@ impl KnownClient {
         format!("{}-{}", self.key.protocol, self.address())
     }
 
-    fn address(&self) -> String {
-        let address = InstanceAddress {
-            host: self.key.host.as_str().into(),
-            port: self.key.port,
-        };
-        address.to_string()
+    fn address(&self) -> InstanceAddress<'_> {
+        InstanceAddress::new(&self.key.host, self.key.port)
     }
 
     /// `address` is a host, with or without a port.
     pub(super) fn is_at(&self, address: &str) -> bool {
-        self.key.host == address || self.address() == address
+        InstanceAddress::parse(address).covers(&self.address())
     }
 
     pub(crate) fn holds(&self, lease: LeaseId) -> bool {

@@ -235,10 +235,8 @@ pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)>
 
 impl<T: AsRef<str>> StoredEvent<T> {
     pub(super) fn address(&self) -> InstanceAddress<'_> {
-        InstanceAddress {
-            host: self.host.as_ref().into(),
-            port: self.port,
-        }
+        let host: &str = self.host.as_ref();
+        InstanceAddress::new(host, self.port)
     }
 
     fn to_owned(&self) -> StoredEvent<String> {
@@ -336,10 +334,7 @@ mod tests {
         let open = || EventLog::new(directory.path().join("journal"), 32_000);
         let event_log = open();
         for number in 1..=5_000 {
-            let address = InstanceAddress {
-                host: "h".into(),
-                port: number,
-            };
+            let address = InstanceAddress::new("h", number);
             let (zxid, at, event) = (Zxid(number.into()), number.into(), InstanceEvent::Expired);
             event_log.instance_changed(&InstanceChange {
                 zxid,

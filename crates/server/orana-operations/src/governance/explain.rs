@@ -11,6 +11,7 @@ use orana_api::explain::{
 };
 use orana_api::message;
 use orana_catalog::Instance;
+use orana_core::InstanceAddress;
 use orana_member::unix_ms;
 
 use super::routed_service::{RoutedConsumer, RoutedService};
@@ -61,7 +62,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
         removed: stage.removed.iter().map(ToString::to_string).collect(),
     });
     let candidates = explanation.candidates.iter().map(|candidate| CallCandidate {
-        address: candidate.address.to_string(),
+        address: InstanceAddress::parse(&candidate.address).to_string(),
         site: None,
         weight: candidate.weight,
         probability: candidate.probability,

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use orana_catalog::{ConfigId, Listing};
 use orana_core::registry::{RuleProtocol, tree};
-use orana_core::{ServiceKey, ServiceUrl, UrlBuilder, percent};
+use orana_core::{ServiceKey, ServiceUrl, UrlBuilder, percent, split_host_port};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{AclEntry, InstanceAddress, NodeLifetime, ServiceDirectory, State, WriteOp};
+use orana_state::{AclEntry, NodeLifetime, ServiceDirectory, State, WriteOp};
 
 use super::routed_service::is_before_dubbo_27;
 use super::rule_subject_of;
@@ -83,10 +83,11 @@ pub(super) fn has_too_many_copies(text: &str) -> bool {
 }
 
 fn copy_url(service: &ServiceKey, protocol: &str, category: &str, address: &str) -> UrlBuilder {
-    let InstanceAddress { host, port } = InstanceAddress::parse(address);
+    // Dubbo compares the host as text, so it keeps the spelling of the rule.
+    let (host, port) = split_host_port(address);
     let parts = [("group", service.group()), ("version", service.version())];
-    ServiceUrl::builder(protocol, &host)
-        .port(port)
+    ServiceUrl::builder(protocol, host)
+        .port(port.unwrap_or(0))
         .path(service.interface())
         .extend(parts.into_iter().filter_map(|(name, value)| Some((name, value?))))
         .set("category", category)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use orana::explain::RegistrySnapshot;
 use orana_access::ProtocolKind;
 use orana_catalog::{Service, Subscriber};
-use orana_core::{ServiceKey, ServiceSelector, ServiceUrl};
+use orana_core::{ServiceKey, ServiceSelector, ServiceUrl, join_host_port};
 use orana_state::InstanceAddress;
 
 use super::rule_value::RuleValue;
@@ -98,6 +98,11 @@ impl RoutedConsumer {
 }
 
 impl RoutedProvider {
+    /// The address to write into a rule. Dubbo compares it as text with the provider's URL, so it is not normalized.
+    pub(crate) fn address_in_rules(&self) -> String {
+        join_host_port(self.url.host().unwrap_or(&self.address.host), self.address.port)
+    }
+
     pub(crate) fn application(&self) -> &str {
         self.url.parameter("application").unwrap_or_default()
     }

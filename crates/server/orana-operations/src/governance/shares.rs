@@ -1,5 +1,6 @@
 //! Finds the weights that the consumers of a Dubbo service use, and the share of the calls that each provider gets.
 
+use orana_core::InstanceAddress;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -33,7 +34,8 @@ pub(crate) async fn routed_shares(
         let candidates = explain(&registry, &consumer, &method).await?.candidates;
         let total: f64 = candidates.iter().map(|candidate| f64::from(candidate.weight)).sum();
         for candidate in &candidates {
-            let known = shares.entry(candidate.address.to_string()).or_default();
+            let address = InstanceAddress::parse(&candidate.address);
+            let known = shares.entry(address.to_string()).or_default();
             known.weight = known.weight.max(candidate.weight);
             known.full_weight = known.full_weight.max(candidate.full_weight);
             known.share += candidate

@@ -1,6 +1,5 @@
 //! All registrations of a host or a process.
 
-use std::net::Ipv6Addr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -16,21 +15,12 @@ use super::{may_read_details, visible_services};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
-const MAX_HOST_BYTES: usize = 253;
-
 /// `HOST` or `HOST:PORT`. The port of a host alone is 0.
 pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<InstanceAddress<'static>> {
-    let text = text.trim();
-    let address = InstanceAddress::parse(text);
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let is_name = (1..=MAX_HOST_BYTES).contains(&address.host.len()) && address.host.bytes().all(is_plain);
-    // Port 0 would stand for the whole host.
-    if (is_name && !text.ends_with(":0")) || address.host.parse::<Ipv6Addr>().is_ok() {
-        Ok(address.into_owned())
-    } else {
+    text.trim().parse().map_err(|_| {
         let cause = message!("invalid-address", "expected `HOST` or `HOST:PORT`");
-        Err(OperationError::invalid(field, cause))
-    }
+        OperationError::invalid(field, cause)
+    })
 }
 
 /// The registered providers and consumers of a service at an address.

@@ -93,7 +93,7 @@ fn registration(service: &ServiceId, record: InstanceRecord) -> NewRegistration 
         key: RegistrationKey {
             namespace: service.directory().namespace.clone(),
             directory: service.directory().path.clone(),
-            name: format!("{}:{}", record.host, record.port).into(),
+            name: record.normalized_address().to_string().into(),
             protocol: ClientProtocol::Nacos,
             client: None,
         },
@@ -129,7 +129,7 @@ impl Operations {
             weight: values.weight.unwrap_or(DEFAULT_WEIGHT),
             zone: (cluster != DEFAULT_CLUSTER).then(|| cluster.to_owned()),
             ..InstanceRecord::new(
-                &address.host,
+                &address.url_host(),
                 address.port,
                 request.metadata.clone().unwrap_or_default(),
             )

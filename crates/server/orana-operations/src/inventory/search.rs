@@ -65,11 +65,12 @@ fn host_hits(services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
     if !text.contains(['.', ':']) {
         return Vec::new();
     }
+    let prefix = text.trim_start_matches('[').to_ascii_lowercase();
     let mut hosts = BTreeMap::new();
     for service in services {
         for process in service.instances.iter().chain(service.registered_consumers.iter()) {
             let host = &*process.address.host;
-            if host.starts_with(text) && host != text {
+            if host.starts_with(&prefix) && host != prefix {
                 hosts.entry(host).or_insert(process.application());
             }
         }

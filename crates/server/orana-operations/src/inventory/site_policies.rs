@@ -90,7 +90,9 @@ fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInst
         if copy.registration.lease != lease {
             continue;
         }
-        copied.extend(InstanceRecord::decode(copy.registration.record).map(|record| record.address()));
+        copied.extend(
+            InstanceRecord::decode(copy.registration.record).map(|record| record.normalized_address().to_string()),
+        );
     }
     RemoteInstances {
         site: link.name.clone(),

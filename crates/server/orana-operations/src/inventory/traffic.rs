@@ -11,6 +11,7 @@ use orana_api::traffic::{
     CallerGroup, GetTraffic, InstanceShare, ParameterValue, ParameterValues, ServiceTraffic, WeightCause,
 };
 use orana_catalog::{Instance, Service, ServiceKind};
+use orana_core::InstanceAddress;
 use orana_member::unix_ms;
 
 use super::processes::{describe_consumer, parameters};
@@ -195,7 +196,9 @@ impl Operations {
             of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
             let clauses = ServiceClauses::read(&book, &namespace, &routed);
             traffic.url_rules = clauses.of_urls();
-            weighted = clauses.weighted_addresses();
+            for address in clauses.weighted_addresses() {
+                weighted.insert(InstanceAddress::parse(&address).to_string());
+            }
         }
         let by_service = CallRates::read(self, GroupBy::Service).await;
         let by_caller = CallRates::read(self, GroupBy::CallerAndService).await;

@@ -169,7 +169,7 @@ impl<'s> OpenNode<'s> {
             || is_instance_node(directory, name, data, lease_of(self.node).is_some());
         let address = read_tree_node(directory, name, Some(data))
             .filter(|_| is_registration)
-            .map(|(_, record)| record.address());
+            .map(|(_, record)| record.normalized_address().into_owned());
         in_tree.find_map(|service| {
             let listing = &*service.id.directory().path;
             if listing == self.path {
@@ -177,8 +177,8 @@ impl<'s> OpenNode<'s> {
             }
             let address = address.as_ref().filter(|_| listing == directory)?;
             let mut instances = service.instances.iter();
-            let has_instance = instances.any(|instance| instance.address.to_string() == *address);
-            has_instance.then(|| (service.id.to_string(), Some(address.clone())))
+            let has_instance = instances.any(|instance| instance.address == *address);
+            has_instance.then(|| (service.id.to_string(), Some(address.to_string())))
         })
     }
 

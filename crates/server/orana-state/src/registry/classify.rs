@@ -92,10 +92,10 @@ fn static_address(data: &[u8]) -> Option<InstanceAddress<'static>> {
         return None;
     }
     let instance: StaticInstance = serde_json::from_slice(data).ok()?;
-    Some(InstanceAddress {
-        host: Cow::Owned(instance.address),
-        port: instance.port.or(instance.ssl_port)?,
-    })
+    Some(InstanceAddress::new(
+        instance.address,
+        instance.port.or(instance.ssl_port)?,
+    ))
 }
 
 /// The address that a znode registers, or `None` if the node is not a registration.
@@ -137,12 +137,8 @@ fn split_address(text: &str) -> Option<(InstanceAddress<'_>, &str)> {
     let port = colon.and_then(|colon| Some((colon, text.get(colon + 3..end)?.parse().ok()?)));
     let (host_end, port) = port.unwrap_or((end, 0));
     let host = text.get(start..host_end)?;
-    let host = host
-        .strip_prefix("%5B")
-        .and_then(|host| host.strip_suffix("%5D"))
-        .unwrap_or(host);
     let host = percent::decode(host).ok()?;
-    Some((InstanceAddress { host, port }, text.get(end..)?))
+    Some((InstanceAddress::new(host, port), text.get(end..)?))
 }
 
 /// Dubbo names the directory after the `interface` parameter, or after the path if the URL has no such parameter.
@@ -166,10 +162,10 @@ fn curator_address<'a>(directory: &str, node: &str, data: &'a [u8]) -> Option<In
     if fields.registration_time.is_none() && !has_instance_class(data) {
         return None;
     }
-    Some(InstanceAddress {
-        host: fields.address,
-        port: fields.port.or(fields.ssl_port).unwrap_or(0),
-    })
+    Some(InstanceAddress::new(
+        fields.address,
+        fields.port.or(fields.ssl_port).unwrap_or(0),
+    ))
 }
 
 impl CuratorFields<'_> {

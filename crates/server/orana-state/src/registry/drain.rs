@@ -15,7 +15,7 @@ use crate::id::Zxid;
 use crate::path;
 use crate::records::area::Area;
 use crate::records::system::{RecordRef, RecordWrite};
-use crate::registry::instance::{InstanceAddress, InstanceRef, has_two_levels};
+use crate::registry::instance::{InstanceAddress, InstanceRef, address_of_node, address_of_record, has_two_levels};
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
@@ -122,8 +122,8 @@ impl State {
         let name = node.name();
         let registration = node.registration();
         let address = match &registration {
-            Some(registration) => InstanceAddress::of_record(registration.record),
-            None => InstanceAddress::of_node(directory, &name, node.data().unwrap_or_default(), node.is_ephemeral()),
+            Some(registration) => address_of_record(registration.record),
+            None => address_of_node(directory, &name, node.data().unwrap_or_default(), node.is_ephemeral()),
         };
         let Some(address) = address else {
             return false;

@@ -1,9 +1,9 @@
 //! Finds the instances in the state and their addresses, whichever protocol has registered them.
 
 use std::borrow::Cow;
-use std::fmt;
 
 use orana_core::Category;
+pub use orana_core::InstanceAddress;
 use orana_core::registry::tree;
 
 use crate::id::{LeaseId, Zxid};
@@ -16,15 +16,6 @@ use crate::tree::StoredName;
 use crate::tree::acl::Permission;
 use crate::tree::node::{ArcBytes, NodeOwner, NodeSlot};
 use crate::tree::query::NodeRef;
-
-/// The address of an instance, or all addresses of a host.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct InstanceAddress<'a> {
-    /// Name or IP address, without brackets.
-    pub host: Cow<'a, str>,
-    /// 0 for a whole host, and for a consumer.
-    pub port: u16,
-}
 
 /// Read access to a registered provider, consumer or instance of an application.
 #[derive(Clone)]
@@ -83,67 +74,26 @@ impl StoredEntry {
     }
 }
 
-impl<'a> InstanceAddress<'a> {
-    /// Reads `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
-    pub fn parse(text: &'a str) -> InstanceAddress<'a> {
-        let parts = text
-            .rsplit_once(':')
-            .filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
-        let (host, port) = parts
-            .and_then(|(host, port)| Some((host, port.parse().ok()?)))
-            .unwrap_or((text, 0));
-        InstanceAddress {
-            host: host.trim_matches(['[', ']']).into(),
-            port,
-        }
+/// The address in a node of the tree; `None` if the node is no instance.
+pub(crate) fn address_of_node<'a>(
+    directory: &str,
+    name: &'a str,
+    data: &'a [u8],
+    is_ephemeral: bool,
+) -> Option<InstanceAddress<'a>> {
+    let lists_instances = match tree::category_of_directory(directory) {
+        Some(category) => matches!(category, Category::Providers | Category::Consumers),
+        None => has_two_levels(directory),
+    };
+    if !lists_instances {
+        return None;
     }
-
-    /// Copies the host.
-    pub fn into_owned(self) -> InstanceAddress<'static> {
-        InstanceAddress {
-            host: self.host.into_owned().into(),
-            port: self.port,
-        }
-    }
-
-    /// Whether `other` is this address, or an address of this host.
-    pub fn covers(&self, other: &InstanceAddress<'_>) -> bool {
-        self.host == other.host && (self.port == 0 || self.port == other.port)
-    }
-
-    /// The address in a node of the tree; `None` if the node is no instance.
-    pub(crate) fn of_node(
-        directory: &str,
-        name: &'a str,
-        data: &'a [u8],
-        is_ephemeral: bool,
-    ) -> Option<InstanceAddress<'a>> {
-        let lists_instances = match tree::category_of_directory(directory) {
-            Some(category) => matches!(category, Category::Providers | Category::Consumers),
-            None => has_two_levels(directory),
-        };
-        if !lists_instances {
-            return None;
-        }
-        instance_address(directory, name, data, is_ephemeral)
-    }
-
-    pub(crate) fn of_record(record: &'a [u8]) -> Option<InstanceAddress<'a>> {
-        InstanceRecord::decode_address(record).map(|(host, port)| InstanceAddress {
-            host: host.into(),
-            port,
-        })
-    }
+    instance_address(directory, name, data, is_ephemeral)
 }
 
-impl fmt::Display for InstanceAddress<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (&self.host, self.port) {
-            (host, 0) => f.write_str(host),
-            (host, port) if host.contains(':') => write!(f, "[{host}]:{port}"),
-            (host, port) => write!(f, "{host}:{port}"),
-        }
-    }
+/// The address in an encoded [`InstanceRecord`], without decoding the other fields; `None` if the record is corrupted.
+pub fn address_of_record(record: &[u8]) -> Option<InstanceAddress<'_>> {
+    InstanceRecord::decode_address(record).map(|(host, port)| InstanceAddress::new(host, port))
 }
 
 /// Whether the path has the form `/GROUP/APPLICATION`.
@@ -155,8 +105,8 @@ impl InstanceRef<'_> {
     /// The address; `None` for another node in the `directory` of a service, such as a lock.
     pub fn address(&self, directory: &str) -> Option<InstanceAddress<'_>> {
         match self.protocol {
-            Some(_) => InstanceAddress::of_record(self.data),
-            None => InstanceAddress::of_node(directory, &self.name, self.data, self.lease.is_some()),
+            Some(_) => address_of_record(self.data),
+            None => address_of_node(directory, &self.name, self.data, self.lease.is_some()),
         }
     }
 

@@ -9,7 +9,7 @@ use crate::id::Zxid;
 use crate::outcome::CommandEffect;
 use crate::path;
 use crate::registry::drain;
-use crate::registry::instance::InstanceAddress;
+use crate::registry::instance::{InstanceAddress, address_of_node, address_of_record};
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName, directory_of_change};
 use crate::state::State;
 use crate::tree::acl::ClientIdentity;
@@ -174,11 +174,11 @@ pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress
         return Some((
             PUBLIC_NAMESPACE,
             parent,
-            InstanceAddress::of_node(parent, name, change.data(), change.is_ephemeral)?,
+            address_of_node(parent, name, change.data(), change.is_ephemeral)?,
         ));
     }
     let (namespace, directory) = directory_of_change(parent)?;
-    Some((namespace, directory, InstanceAddress::of_record(change.data())?))
+    Some((namespace, directory, address_of_record(change.data())?))
 }
 
 fn origin_of(change: &TreeChange) -> ChangeOrigin {

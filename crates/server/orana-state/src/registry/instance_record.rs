@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::{InstanceAddress, join_host_port};
 use serde::{Deserialize, Serialize};
 
 use crate::registry::registration::InstanceKind;
@@ -10,7 +11,7 @@ use crate::registry::registration::InstanceKind;
 /// new format.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InstanceRecord {
-    /// Host name or address, without brackets.
+    /// Host name or IP address, as the client spelled it. To compare it, use [`InstanceRecord::normalized_address`].
     pub host: String,
     /// The port that consumers call.
     pub port: u16,
@@ -158,12 +159,22 @@ impl InstanceRecord {
         Some(ReportedStatus { enabled, healthy })
     }
 
-    /// `HOST:PORT`, with brackets around IPv6 addresses.
+    /// `HOST:PORT` in the client's spelling, with brackets around an IPv6 address.
     pub fn address(&self) -> String {
-        if self.host.contains(':') {
-            format!("[{}]:{}", self.host, self.port)
-        } else {
-            format!("{}:{}", self.host, self.port)
+        join_host_port(&self.host, self.port)
+    }
+
+    /// The address that identifies the instance.
+    pub fn normalized_address(&self) -> InstanceAddress<'_> {
+        InstanceAddress::new(&self.host, self.port)
+    }
+
+    /// Rewrites the host for clients of another protocol. Spring and Curator insert it into a URL unchanged, so an
+    /// IPv6 address has brackets.
+    pub fn normalize_host(&mut self) {
+        if self.normalized_address().url_host() != self.host {
+            let host = self.normalized_address().url_host().into_owned();
+            self.host = host;
         }
     }
 }

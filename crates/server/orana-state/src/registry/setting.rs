@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::Zxid;
 use crate::records::area::Area;
 use crate::records::audit::AuditNote;
-use crate::registry::instance::InstanceAddress;
+use crate::registry::instance::{InstanceAddress, address_of_record};
 use crate::registry::instance_record::{InstanceRecord, ReportedStatus};
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
 use crate::registry::suspect::ServiceDirectory;
@@ -291,7 +291,7 @@ impl State {
             let namespace = self.tree.node(directory.parent).system_name();
             self.system_node(&[AREA, namespace, directory.system_name()])?;
             let registration = self.registration_ref(slot)?;
-            let address = InstanceAddress::of_record(registration.record)?;
+            let address = address_of_record(registration.record)?;
             let path = format!("/{}", directory.system_name());
             let setting = self.setting_of_entry(namespace, &path, &registration.name, &address)?;
             let is_persistent = self.tree.node(slot).owner == NodeOwner::Persistent;

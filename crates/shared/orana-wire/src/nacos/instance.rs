@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use orana_core::registry::EMPTY_PROTOCOL;
-use orana_core::{Category, ServiceUrl, UrlPool};
+use orana_core::{Category, InstanceAddress, ServiceUrl, UrlPool};
 use serde::Serialize;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess};
 
@@ -35,7 +35,7 @@ const UNSPECIFIED_ADDRESS: &str = "0.0.0.0";
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Instance {
-    /// The IP address; IPv6 without brackets.
+    /// The host as its client spelled it. Java clients put an IPv6 address in brackets.
     pub ip: String,
     /// The port.
     pub port: u16,
@@ -74,6 +74,11 @@ impl Instance {
             cluster_name: "DEFAULT".to_owned(),
             metadata,
         }
+    }
+
+    /// The normalized address, which identifies the instance within its service.
+    pub fn address(&self) -> InstanceAddress<'_> {
+        InstanceAddress::new(&self.ip, self.port)
     }
 
     /// Converts a URL. With `dynamic=false` the instance outlives its connection.
@@ -138,11 +143,8 @@ impl Instance {
         if protocol == EMPTY_PROTOCOL || !protocol.chars().all(is_name) {
             return Err(self.error(format!("invalid protocol `{}`", truncate(protocol, 80))));
         }
-        if self.ip.is_empty()
-            || self
-                .ip
-                .contains(|letter: char| "/?&@[],".contains(letter) || letter.is_whitespace())
-        {
+        let host = without_brackets(&self.ip);
+        if host.is_empty() || host.contains(|letter: char| "/?&@[],".contains(letter) || letter.is_whitespace()) {
             return Err(self.error("the address is missing or invalid".into()));
         }
         let bytes: usize = self
@@ -160,7 +162,7 @@ impl Instance {
             _ => false,
         };
         let parameters = self.metadata.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let url = ServiceUrl::builder(protocol, &self.ip)
+        let url = ServiceUrl::builder(protocol, host)
             .port(self.port)
             .path(path)
             .extend(parameters.filter(|(key, value)| !added(key, value)))

@@ -11,6 +11,7 @@ use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
 use orana_api::events::{EventEntry, EventList, ListEvents};
 use orana_api::processes::InstanceState;
 use orana_api::site_drains::WHOLE_SITE;
+use orana_core::InstanceAddress;
 pub(super) use progress::drain_cards;
 pub(super) use whole_site::drained_name;
 
@@ -101,11 +102,8 @@ impl AddressTemplate<'_> {
             .then(|| review.with("next", self.own_link()).in_namespace(&row.namespace))
     }
 
-    fn host(&self) -> &str {
-        match self.found.address.rsplit_once(':') {
-            Some((host, _)) if !host.contains(':') || host.ends_with(']') => host.trim_matches(['[', ']']),
-            _ => &self.found.address,
-        }
+    fn host(&self) -> String {
+        InstanceAddress::parse(&self.found.address).host.into_owned()
     }
 
     /// `None` if this is the page of a host.

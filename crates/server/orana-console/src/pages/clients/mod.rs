@@ -1,13 +1,12 @@
 //! The clients of all members, and what one of them registers and follows.
 
-use std::net::IpAddr;
-
 use askama::Template;
 use orana_api::Protocol;
 use orana_api::clients::{
     Client, ClientDetails, ClientKind, ClientList, ClientUse, GetClient, ListClients, UseKind, UseState,
 };
 use orana_api::configs::ConfigName;
+use orana_core::InstanceAddress;
 
 use crate::html::Html;
 use crate::link::Link;
@@ -92,11 +91,7 @@ async fn show(request: &PageRequest, id: &str) -> PageResult {
 
 /// Host and port of a client.
 pub(super) fn address(client: &Client) -> String {
-    match (client.port, client.host.parse::<IpAddr>()) {
-        (Some(port), Ok(IpAddr::V6(host))) => format!("[{host}]:{port}"),
-        (Some(port), _) => format!("{}:{port}", client.host),
-        (None, _) => client.host.clone(),
-    }
+    InstanceAddress::new(&client.host, client.port.unwrap_or(0)).to_string()
 }
 
 pub(super) fn link(request: &PageRequest, client: &Client) -> Link {

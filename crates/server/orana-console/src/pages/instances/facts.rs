@@ -6,6 +6,7 @@ use orana_api::Protocol;
 use orana_api::instance_details::{InstanceDetails, StateCause};
 use orana_api::services::HealthCheck;
 use orana_api::traffic::{InstanceShare, WeightCause};
+use orana_core::InstanceAddress;
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -124,11 +125,8 @@ fn registration(request: &PageRequest, details: &InstanceDetails) -> Figure {
     } else if details.persistent {
         (request.say("instances-persistent-via"), request.say("instances-stays"))
     } else {
-        let address = process
-            .address
-            .rsplit_once(':')
-            .map_or(&*process.address, |(host, _)| host);
-        let clients = request.link("/clients").with("q", address.trim_matches(['[', ']']));
+        let address = InstanceAddress::parse(&process.address);
+        let clients = request.link("/clients").with("q", &*address.host);
         (
             request.say("instances-ephemeral-via"),
             request.say("instances-clients-of-host").with("link", clients),

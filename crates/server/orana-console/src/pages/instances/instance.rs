@@ -8,6 +8,7 @@ use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare};
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
+use orana_core::InstanceAddress;
 
 use super::facts::{self, Figure};
 use super::{level, link_of, read, service_link, service_name};
@@ -233,10 +234,8 @@ impl InstanceTemplate<'_> {
     fn introduction(&self) -> Sentence {
         let request = self.request;
         let process = &self.details.process;
-        let host = process
-            .address
-            .rsplit_once(':')
-            .map_or(&*process.address, |(host, _)| host);
+        let address = InstanceAddress::parse(&process.address);
+        let host = &*address.host;
         let sentence = if self.is_dubbo() && !process.application.is_empty() {
             let application = request.link("/applications").segment(&process.application);
             request

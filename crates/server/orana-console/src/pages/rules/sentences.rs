@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use orana_api::rules::{RuleAction, RuleChange, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
 use orana_api::traffic::ServiceTraffic;
+use orana_core::InstanceAddress;
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -111,13 +112,27 @@ pub(super) struct SharedCalls<'a> {
     pub(super) share: f64,
 }
 
+/// A rule spells an address as its provider does, while the API reports the normalized form.
+fn is_same_address(one: &str, other: &str) -> bool {
+    InstanceAddress::parse(one) == InstanceAddress::parse(other)
+}
+
+fn has_address(addresses: &[String], wanted: &str) -> bool {
+    addresses.iter().any(|address| is_same_address(address, wanted))
+}
+
 /// Two weights for all instances are a share. This is the smaller group.
 pub(super) fn shared_calls<'a>(groups: &'a [WeightGroup], traffic: &ServiceTraffic) -> Option<SharedCalls<'a>> {
     let [one, other] = groups else {
         return None;
     };
-    let has_weight = |address: &String| one.addresses.contains(address) || other.addresses.contains(address);
-    let is_registered = |address: &String| traffic.shares.iter().any(|share| share.address == *address);
+    let has_weight = |address: &String| has_address(&one.addresses, address) || has_address(&other.addresses, address);
+    let is_registered = |address: &String| {
+        traffic
+            .shares
+            .iter()
+            .any(|share| is_same_address(&share.address, address))
+    };
     if !traffic.shares.iter().all(|share| has_weight(&share.address))
         || !one.addresses.iter().chain(&other.addresses).all(is_registered)
     {
@@ -129,7 +144,9 @@ pub(super) fn shared_calls<'a>(groups: &'a [WeightGroup], traffic: &ServiceTraff
     let mut conditions = Vec::new();
     for parameter in &traffic.parameters {
         for value in &parameter.values {
-            if value.addresses.len() == addresses.len() && addresses.iter().all(|one| value.addresses.contains(one)) {
+            if value.addresses.len() == addresses.len()
+                && addresses.iter().all(|one| has_address(&value.addresses, one))
+            {
                 conditions.push(format!("{}={}", parameter.name, value.value));
             }
         }

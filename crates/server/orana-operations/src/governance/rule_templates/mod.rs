@@ -138,7 +138,7 @@ impl RuleTemplatePlanner<'_> {
 
     fn addresses_where(&self, is_wanted: impl Fn(&RoutedProvider) -> bool) -> BTreeSet<String> {
         let found = self.providers.iter().filter(|provider| is_wanted(provider));
-        found.map(|provider| provider.address.to_string()).collect()
+        found.map(|provider| provider.address_in_rules()).collect()
     }
 
     /// The instances that `addresses` or `where` select. A host stands for all of its instances.

@@ -9,7 +9,7 @@ use ahash::RandomState;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, TargetKind};
 use orana_api::processes::InstanceState;
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_state::{InstanceAddress, InstanceRecord};
+use orana_state::InstanceRecord;
 use orana_wire::spring::{ManagementMetadata, is_management_key};
 
 use super::labels::LabelSet;
@@ -190,10 +190,7 @@ impl Target {
         labels.set("__meta_orana_kind", &kind.to_string());
         labels.set("__meta_orana_zone", record.zone.as_deref().unwrap_or_default());
         labels.add_metadata("__meta_orana_metadata_", record.metadata);
-        let address = InstanceAddress {
-            port,
-            ..entry.instance.address.clone()
-        };
+        let address = entry.instance.address.with_port(port);
         Some(Target {
             address: address.to_string(),
             path: DEFAULT_PATH.to_owned(),

@@ -10,6 +10,7 @@ use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, JoinCommand, MemberAddition, MemberDisk, PromoteMember,
     RemoveMember, ReplaceMember, TransferLeadership,
 };
+use orana_core::InstanceAddress;
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
@@ -87,7 +88,10 @@ async fn add_member(member: &MemberHandle, _: &Caller, request: AddMember) -> Re
         ));
     };
     let report = member.cluster_report().await;
-    let at_address = report.members.iter().filter(|one| one.addresses.peer == address);
+    let at_address = report
+        .members
+        .iter()
+        .filter(|one| InstanceAddress::parse(&one.addresses.peer) == InstanceAddress::parse(&address));
     // A member with a wiped disk shares the address with its lost predecessor for a moment.
     match at_address.max_by_key(|one| one.role == MemberRole::Learner) {
         Some(one) if one.role == MemberRole::Learner => wait_for_vote(member, one.member).await?,
@@ -135,10 +139,10 @@ fn joining_command(report: &ClusterReport, address: &str, (host, port): (&str, u
     let members = report.members.iter();
     let known = members.filter(|one| !one.addresses.peer.is_empty() && one.is_reachable != Some(false));
     let known = &known.max_by_key(|one| report.leader == Some(one.member))?.addresses;
-    let listening = match host.trim_matches(['[', ']']).parse::<IpAddr>() {
-        Ok(ip) if ip.is_loopback() => format!("--peer {address}"),
+    let listening = match InstanceAddress::new(host, port).ip() {
+        Some(ip) if ip.is_loopback() => format!("--peer {address}"),
         _ if host == "localhost" => format!("--peer 127.0.0.1:{port}"),
-        Ok(IpAddr::V6(_)) => format!("--peer [::]:{port} --certificates DIRECTORY"),
+        Some(IpAddr::V6(_)) => format!("--peer [::]:{port} --certificates DIRECTORY"),
         _ => format!("--peer 0.0.0.0:{port} --certificates DIRECTORY"),
     };
     // Clients no longer learn the members if one of them has no address for clients.

@@ -11,7 +11,8 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_api::encode_segment;
 use orana_api::instances::{HttpMemberList, InstanceRequest, RegisteredInstance};
-use orana_catalog::{Author, CatalogError, NewRegistration};
+use orana_catalog::{Author, Catalog, CatalogError, NewRegistration};
+use orana_core::InstanceAddress;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory};
 use serde::Deserialize;
 
@@ -106,7 +107,7 @@ pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<
         if catalog.renew(&key, now)? {
             return Ok(true);
         }
-        for alike in catalog.registrations_like(&key) {
+        for alike in catalog.registrations_like(&registered_key(catalog, &key)) {
             if catalog.renew(&alike, now)? {
                 return Ok(true);
             }
@@ -142,6 +143,7 @@ pub(super) async fn deregister(
     let Query(query) = query?;
     let member = server.member();
     member.catch_up_with_instances().await?;
+    let key = registered_key(server.catalog(), &key);
     let mut registrations = server.catalog().registrations_like(&key);
     let mut client = None;
     if let Some(path) = &query.lease {
@@ -199,6 +201,24 @@ fn instance_key(server: &InstanceServer, path: InstancePath) -> Result<Registrat
         server.catalog().check_own_registration(&server.caller, &key)?;
     }
     Ok(key)
+}
+
+/// The default ID of an instance is its normalized address, which a request may spell differently. An exact match wins.
+fn registered_key(catalog: &Catalog, requested: &RegistrationKey) -> RegistrationKey {
+    let exists = |key: &RegistrationKey| !catalog.registrations_like(key).is_empty();
+    let address = InstanceAddress::parse(&requested.name);
+    if address.port == 0 || exists(requested) {
+        return requested.clone();
+    }
+    let normalized = RegistrationKey {
+        name: address.to_string().into(),
+        ..requested.clone()
+    };
+    if exists(&normalized) {
+        normalized
+    } else {
+        requested.clone()
+    }
 }
 
 fn registration_key(directory: ServiceDirectory, id: &str, client: Option<LeaseId>) -> RegistrationKey {

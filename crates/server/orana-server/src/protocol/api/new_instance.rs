@@ -1,12 +1,12 @@
 //! The values of a registration over HTTP: which ones are valid, and where the instance belongs.
 
-use std::net::Ipv6Addr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use orana_api::instances::InstanceRequest;
 use orana_catalog::{application_directory, read_tree_node};
 use orana_core::registry::tree;
+use orana_core::{InstanceAddress, split_host_port};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metadata, path};
 
@@ -90,7 +90,7 @@ impl NewInstance {
             None if is_dubbo_directory => return Err(ApiError::field("id", "missing")),
             _ => (kind_of_metadata(&request.metadata), plain_record(&request)?),
         };
-        let id = request.id.unwrap_or_else(|| record.address());
+        let id = request.id.unwrap_or_else(|| record.normalized_address().to_string());
         // A URL can be longer than a name.
         if !is_dubbo_directory {
             check_name("id", &id)?;
@@ -146,20 +146,11 @@ pub(super) fn parse_ttl(ttl: Option<&str>) -> Result<Duration, ApiError> {
     ttl.map_err(|expected| ApiError::field("ttl", format_args!("expected {expected}")))
 }
 
-/// Returns the host without brackets.
+/// Returns the host in the client's spelling, without brackets.
 fn parse_address(address: &str) -> Option<(&str, u16)> {
-    let (host, port) = address.rsplit_once(':')?;
-    let digits = Some(port).filter(|port| port.bytes().all(|byte| byte.is_ascii_digit()));
-    let port = digits?.parse().ok().filter(|port| *port != 0)?;
-    let is_name = |host: &&str| {
-        let is_part = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
-        (1..=255).contains(&host.len()) && host.bytes().all(is_part)
-    };
-    let host = match host.strip_prefix('[') {
-        Some(host) => host.strip_suffix(']').filter(|host| host.parse::<Ipv6Addr>().is_ok()),
-        None => Some(host).filter(is_name),
-    };
-    Some((host?, port))
+    address.parse::<InstanceAddress<'static>>().ok()?;
+    let (host, port) = split_host_port(address);
+    Some((host.trim_matches(['[', ']']), port?))
 }
 
 #[cfg(test)]

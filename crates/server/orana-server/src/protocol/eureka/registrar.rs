@@ -12,9 +12,7 @@ use orana_access::Caller;
 use orana_catalog::{Author, Catalog, CorruptRecord, NewRegistration, ServiceId, SettingChange, application_directory};
 use orana_member::unix_ms;
 use orana_state::setting::{InstanceKey, StatusOverride};
-use orana_state::{
-    ClientProtocol, InstanceAddress, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path,
-};
+use orana_state::{ClientProtocol, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path};
 use orana_wire::eureka::{InstanceInfo, InstanceStatus, MetadataEntries};
 
 use super::error::EurekaError;
@@ -351,10 +349,7 @@ impl EurekaRegistrar<'_> {
 }
 
 fn instance_key(record: &InstanceRecord) -> InstanceKey {
-    InstanceKey::of_address(&InstanceAddress {
-        host: record.host.as_str().into(),
-        port: record.port,
-    })
+    InstanceKey::of_address(&record.normalized_address())
 }
 
 /// Where [`directory_of`] has probably put an instance of which only the name is known. The ids of Spring Cloud

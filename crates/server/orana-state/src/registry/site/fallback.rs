@@ -14,7 +14,7 @@ use crate::command::{Command, CommandAction};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
 use crate::records::area::Area;
-use crate::registry::instance::{InstanceAddress, InstanceRef};
+use crate::registry::instance::{InstanceRef, address_of_record};
 use crate::registry::instance_change::InstanceObserver;
 use crate::registry::instance_record::InstanceRecord;
 use crate::registry::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, directory_of_change};
@@ -201,7 +201,7 @@ impl State {
             return BTreeSet::new();
         }
         let is_double = |copy: &NodeSlot| {
-            let address = InstanceAddress::of_record(self.tree.node(*copy).data().unwrap_or_default());
+            let address = address_of_record(self.tree.node(*copy).data().unwrap_or_default());
             address.is_some_and(|address| addresses.contains(&address))
         };
         self.tree.children(group).filter(is_double).collect()

@@ -1,13 +1,14 @@
 //! One client: what it has told about itself, its subscriptions, and the lease of its instances.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_catalog::{ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
+use orana_core::InstanceAddress;
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, LeaseHolder, MemberHandle, PendingWakeups, TrackedConnection};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
@@ -194,9 +195,9 @@ impl ClientConnection {
 
 /// Java spells an IPv6 address in full and in brackets. Operators do not.
 fn canonical(address: &str) -> String {
-    match address.trim_matches(['[', ']']).parse::<IpAddr>() {
-        Ok(parsed) if parsed.is_ipv6() => parsed.to_canonical().to_string(),
-        _ => address.to_owned(),
+    match InstanceAddress::new(address, 0).ip() {
+        Some(ip) => ip.to_string(),
+        None => address.to_owned(),
     }
 }
 

@@ -27,7 +27,7 @@ const INSTANCE_NOT_FOUND: u32 = 21003;
 pub(super) async fn register(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    let subject = (&service, &instance.ip, instance.port);
+    let subject = (&service, instance.address());
     request.catalog().admit_registration(&request.caller, subject)?;
     request.naming().register(&request.caller, &service, instance).await?;
     Ok(Reply::Done)
@@ -210,7 +210,7 @@ fn describe_instance(request: &NamingRequest, service_field: &str) -> HandlerRes
         );
         return Err(NamingError::UnknownInstance(what));
     }
-    let found = of_cluster.find(|instance| instance.ip == wanted.ip && instance.port == wanted.port);
+    let found = of_cluster.find(|instance| instance.address() == wanted.address());
     let found = found.ok_or_else(|| NamingError::UnknownInstance("no matched ip found!".to_owned()))?;
     Ok(Reply::Json(json!({
         service_field: service.grouped_name(),
@@ -295,9 +295,9 @@ async fn change_selected(request: &NamingRequest, change: &SettingChange) -> Han
             serde_json::from_str(list).map_err(|error| NamingError::illegal("instances", &error.to_string()))?;
         let wanted = wanted
             .iter()
-            .map(|one| (&*one.ip, one.port, cluster_or_default(&one.cluster_name)));
+            .map(|one| (one.address(), cluster_or_default(&one.cluster_name)));
         let wanted: BTreeSet<_> = wanted.collect();
-        selected.retain(|named| wanted.contains(&(&*named.ip, named.port, &*named.cluster)));
+        selected.retain(|named| wanted.contains(&(named.address(), &*named.cluster)));
     }
     match request.parameters.text("consistencyType") {
         "ephemeral" => selected.retain(|named| named.ephemeral),
@@ -340,7 +340,7 @@ pub(super) async fn change_instance(
             "illegal characters should not appear in the param.",
         ));
     }
-    let instance = service.instance_key(&InstanceAddress { host: ip.into(), port });
+    let instance = service.instance_key(&InstanceAddress::new(ip, port));
     request
         .catalog()
         .change_setting(&request.caller, service, &instance, change)
@@ -349,7 +349,7 @@ pub(super) async fn change_instance(
 }
 
 pub(super) fn is_same(named: &NamedInstance, wanted: &Instance) -> bool {
-    named.ip == wanted.ip && named.port == wanted.port && named.cluster == cluster_or_default(&wanted.cluster_name)
+    named.address() == wanted.address() && named.cluster == cluster_or_default(&wanted.cluster_name)
 }
 
 fn cluster_or_default(cluster: &str) -> &str {
@@ -375,6 +375,8 @@ pub(super) fn instance(parameters: &RequestParameters) -> Result<Instance, Namin
         return Err(NamingError::InvalidParameter(reason.to_owned()));
     }
     Ok(Instance {
+        // Keeps the brackets that `Instance::new` removes.
+        ip: ip.to_owned(),
         weight,
         enabled: parameters.flag(&["enabled", "enable"]).unwrap_or(true),
         healthy: parameters.flag(&["healthy"]).unwrap_or(true),

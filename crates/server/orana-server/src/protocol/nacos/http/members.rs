@@ -34,7 +34,7 @@ impl NacosMember {
     }
 
     fn to_json(&self) -> Value {
-        let InstanceAddress { host, port } = InstanceAddress::parse(&self.address);
+        let InstanceAddress { host, port, .. } = InstanceAddress::parse(&self.address);
         json!({
             "ip": host,
             "port": port,

@@ -72,8 +72,7 @@ impl NamingService {
         instance: &Instance,
     ) -> Result<Option<u32>, NamingError> {
         let interval_ms = self.renew_lease(caller, service, instance)?;
-        self.catalog
-            .admit_renewal(caller, (service, &instance.ip, instance.port))?;
+        self.catalog.admit_renewal(caller, (service, instance.address()))?;
         Ok(interval_ms)
     }
 

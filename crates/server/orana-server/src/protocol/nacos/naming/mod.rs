@@ -109,7 +109,8 @@ impl NamingService {
         }
         let listing = self.catalog.listing(caller, service.directory()).ok()?;
         let instances = listing.instances_of(service.key()).iter();
-        let at_address = instances.filter(|one| one.address.host == wanted.ip && one.address.port == wanted.port);
+        let address = wanted.address();
+        let at_address = instances.filter(|one| one.address == address);
         let mut registrations = at_address.flat_map(|instance| &instance.registrations);
         let own = registrations.find(|one| one.protocol == Some(ClientProtocol::Nacos) && one.client.is_none())?;
         own.key(service.directory())

@@ -29,7 +29,7 @@ pub(super) fn registration(
     lifetime: InstanceLifetime,
 ) -> Result<NewRegistration, NamingError> {
     let cluster = cluster_of(&instance)?;
-    if instance.ip.is_empty() {
+    if instance.address().host.is_empty() {
         return Err(NamingError::MissingParameter("ip"));
     }
     if instance.ip.len() > 128 || instance.ip.contains(['/', '@', '#', ' ']) {
@@ -116,7 +116,9 @@ pub(super) fn key(service: &ServiceId, name: &str, client: Option<LeaseId>) -> R
 /// The name of the node of an instance. As in Nacos 2, the cluster is no part of the identity: the Python
 /// client registers an instance in one cluster and renews it in another.
 pub(super) fn instance_name(instance: &Instance) -> String {
-    [&instance.ip, ":", itoa::Buffer::new().format(instance.port)].concat()
+    let address = instance.address();
+    let host = address.url_host();
+    [&*host, ":", itoa::Buffer::new().format(instance.port)].concat()
 }
 
 /// Whether a registration in the directory of `service` has its version and group.

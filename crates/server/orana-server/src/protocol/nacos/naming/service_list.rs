@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_catalog::{DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ServiceId, listed};
+use orana_core::InstanceAddress;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
 use super::registration::is_cluster_name;
@@ -105,6 +106,12 @@ fn name_instance(entry: &ListedEntry<'_>) -> NamedInstance {
         enabled: entry.is_enabled(),
         ephemeral: entry.registration.lease.is_some(),
         metadata: record.metadata,
+    }
+}
+
+impl NamedInstance {
+    pub(crate) fn address(&self) -> InstanceAddress<'_> {
+        InstanceAddress::new(&self.ip, self.port)
     }
 }
 
