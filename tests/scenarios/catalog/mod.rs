@@ -4,6 +4,7 @@ mod addresses;
 mod agreement;
 mod config_writes;
 mod configs;
+mod deregistration;
 mod instances;
 mod namespaces;
 mod project_imports;

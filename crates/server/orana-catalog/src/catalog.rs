@@ -10,6 +10,7 @@ use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, Zxid};
 use tokio::sync::watch;
 
+use crate::deregistration::{self, WithdrawalHistory};
 use crate::feed::ChangeFeed;
 use crate::index::{DirectoryIndex, ListCache};
 use crate::service::ServiceCache;
@@ -46,6 +47,7 @@ pub struct Catalog {
     pub(crate) feed: Arc<ChangeFeed>,
     pub(crate) index: DirectoryIndex,
     pub(crate) lists: ListCache,
+    pub(crate) withdrawals: Arc<WithdrawalHistory>,
     pub(crate) services: Mutex<ServiceCache>,
     pub(crate) sources: Mutex<Vec<Weak<dyn SubscriberSource>>>,
     changes: watch::Sender<()>,
@@ -77,6 +79,7 @@ impl Catalog {
         let catalog = Arc::new(Catalog {
             index: DirectoryIndex::new(member.clone(), feed.clone()),
             lists: ListCache::new(config.list_cache_bytes),
+            withdrawals: Arc::default(),
             services: Mutex::default(),
             sources: Mutex::default(),
             changes: watch::Sender::new(()),
@@ -88,6 +91,8 @@ impl Catalog {
         });
         let handler = Arc::downgrade(&catalog) as Weak<dyn MemberQueryHandler>;
         catalog.member.set_query_handler(subscriber::TOPIC, handler);
+        let withdrawals = Arc::downgrade(&catalog.withdrawals) as Weak<dyn MemberQueryHandler>;
+        catalog.member.set_query_handler(deregistration::TOPIC, withdrawals);
         catalog
     }
 

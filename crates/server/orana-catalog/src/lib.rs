@@ -14,6 +14,7 @@
 
 mod catalog;
 mod config;
+mod deregistration;
 mod error;
 mod feed;
 #[cfg(test)]
@@ -31,9 +32,12 @@ mod subscriber;
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,
-    ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, NewContent,
-    Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version,
-    canary_history, check_permissions, has_document, history, latest_change, offered_document, recorded_writes,
+    ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, NewContent, Publication,
+    REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version, canary_history, check_permissions,
+    has_document, history, latest_change, offered_document, recorded_writes,
+};
+pub use deregistration::{
+    ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester,
 };
 pub use error::CatalogError;
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};

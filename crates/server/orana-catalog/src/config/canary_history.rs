@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 
 use orana_access::Caller;
 use orana_api::configs::CanaryEventKind;
-use orana_state::audit::AuditEntry;
 use orana_core::audit::AuditEvent;
+use orana_state::audit::AuditEntry;
 use orana_state::{Record, State, Zxid};
 
 use super::history::decode;
@@ -61,7 +61,9 @@ fn release_history(state: &State, id: &ConfigId, name: &str) -> Result<Vec<Canar
             None => break,
         };
         let audit = state.audit_entry(after.zxid);
-        let is_promotion = audit.as_ref().is_some_and(|audit| matches!(audit.note.event, AuditEvent::CanaryPromoted(_)));
+        let is_promotion = audit
+            .as_ref()
+            .is_some_and(|audit| matches!(audit.note.event, AuditEvent::CanaryPromoted(_)));
         let (kind, shown) = match before {
             None => (CanaryEventKind::Started, after),
             Some(_) if !after.data.is_empty() => (CanaryEventKind::Updated, after),

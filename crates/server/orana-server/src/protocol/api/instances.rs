@@ -11,7 +11,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_api::encode_segment;
 use orana_api::instances::{HttpMemberList, InstanceRequest, RegisteredInstance};
-use orana_catalog::{Author, Catalog, CatalogError, NewRegistration};
+use orana_catalog::{
+    Catalog, CatalogError, Deregistration, DeregistrationOutcome, DeregistrationTarget, NewRegistration, Requester,
+};
 use orana_core::InstanceAddress;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory};
 use serde::Deserialize;
@@ -141,31 +143,31 @@ pub(super) async fn deregister(
 ) -> Result<StatusCode, ApiError> {
     let key = instance_key(&server, path)?;
     let Query(query) = query?;
-    let member = server.member();
-    member.catch_up_with_instances().await?;
-    let key = registered_key(server.catalog(), &key);
-    let mut registrations = server.catalog().registrations_like(&key);
-    let mut client = None;
-    if let Some(path) = &query.lease {
-        let lease = LeaseToken::from_field(path)?.find_to_end(&server).await?;
-        registrations.retain(|key| member.read_instances(|state| state.registration(key)?.lease) == Some(lease));
-        client = Some(lease);
+    server.member().catch_up_with_instances().await?;
+    let lease = match &query.lease {
+        Some(path) => Some(LeaseToken::from_field(path)?.find_to_end(&server).await?),
+        None => None,
+    };
+    let catalog = server.catalog();
+    let key = RegistrationKey {
+        client: lease,
+        ..registered_key(catalog, &key)
+    };
+    let directory = ServiceDirectory::new(&key.namespace, &key.directory);
+    let request = Deregistration {
+        requester: Requester::Api { lease },
+        directory: &directory,
+        target: DeregistrationTarget::Id(&key.name),
+        expected_keys: vec![key.clone()],
+        ends_lease: !query.keep_lease,
+    };
+    let holders = catalog.find_holders(&server.caller, &request).await?;
+    match catalog.withdraw(&server.caller, &request, &holders).await? {
+        DeregistrationOutcome::Removed => Ok(StatusCode::NO_CONTENT),
+        DeregistrationOutcome::NotRegistered => Err(not_registered(&key, "nothing was removed")),
+        // Clients that repeat their own deregistration take 404 as success.
+        DeregistrationOutcome::Rejected(reason) => Err(ApiError::not_found(reason.to_string())),
     }
-    // A minority can have the instance. The log must know of its end, or the merge would bring it back.
-    if registrations.is_empty() && member.minorities_may_register() {
-        registrations.push(RegistrationKey { client, ..key.clone() });
-    }
-    let mut has_removed = false;
-    for key in registrations {
-        has_removed |= server
-            .catalog()
-            .deregister(Author::Client(&server.caller), key, !query.keep_lease)
-            .await?;
-    }
-    if !has_removed {
-        return Err(not_registered(&key, "nothing was removed"));
-    }
-    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Lists the HTTP addresses of the members.

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use orana_access::AccessDenied;
-use orana_catalog::CatalogError;
+use orana_catalog::{CatalogError, NotOwner};
 use orana_member::MemberError;
 use orana_wire::eureka::EurekaDecodeError;
 
@@ -13,6 +13,9 @@ pub(super) enum EurekaError {
     /// Clients register again after this answer to a renewal.
     #[error("no such instance or path")]
     NotFound,
+    /// Also a 404, which clients and replicating servers expect when they repeat a cancellation.
+    #[error(transparent)]
+    NotOwner(NotOwner),
     #[error("this path does not support the method")]
     Method,
     #[error("{0}")]
@@ -29,7 +32,7 @@ pub(super) enum EurekaError {
 impl EurekaError {
     pub(super) fn status(&self) -> StatusCode {
         match self {
-            EurekaError::NotFound => StatusCode::NOT_FOUND,
+            EurekaError::NotFound | EurekaError::NotOwner(_) => StatusCode::NOT_FOUND,
             EurekaError::Denied(_) => StatusCode::FORBIDDEN,
             EurekaError::Method => StatusCode::METHOD_NOT_ALLOWED,
             EurekaError::Invalid(_) => StatusCode::BAD_REQUEST,

@@ -9,7 +9,10 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, CorruptRecord, NewRegistration, ServiceId, SettingChange, application_directory};
+use orana_catalog::{
+    Author, Catalog, CorruptRecord, Deregistration, DeregistrationOutcome, DeregistrationTarget, NewRegistration,
+    Requester, ServiceId, SettingChange, application_directory,
+};
 use orana_member::unix_ms;
 use orana_state::setting::{InstanceKey, StatusOverride};
 use orana_state::{ClientProtocol, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path};
@@ -186,33 +189,38 @@ impl EurekaRegistrar<'_> {
 
     /// Removes an instance, and with it the status that was set.
     pub(super) async fn cancel(&self, name: &InstanceName) -> Result<(), EurekaError> {
-        let has_removed = match self.require(name).await {
-            Err(EurekaError::NotFound) => self.cancel_unknown(name).await?,
-            stored => self.remove(&stored?).await?,
+        let directories = match self.require(name).await {
+            Err(EurekaError::NotFound) => self.possible_directories(name),
+            stored => BTreeSet::from([stored?.directory]),
         };
-        if has_removed {
-            Ok(())
-        } else {
-            Err(EurekaError::NotFound)
+        let mut result = Err(EurekaError::NotFound);
+        for directory in &directories {
+            let request = Deregistration {
+                requester: Requester::Eureka,
+                directory,
+                target: DeregistrationTarget::Id(&name.id),
+                expected_keys: vec![registration_key(directory, &name.id)],
+                ends_lease: true,
+            };
+            let holders = self.catalog.find_holders(self.caller, &request).await?;
+            match self.catalog.withdraw(self.caller, &request, &holders).await? {
+                DeregistrationOutcome::Removed => return Ok(()),
+                DeregistrationOutcome::Rejected(reason) => result = Err(EurekaError::NotOwner(reason)),
+                DeregistrationOutcome::NotRegistered => {}
+            }
         }
+        result
     }
 
-    /// A minority can have the instance. The log must know of its end, or the merge would bring it back.
-    async fn cancel_unknown(&self, name: &InstanceName) -> Result<bool, EurekaError> {
-        let is_valid = check_name("app", &name.app).is_ok() && check_name("instanceId", &name.id).is_ok();
-        if !is_valid || !self.catalog.member().minorities_may_register() {
-            return Ok(false);
+    /// Where another protocol or a minority can have an instance that no Eureka client has registered here.
+    fn possible_directories(&self, name: &InstanceName) -> BTreeSet<ServiceDirectory> {
+        if check_name("app", &name.app).is_err() || check_name("instanceId", &name.id).is_err() {
+            return BTreeSet::new();
         }
         let mut directories = BTreeSet::from_iter(self.catalog.applications_named(&name.app));
         directories.extend(likely_directories(name));
-        let mut has_removed = false;
-        for directory in directories {
-            if self.caller.may_write(&directory.namespace, &directory.path) {
-                let key = registration_key(&directory, &name.id);
-                has_removed |= self.catalog.deregister(Author::Client(self.caller), key, true).await?;
-            }
-        }
-        Ok(has_removed)
+        directories.retain(|directory| self.caller.may_write(&directory.namespace, &directory.path));
+        directories
     }
 
     /// Sets the status for all clients, whatever the application reports.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
-use orana_catalog::{ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
+use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
 use orana_core::InstanceAddress;
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, LeaseHolder, MemberHandle, PendingWakeups, TrackedConnection};
@@ -62,6 +62,8 @@ pub(super) struct ClientConnection {
 struct Liveness {
     last_contact_at: Instant,
     detection_sent: bool,
+    /// When [`ClientConnection::probe`] sent a request that the client has not responded to.
+    probed_at: Option<tokio::time::Instant>,
 }
 
 impl ClientConnection {
@@ -108,6 +110,7 @@ impl ClientConnection {
             liveness: Mutex::new(Liveness {
                 last_contact_at: Instant::now(),
                 detection_sent: false,
+                probed_at: None,
             }),
             keeps_instances: AtomicBool::new(false),
         })
@@ -134,12 +137,33 @@ impl ClientConnection {
         *self.liveness.lock() = Liveness {
             last_contact_at: Instant::now(),
             detection_sent: false,
+            probed_at: None,
         };
+    }
+
+    /// Recognizes the client on its next connection. Two processes of one application on one host share it.
+    pub(super) fn fingerprint(&self) -> ClientFingerprint {
+        let application = self.setup.labels.get("AppName").map_or("", String::as_str);
+        ClientFingerprint::new(&self.address, application)
+    }
+
+    /// Asks the client for a sign of life, unless such a probe is already pending.
+    pub(super) fn probe(&self) {
+        let mut liveness = self.liveness.lock();
+        if liveness.probed_at.is_none() {
+            liveness.probed_at = Some(tokio::time::Instant::now());
+            self.pushes.push(Push::Detection);
+        }
+    }
+
+    /// How long a probe has waited for a response; `None` if no probe is pending.
+    pub(super) fn probe_age(&self) -> Option<Duration> {
+        self.liveness.lock().probed_at.map(|at| at.elapsed())
     }
 
     /// The lease for ephemeral instances.
     pub(super) async fn get_or_grant_lease(self: &Arc<Self>) -> Result<orana_state::LeaseId, LeaseError> {
-        self.lease.get_or_grant(self).await
+        self.lease.get_or_grant(self, self.fingerprint()).await
     }
 
     /// The lease, if the client has registered an instance.

@@ -116,6 +116,11 @@ fn closed() -> Poll<Option<Result<Bytes, RpcError>>> {
 impl Drop for ClientStream {
     fn drop(&mut self) {
         if let StreamState::Open(connection) = &self.state {
+            if let Some(lease) = connection.lease() {
+                self.adapter
+                    .catalog
+                    .record_closed_connection(lease, connection.fingerprint());
+            }
             self.adapter.connections.remove(connection);
         }
     }

@@ -1,9 +1,13 @@
 //! The lease that owns the ephemeral instances of one connection. It is granted with the first instance, so
 //! that clients that only subscribe need none.
+//!
+//! The secret of the lease is never sent to a client. It starts with the client's fingerprint, followed by 96 random
+//! bits, so that every member can recognize a client that reconnects, at no cost in memory.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_catalog::ClientFingerprint;
 use orana_member::panic_policy::Mutex;
 use orana_member::{LeaseDeadline, LeaseHolder, MemberError, MemberHandle, UnknownOutcome};
 use orana_state::{Command, CommandEffect, LeaseId};
@@ -57,13 +61,20 @@ impl ConnectionLease {
     }
 
     /// Returns the lease. The first call grants it; `holder` learns when it is lost.
-    pub(super) async fn get_or_grant(&self, holder: &Arc<impl LeaseHolder>) -> Result<LeaseId, LeaseError> {
+    pub(super) async fn get_or_grant(
+        &self,
+        holder: &Arc<impl LeaseHolder>,
+        client: ClientFingerprint,
+    ) -> Result<LeaseId, LeaseError> {
         let _granting = self.granting.lock().await;
         if let Some(lease) = self.current() {
             return Ok(lease);
         }
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(LeaseError::NoRandomness)?;
+        for (slot, byte) in secret.iter_mut().zip(client.0) {
+            *slot = byte;
+        }
         let period_ms = u32::try_from(LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX);
         let grant = self.member.instance_lease_grant(period_ms, secret, rand::random());
         let outcome = self.member.propose_for_instance(Command::of_server(grant)).await?;
@@ -100,4 +111,13 @@ impl ConnectionLease {
             self.member.revoke_instance_lease(lease.id);
         }
     }
+}
+
+/// Whether a lease was granted to a connection of a client with this fingerprint.
+pub(super) fn was_granted_to(member: &MemberHandle, lease: LeaseId, client: ClientFingerprint) -> bool {
+    member.read_instances(|state| {
+        state
+            .lease(lease)
+            .is_some_and(|lease| lease.secret.starts_with(&client.0))
+    })
 }

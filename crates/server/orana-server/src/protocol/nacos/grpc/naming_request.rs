@@ -1,12 +1,17 @@
 //! Answers requests for the naming service.
 
-use orana_catalog::ServiceId;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_catalog::{Requester, ServiceId};
+use orana_state::LeaseId;
 use orana_wire::nacos::naming::{NacosServiceKey, RegisterOp};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, Instance, Payload};
 use serde::Serialize;
 
 use super::connection_lease::LeaseError;
+use super::previous_connections::abandoned_leases;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
 use super::service_topics::{TopicId, encode_list};
 use crate::protocol::nacos::naming::{InstanceFilter, NameStyle, NamingError, service_id};
@@ -140,18 +145,66 @@ async fn change_instances(
                 ..instance.clone()
             };
             match operation {
-                RegisterOp::DeregisterInstance => naming.deregister(caller, &service, &persistent).await?,
+                RegisterOp::DeregisterInstance => {
+                    naming
+                        .deregister(caller, &service, &persistent, Requester::NacosPersistent)
+                        .await?
+                }
                 _ => naming.register(caller, &service, persistent).await?,
             }
         }
         return Ok(());
     }
-    if operation != RegisterOp::DeregisterInstance {
-        let lease = context.connection.get_or_grant_lease().await?;
-        let other_leases = naming.publish(caller, &service, instances, lease).await?;
-        context.adapter.previous.review(other_leases);
-    } else if let Some(lease) = context.connection.lease() {
-        naming.publish(caller, &service, &[], lease).await?;
+    if operation == RegisterOp::DeregisterInstance {
+        for instance in instances {
+            // Boxed, so that the futures of all other requests stay small.
+            Box::pin(deregister(context, &service, instance)).await?;
+        }
+        return Ok(());
+    }
+    let lease = context.connection.get_or_grant_lease().await?;
+    let other_leases = naming.publish(caller, &service, instances, lease).await?;
+    if operation == RegisterOp::BatchRegisterInstance && !other_leases.is_empty() {
+        Box::pin(replace_abandoned_batches(context, &service, lease, &other_leases)).await?;
+    }
+    context.adapter.previous.review(other_leases);
+    Ok(())
+}
+
+/// Withdraws what the client has registered on this connection, or on one that it has abandoned.
+async fn deregister(context: &RequestContext<'_>, service: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
+    let naming = &context.adapter.naming;
+    let caller = &context.caller;
+    let client = context.connection.fingerprint();
+    let mut leases: Vec<LeaseId> = context.connection.lease().into_iter().collect();
+    let current = Requester::NacosConnection {
+        client,
+        leases: leases.clone(),
+    };
+    let holding = naming.holding_connections(caller, service, instance, current).await?;
+    leases.extend(abandoned_leases(context, BTreeSet::from_iter(holding)).await);
+    let requester = Requester::NacosConnection { client, leases };
+    naming.deregister(caller, service, instance, requester).await
+}
+
+/// A client deregisters part of a batch by sending the rest again. If it has reconnected in between, the instances that
+/// it leaves out belong to its previous connection.
+async fn replace_abandoned_batches(
+    context: &RequestContext<'_>,
+    service: &ServiceId,
+    lease: LeaseId,
+    other_leases: &[LeaseId],
+) -> Result<(), NamingError> {
+    let naming = &context.adapter.naming;
+    let names_of = |lease: LeaseId| -> BTreeSet<Arc<str>> {
+        let keys = naming.published_keys(service, lease);
+        keys.into_iter().map(|key| key.name).collect()
+    };
+    let remaining = names_of(lease);
+    let mut candidates: BTreeSet<LeaseId> = other_leases.iter().copied().collect();
+    candidates.retain(|other| !names_of(*other).is_subset(&remaining));
+    for abandoned in abandoned_leases(context, candidates).await {
+        naming.publish(&context.caller, service, &[], abandoned).await?;
     }
     Ok(())
 }

@@ -3,6 +3,8 @@
 //!
 //! Two living clients can register one instance, too. So the members are asked whether the other lease still has a
 //! connection.
+//!
+//! A client can also deregister before it has repeated anything. [`abandoned_leases`] then finds its former connections.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,9 +14,13 @@ use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
 use orana_state::{LeaseId, RegistrationKey, State};
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::NacosGrpcAdapter;
+use super::client_connection::ClientConnection;
+use super::connection_lease::was_granted_to;
+use super::request::RequestContext;
 
 /// Of the questions between members.
 pub(super) const TOPIC: &str = "nacos-connections";
@@ -22,6 +28,32 @@ pub(super) const TOPIC: &str = "nacos-connections";
 const MAX_PENDING_LEASES: usize = 100_000;
 /// The shortest time between two questions to the members.
 const ROUND_INTERVAL: Duration = Duration::from_millis(50);
+/// Well below the 3 seconds that an SDK waits for the response to its deregistration.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Enough rounds for twice [`PROBE_TIMEOUT`].
+const MAX_PROBE_ROUNDS: usize = 40;
+
+/// Asks a member which of these leases belong to its connections.
+#[derive(Serialize, Deserialize)]
+struct ConnectionQuery {
+    leases: BTreeSet<LeaseId>,
+    action: QueryAction,
+}
+
+/// What the member does with the connections that it finds.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum QueryAction {
+    Report,
+    Probe,
+    CloseUnresponsive,
+}
+
+/// An entry in the response to a [`ConnectionQuery`].
+#[derive(Serialize, Deserialize)]
+struct OpenConnection {
+    lease: LeaseId,
+    has_pending_probe: bool,
+}
 
 /// The leases that may belong to former connections.
 #[derive(Default)]
@@ -46,14 +78,8 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
     loop {
         adapter.previous.has_pending.notified().await;
         let mut leases = std::mem::take(&mut *adapter.previous.pending.lock());
-        // A list of numbers cannot fail.
-        let query = serde_json::to_vec(&leases).unwrap_or_default();
-        // A member that does not answer sends its clients away.
-        let responses = adapter.member.query_members(TOPIC, &query).await;
-        for response in responses.into_iter().flat_map(|response| response.result) {
-            for connected in serde_json::from_slice::<Vec<LeaseId>>(&response).into_iter().flatten() {
-                leases.remove(&connected);
-            }
+        for open in open_connections(adapter, &leases, QueryAction::Report).await {
+            leases.remove(&open.lease);
         }
         let repeated = leases
             .iter()
@@ -64,6 +90,52 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
         }
         tokio::time::sleep(ROUND_INTERVAL).await;
     }
+}
+
+/// Returns those of the `leases` that the sender of a request has left behind on former connections.
+///
+/// Such a lease has the sender's fingerprint and no live connection. A load balancer can keep a connection open after
+/// its client has left, so an open connection is probed, and is closed if it does not respond. If its client was only
+/// paused, that client reconnects and registers again.
+pub(super) async fn abandoned_leases(context: &RequestContext<'_>, mut leases: BTreeSet<LeaseId>) -> BTreeSet<LeaseId> {
+    let adapter = context.adapter;
+    let current = context.connection.lease();
+    let client = context.connection.fingerprint();
+    leases.retain(|lease| Some(*lease) != current && was_granted_to(&adapter.member, *lease, client));
+    if leases.is_empty() {
+        return leases;
+    }
+    let mut open = open_connections(adapter, &leases, QueryAction::Probe).await;
+    for _ in 0..MAX_PROBE_ROUNDS {
+        if !open.iter().any(|connection| connection.has_pending_probe) {
+            break;
+        }
+        tokio::time::sleep(ROUND_INTERVAL).await;
+        open = open_connections(adapter, &leases, QueryAction::CloseUnresponsive).await;
+    }
+    for connection in open {
+        leases.remove(&connection.lease);
+    }
+    leases
+}
+
+/// Asks all members. A member that does not respond sheds its connections, so they count as closed.
+async fn open_connections(
+    adapter: &NacosGrpcAdapter,
+    leases: &BTreeSet<LeaseId>,
+    action: QueryAction,
+) -> Vec<OpenConnection> {
+    let query = ConnectionQuery {
+        leases: leases.clone(),
+        action,
+    };
+    // Encoding numbers cannot fail.
+    let query = serde_json::to_vec(&query).unwrap_or_default();
+    let responses = adapter.member.query_members(TOPIC, &query).await;
+    let bodies = responses.into_iter().flat_map(|response| response.result);
+    bodies
+        .flat_map(|body| serde_json::from_slice::<Vec<OpenConnection>>(&body).unwrap_or_default())
+        .collect()
 }
 
 /// The registrations of a lease that another connection has registered later.
@@ -77,13 +149,34 @@ fn repeated_keys(state: &State, lease: LeaseId) -> Vec<RegistrationKey> {
     keys
 }
 
+impl ConnectionQuery {
+    /// Returns `None` if the query is not about this connection, or has closed it.
+    fn apply(&self, connection: &ClientConnection) -> Option<OpenConnection> {
+        let lease = connection.lease().filter(|lease| self.leases.contains(lease))?;
+        match self.action {
+            QueryAction::Probe => connection.probe(),
+            QueryAction::CloseUnresponsive if connection.probe_age() >= Some(PROBE_TIMEOUT) => {
+                connection.send_elsewhere();
+                return None;
+            }
+            QueryAction::CloseUnresponsive | QueryAction::Report => {}
+        }
+        Some(OpenConnection {
+            lease,
+            has_pending_probe: connection.probe_age().is_some(),
+        })
+    }
+}
+
 impl MemberQueryHandler for NacosGrpcAdapter {
     /// Returns those of the leases in the question that belong to a connection of this member.
     fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
-        let wanted: BTreeSet<LeaseId> = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
+        let query: ConnectionQuery = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
         let connections = self.connections.all();
-        let leases = connections.iter().filter_map(|connection| connection.lease());
-        let connected: Vec<LeaseId> = leases.filter(|lease| wanted.contains(lease)).collect();
+        let connected: Vec<OpenConnection> = connections
+            .iter()
+            .filter_map(|connection| query.apply(connection))
+            .collect();
         serde_json::to_vec(&connected).map_err(CallError::invalid_message)
     }
 }

@@ -147,6 +147,20 @@ async fn only_connected_clients_are_answered() {
 }
 
 #[tokio::test]
+async fn a_client_withdraws_what_it_registered_on_a_half_open_connection() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    // This client never reads its stream again, so it does not respond to the probe.
+    let half_open = TestClient::connect(&adapter, 1).await;
+    half_open.register(8080).await;
+    let reconnected = TestClient::connect(&adapter, 2).await;
+    let instance = Instance::new("10.0.0.1", 8080, BTreeMap::new());
+    let request = InstanceRequest::new(service(), RegisterOp::DeregisterInstance, instance);
+    reconnected.call(request).await.expect("deregistered");
+    assert!(reconnected.ports().await.is_empty());
+}
+
+#[tokio::test]
 async fn instances_live_as_long_as_their_connection() {
     let dir = tempfile::tempdir().expect("a directory");
     let adapter = adapter(dir.path()).await;

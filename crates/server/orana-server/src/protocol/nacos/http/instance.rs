@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use axum::http::header;
 use axum::response::Response;
-use orana_catalog::{ClientLabel, DEFAULT_CLUSTER, ListRead, NACOS_WEIGHT_UNIT, ServiceId, SettingChange};
+use orana_catalog::{ClientLabel, DEFAULT_CLUSTER, ListRead, NACOS_WEIGHT_UNIT, Requester, ServiceId, SettingChange};
 use orana_state::InstanceAddress;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ pub(super) async fn deregister(request: NamingRequest) -> HandlerResult {
     let instance = instance(&request.parameters)?;
     request
         .naming()
-        .deregister(&request.caller, &service, &instance)
+        .deregister(&request.caller, &service, &instance, Requester::NacosHttp)
         .await?;
     Ok(Reply::Done)
 }

@@ -1,7 +1,7 @@
 //! Why a request of a Nacos client failed, with the codes of Nacos.
 
 use axum::http::StatusCode;
-use orana_catalog::{CatalogError, CorruptRecord};
+use orana_catalog::{CatalogError, CorruptRecord, NotOwner};
 
 /// The reason. Its text is the message that the client gets.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -32,6 +32,8 @@ pub(crate) enum NamingError {
     Unavailable(String),
     #[error("caused: {0};")]
     Contested(String),
+    #[error(transparent)]
+    NotOwner(NotOwner),
     #[error(transparent)]
     Denied(#[from] orana_access::AccessDenied),
 }
@@ -81,6 +83,7 @@ impl NamingError {
                 StatusCode::NOT_FOUND
             }
             NamingError::Failed(_) | NamingError::Contested(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            NamingError::NotOwner(_) => StatusCode::CONFLICT,
             NamingError::Denied(_) => StatusCode::FORBIDDEN,
             NamingError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
         }
@@ -96,7 +99,7 @@ impl NamingError {
             NamingError::ServiceExists(_) => "service already exists",
             NamingError::UnknownService(_) => "service not exist",
             NamingError::ServiceInUse(_) | NamingError::ServiceKept(_) => "service delete failure",
-            NamingError::Contested(_) => "resource conflict",
+            NamingError::Contested(_) | NamingError::NotOwner(_) => "resource conflict",
             NamingError::NamespaceExists(_) => "namespace id illegal",
             NamingError::UnknownNamespace(_) => "namespace not exist",
             NamingError::Denied(_) => "access denied",
@@ -114,7 +117,7 @@ impl NamingError {
             NamingError::ServiceExists(_) => 21007,
             NamingError::UnknownService(_) => 21008,
             NamingError::ServiceInUse(_) | NamingError::ServiceKept(_) => 21009,
-            NamingError::Contested(_) => 20005,
+            NamingError::Contested(_) | NamingError::NotOwner(_) => 20005,
             NamingError::NamespaceExists(_) => 22000,
             NamingError::UnknownNamespace(_) => 22001,
             NamingError::Denied(_) => 403,

@@ -2,6 +2,7 @@
 //! listings to their lists. Clients reach it over HTTP and over gRPC. It does not know either of them.
 
 mod beat;
+mod deregistration;
 mod error;
 mod names;
 mod publication;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
+use orana_catalog::{Author, Catalog, Listing, ListingSubscription, NewRegistration, ServiceId};
 use orana_core::Category;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::{Instance, ServiceName};
@@ -84,24 +85,6 @@ impl NamingService {
         Ok(())
     }
 
-    /// Removes an instance that was registered with [`NamingService::register`]. An unknown one is no error.
-    pub(super) async fn deregister(
-        &self,
-        caller: &Caller,
-        service: &ServiceId,
-        instance: &Instance,
-    ) -> Result<(), NamingError> {
-        let member = self.catalog.member();
-        // The majority can have a persistent instance that this member does not know.
-        if !instance.ephemeral && member.is_provisional() {
-            member.check_quorum().map_err(CatalogError::from)?;
-        }
-        if let Some(key) = self.find(caller, service, instance) {
-            self.catalog.deregister(Author::Client(caller), key, true).await?;
-        }
-        Ok(())
-    }
-
     /// The key that [`NamingService::register`] has given to an instance, or would give to a plain one.
     fn find(&self, caller: &Caller, service: &ServiceId, wanted: &Instance) -> Option<RegistrationKey> {
         if service.key().is_none() {
@@ -132,9 +115,8 @@ impl NamingService {
         let translate = |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
         let registrations: Vec<NewRegistration> = instances.iter().cloned().map(translate).collect::<Result<_, _>>()?;
         let keys: Vec<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
-        let member = self.catalog.member();
-        let mut previous = member.read_instances(|state| state.registration_keys(lease, Some(service.directory())));
-        previous.retain(|key| !keys.contains(key) && registration::belongs_to(service, key));
+        let mut previous = self.published_keys(service, lease);
+        previous.retain(|key| !keys.contains(key));
         for registered in join_all(registrations.into_iter().map(|one| self.catalog.register(caller, one))).await {
             registered?;
         }

@@ -1,0 +1,136 @@
+//! Remembers recent deregistrations, to tell a repeated request from one that is aimed at another client.
+//!
+//! The history is in memory and is not replicated, so it works without quorum. A load balancer can send the repeated
+//! request to another member, which therefore asks all members before it rejects anything.
+
+use std::collections::VecDeque;
+
+use orana_core::InstanceAddress;
+use orana_member::panic_policy::Mutex;
+use orana_member::peer::CallError;
+use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::Xxh3;
+
+/// The topic of the queries between members.
+pub(crate) const TOPIC: &str = "deregistrations";
+/// Longer than the retries and the graceful shutdown of a client.
+const RETENTION_MS: i64 = 5 * 60 * 1000;
+/// At most 1.5 MB. The oldest entry makes room for a new one.
+const MAX_ENTRIES: usize = 1 << 16;
+
+/// A hash of what a client reports about itself on each connection. It prevents accidents and is not a credential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientFingerprint(pub [u8; 4]);
+
+/// What a client has withdrawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Withdrawn {
+    Persistent,
+    Lease,
+}
+
+/// Identifies an instance together with the client that withdrew it. Equal on all members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct WithdrawalId(u64);
+
+/// The recent deregistrations at this member, oldest first.
+#[derive(Default)]
+pub(crate) struct WithdrawalHistory {
+    entries: Mutex<VecDeque<HistoryEntry>>,
+}
+
+struct HistoryEntry {
+    id: WithdrawalId,
+    withdrawn: Withdrawn,
+    at_ms: i64,
+}
+
+impl ClientFingerprint {
+    /// `host` is the address that the client reports, which a load balancer does not change.
+    pub fn new(host: &str, application: &str) -> ClientFingerprint {
+        let hash = stable_hash(&[host.as_bytes(), application.as_bytes()]);
+        ClientFingerprint((hash as u32).to_le_bytes())
+    }
+}
+
+impl WithdrawalId {
+    pub(super) fn new(
+        namespace: &str,
+        directory: &str,
+        address: &InstanceAddress<'_>,
+        client: Option<ClientFingerprint>,
+    ) -> WithdrawalId {
+        let client = client.map_or([0; 4], |client| client.0);
+        let port = address.port.to_le_bytes();
+        WithdrawalId(stable_hash(&[
+            namespace.as_bytes(),
+            directory.as_bytes(),
+            address.host.as_bytes(),
+            &port,
+            &client,
+        ]))
+    }
+
+    /// Searches the histories of all members that respond.
+    pub(super) async fn find_in_cluster(self, member: &MemberHandle) -> Option<Withdrawn> {
+        // Encoding a number cannot fail.
+        let query = serde_json::to_vec(&self).unwrap_or_default();
+        let responses = member.query_members(TOPIC, &query).await;
+        let bodies = responses.into_iter().flat_map(|response| response.result);
+        bodies
+            .filter_map(|body| serde_json::from_slice::<Option<Withdrawn>>(&body).ok().flatten())
+            .max()
+    }
+}
+
+impl WithdrawalHistory {
+    pub(super) fn record(&self, id: WithdrawalId, withdrawn: Withdrawn, at_ms: i64) {
+        let mut entries = self.entries.lock();
+        if entries.len() >= MAX_ENTRIES {
+            entries.pop_front();
+        }
+        entries.push_back(HistoryEntry { id, withdrawn, at_ms });
+    }
+
+    /// A linear search is enough, because an ordinary deregistration never gets here.
+    fn find(&self, id: WithdrawalId, now_ms: i64) -> Option<Withdrawn> {
+        let entries = self.entries.lock();
+        let latest = entries.iter().rfind(|entry| entry.id == id)?;
+        (now_ms - latest.at_ms < RETENTION_MS).then_some(latest.withdrawn)
+    }
+}
+
+impl MemberQueryHandler for WithdrawalHistory {
+    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
+        let id: WithdrawalId = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
+        serde_json::to_vec(&self.find(id, unix_ms())).map_err(CallError::invalid_message)
+    }
+}
+
+/// Members of different versions must compute the same hash during a rolling upgrade.
+fn stable_hash(parts: &[&[u8]]) -> u64 {
+    let mut hasher = Xxh3::new();
+    for part in parts {
+        hasher.update(part);
+        hasher.update(&[0]);
+    }
+    hasher.digest()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_history_is_bounded_by_age_and_by_size() {
+        let history = WithdrawalHistory::default();
+        history.record(WithdrawalId(1), Withdrawn::Lease, 0);
+        assert_eq!(history.find(WithdrawalId(1), 1), Some(Withdrawn::Lease));
+        assert_eq!(history.find(WithdrawalId(1), RETENTION_MS), None);
+        for _ in 0..MAX_ENTRIES {
+            history.record(WithdrawalId(2), Withdrawn::Lease, 0);
+        }
+        assert_eq!(history.find(WithdrawalId(1), 1), None);
+    }
+}

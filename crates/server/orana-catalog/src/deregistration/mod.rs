@@ -1,0 +1,256 @@
+//! Handles the deregistrations of Nacos, Eureka and `/v1` clients: finds the registrations that a request is aimed at,
+//! lets `decision.rs` choose among them, and removes those. Without quorum, it works on the provisional state.
+
+mod decision;
+mod history;
+
+use futures_util::future::join_all;
+use orana_access::Caller;
+use orana_core::registry::tree;
+use orana_core::{Category, InstanceAddress, ServiceKey};
+use orana_member::unix_ms;
+use orana_state::{LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record};
+
+pub use decision::{Holder, NotOwner, Requester};
+pub use history::ClientFingerprint;
+pub(crate) use history::{TOPIC, WithdrawalHistory};
+
+use crate::{Author, Catalog, CatalogError, Instance, Listing, Registration};
+use history::{WithdrawalId, Withdrawn};
+
+/// A client's request to remove an instance.
+#[derive(Clone, Debug)]
+pub struct Deregistration<'r> {
+    /// The sender.
+    pub requester: Requester,
+    /// The directory of the service.
+    pub directory: &'r ServiceDirectory,
+    /// The instance that the request names.
+    pub target: DeregistrationTarget<'r>,
+    /// The keys that the requester's registrations would have. If one exists, the rest of the service is not read.
+    pub expected_keys: Vec<RegistrationKey>,
+    /// Whether a lease that owns nothing else is revoked.
+    pub ends_lease: bool,
+}
+
+/// How a protocol names an instance.
+#[derive(Clone, Debug)]
+pub enum DeregistrationTarget<'r> {
+    /// By its address, as in Nacos.
+    At {
+        /// The host and port.
+        address: InstanceAddress<'r>,
+        /// The version and group of a Dubbo interface; `None` for an application.
+        interface: Option<&'r ServiceKey>,
+    },
+    /// By its ID, as in Eureka and `/v1`.
+    Id(&'r str),
+}
+
+/// The result of a [`Deregistration`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum DeregistrationOutcome {
+    /// At least one registration was removed.
+    Removed,
+    /// The requester has no registration there, for example because it has repeated its request.
+    NotRegistered,
+    /// The request is aimed only at registrations of other clients.
+    Rejected(NotOwner),
+}
+
+impl Deregistration<'_> {
+    fn is_of_consumer(&self) -> bool {
+        tree::category_of_directory(&self.directory.path) == Some(Category::Consumers)
+    }
+
+    fn has_own(&self, holders: &[Holder]) -> bool {
+        holders.iter().any(|holder| self.requester.owns(holder))
+    }
+
+    fn withdrawal_id(&self, address: &InstanceAddress<'_>) -> WithdrawalId {
+        let directory = self.directory;
+        WithdrawalId::new(
+            &directory.namespace,
+            &directory.path,
+            address,
+            self.requester.fingerprint(),
+        )
+    }
+
+    /// The registrations of all clients that have the name of an expected key.
+    fn holders_in_state(&self, state: &State) -> Vec<Holder> {
+        let mut holders = Vec::new();
+        for key in &self.expected_keys {
+            for found in state.registrations_like(key) {
+                holders.extend(address_of_record(found.record).map(|address| Holder {
+                    key: Some(RegistrationKey {
+                        client: found.client,
+                        ..key.clone()
+                    }),
+                    lease: found.lease,
+                    address: address.into_owned(),
+                    is_consumer: self.is_of_consumer(),
+                }));
+            }
+        }
+        holders.sort_by(|one, other| one.key.cmp(&other.key));
+        holders.dedup();
+        holders
+    }
+
+    /// The registrations of all protocols at the target, except those that an ACL hides.
+    fn holders_in_listing(&self, listing: &Listing) -> Vec<Holder> {
+        let mut holders = Vec::new();
+        for instance in listing.instances() {
+            for registration in &instance.registrations {
+                if !registration.is_protected && self.is_aimed_at(instance, registration) {
+                    holders.push(Holder {
+                        key: registration.key(self.directory),
+                        lease: registration.lease,
+                        address: instance.address.clone(),
+                        is_consumer: self.is_of_consumer(),
+                    });
+                }
+            }
+        }
+        holders
+    }
+
+    fn is_aimed_at(&self, instance: &Instance, registration: &Registration) -> bool {
+        match &self.target {
+            DeregistrationTarget::At { address, interface } => {
+                instance.address == *address && registration.facts.key.as_deref() == *interface
+            }
+            DeregistrationTarget::Id(id) => {
+                // Within the requester's protocol, another ID at the same address is another instance.
+                let is_foreign = registration.protocol != Some(self.requester.protocol());
+                registration.id() == *id || (is_foreign && instance.address == InstanceAddress::parse(id))
+            }
+        }
+    }
+}
+
+impl Catalog {
+    /// Finds the registrations that a request is aimed at, for [`Catalog::withdraw`].
+    ///
+    /// # Errors
+    /// If the caller may not read the service, or this member cannot catch up with the others.
+    pub async fn find_holders(
+        &self,
+        caller: &Caller,
+        request: &Deregistration<'_>,
+    ) -> Result<Vec<Holder>, CatalogError> {
+        let holders = self.member.read_instances(|state| request.holders_in_state(state));
+        if request.has_own(&holders) {
+            return Ok(holders);
+        }
+        // The client may have registered at another member a moment ago.
+        self.member.catch_up_with_instances().await?;
+        let listing = self.listing(caller, request.directory)?;
+        Ok(request.holders_in_listing(&listing))
+    }
+
+    /// Removes those of the `holders` that belong to the requester.
+    ///
+    /// # Errors
+    /// If the caller may not change the service, or this member cannot write. A persistent instance needs quorum.
+    pub async fn withdraw(
+        &self,
+        caller: &Caller,
+        request: &Deregistration<'_>,
+        holders: &[Holder],
+    ) -> Result<DeregistrationOutcome, CatalogError> {
+        let earlier = match &request.target {
+            DeregistrationTarget::At { address, .. } if !holders.is_empty() && !request.has_own(holders) => {
+                request.withdrawal_id(address).find_in_cluster(&self.member).await
+            }
+            _ => None,
+        };
+        let (chosen, otherwise) = match decision::decide(&request.requester, holders, earlier) {
+            Ok(chosen) => (chosen, DeregistrationOutcome::NotRegistered),
+            Err(not_owner) => (Vec::new(), DeregistrationOutcome::Rejected(not_owner)),
+        };
+        let keys = if chosen.is_empty() {
+            self.keys_at_minority(caller, request, holders)?
+        } else {
+            self.begin_withdrawal(caller, request, &chosen)?
+        };
+
+        let remove = |key| self.deregister(Author::Client(caller), key, request.ends_lease);
+        let mut has_removed = false;
+        for removed in join_all(keys.into_iter().map(remove)).await {
+            has_removed |= removed?;
+        }
+        Ok(if has_removed {
+            DeregistrationOutcome::Removed
+        } else {
+            otherwise
+        })
+    }
+
+    /// Records that a connection is closing, so that its client can still deregister its instances on the next one.
+    pub fn record_closed_connection(&self, lease: LeaseId, client: ClientFingerprint) {
+        let ids: Vec<WithdrawalId> = self.member.read_instances(|state| {
+            let id_of = |key: RegistrationKey| {
+                let address = address_of_record(state.registration(&key)?.record)?;
+                Some(WithdrawalId::new(
+                    &key.namespace,
+                    &key.directory,
+                    &address,
+                    Some(client),
+                ))
+            };
+            state
+                .registration_keys(lease, None)
+                .into_iter()
+                .filter_map(id_of)
+                .collect()
+        });
+        let now_ms = unix_ms();
+        for id in ids {
+            self.withdrawals.record(id, Withdrawn::Lease, now_ms);
+        }
+    }
+
+    /// Returns the keys to remove. The history is written first, because a retry can arrive before the response.
+    fn begin_withdrawal(
+        &self,
+        caller: &Caller,
+        request: &Deregistration<'_>,
+        chosen: &[&Holder],
+    ) -> Result<Vec<RegistrationKey>, CatalogError> {
+        let keys: Vec<RegistrationKey> = chosen.iter().filter_map(|holder| holder.key.clone()).collect();
+        for key in &keys {
+            self.check_own_registration(caller, key)?;
+        }
+        // Protocols with IDs respond to a repeated request with 404 in any case.
+        if matches!(request.target, DeregistrationTarget::At { .. }) {
+            for holder in chosen {
+                let withdrawn = holder.lease.map_or(Withdrawn::Persistent, |_| Withdrawn::Lease);
+                self.withdrawals
+                    .record(request.withdrawal_id(&holder.address), withdrawn, unix_ms());
+            }
+        }
+        Ok(keys)
+    }
+
+    /// A minority can have a registration that this member lacks. Its removal must enter the log anyway, or the merge
+    /// would bring the instance back.
+    fn keys_at_minority(
+        &self,
+        caller: &Caller,
+        request: &Deregistration<'_>,
+        holders: &[Holder],
+    ) -> Result<Vec<RegistrationKey>, CatalogError> {
+        let mut keys = Vec::new();
+        for key in &request.expected_keys {
+            self.check_own_registration(caller, key)?;
+            let is_known = holders.iter().any(|holder| holder.key.as_ref() == Some(key));
+            if !is_known && self.member.minorities_may_register() {
+                keys.push(key.clone());
+            }
+        }
+        Ok(keys)
+    }
+}

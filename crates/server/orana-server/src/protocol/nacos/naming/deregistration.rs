@@ -1,0 +1,88 @@
+//! Translates the deregistrations of Nacos clients for the catalog, which decides what they remove.
+
+use orana_access::Caller;
+use orana_catalog::{
+    CatalogError, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, Requester, ServiceId,
+};
+use orana_state::{LeaseId, RegistrationKey};
+use orana_wire::nacos::Instance;
+
+use super::{NamingError, NamingService, registration};
+
+impl NamingService {
+    /// Removes the requester's registration of an instance. An unknown instance is not an error, because SDKs throw
+    /// on errors while the application shuts down.
+    pub(crate) async fn deregister(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+        requester: Requester,
+    ) -> Result<(), NamingError> {
+        if requester == Requester::NacosPersistent {
+            caller.check_path(&service.directory().namespace, &service.directory().path)?;
+        }
+        let member = self.catalog.member();
+        // The majority can have a persistent instance that this member does not know.
+        let is_leased = instance.ephemeral || matches!(requester, Requester::NacosConnection { .. });
+        if !is_leased && member.is_provisional() {
+            member.check_quorum().map_err(CatalogError::from)?;
+        }
+        let request = self.deregistration(caller, service, instance, requester);
+        let holders = self.catalog.find_holders(caller, &request).await?;
+        match self.catalog.withdraw(caller, &request, &holders).await? {
+            DeregistrationOutcome::Removed | DeregistrationOutcome::NotRegistered => Ok(()),
+            DeregistrationOutcome::Rejected(reason) => Err(NamingError::NotOwner(reason)),
+        }
+    }
+
+    /// The leases of all gRPC connections that have registered what a deregistration is aimed at.
+    pub(crate) async fn holding_connections(
+        &self,
+        caller: &Caller,
+        service: &ServiceId,
+        instance: &Instance,
+        requester: Requester,
+    ) -> Result<Vec<LeaseId>, NamingError> {
+        let request = self.deregistration(caller, service, instance, requester);
+        let holders = self.catalog.find_holders(caller, &request).await?;
+        Ok(holders.iter().filter_map(Holder::nacos_connection).collect())
+    }
+
+    /// What the connection with this lease has registered for a service.
+    pub(crate) fn published_keys(&self, service: &ServiceId, lease: LeaseId) -> Vec<RegistrationKey> {
+        let member = self.catalog.member();
+        let mut keys = member.read_instances(|state| state.registration_keys(lease, Some(service.directory())));
+        keys.retain(|key| registration::belongs_to(service, key));
+        keys
+    }
+
+    fn deregistration<'r>(
+        &self,
+        caller: &Caller,
+        service: &'r ServiceId,
+        instance: &'r Instance,
+        requester: Requester,
+    ) -> Deregistration<'r> {
+        let expected_keys: Vec<RegistrationKey> = match &requester {
+            // As in Nacos, a connection withdraws its whole batch, whichever instance the request names.
+            Requester::NacosConnection { leases, .. } => leases
+                .iter()
+                .flat_map(|lease| self.published_keys(service, *lease))
+                .collect(),
+            Requester::NacosHttp => self.find(caller, service, instance).into_iter().collect(),
+            // At a minority, the key of a persistent instance could belong to the lease of an HTTP client.
+            _ => Vec::new(),
+        };
+        Deregistration {
+            ends_lease: requester == Requester::NacosHttp,
+            requester,
+            directory: service.directory(),
+            target: DeregistrationTarget::At {
+                address: instance.address(),
+                interface: service.key(),
+            },
+            expected_keys,
+        }
+    }
+}
