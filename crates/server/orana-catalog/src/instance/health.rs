@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use orana_state::setting::{ServingStatus, StatusOverride};
+use orana_state::setting::{OverrideStatus, StatusOverride};
 
 use super::{Instance, Registration};
 
@@ -71,7 +71,7 @@ pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Hea
         return Health::Hidden;
     }
     if let Some(status_override) =
-        status_override(instance, registration).filter(|status_override| status_override.status != ServingStatus::Up)
+        status_override(instance, registration).filter(|status_override| status_override.status != OverrideStatus::Up)
     {
         return Health::Disabled(DisabledCause::Operator {
             by: status_override.by.clone(),
@@ -189,7 +189,7 @@ mod tests {
         change(Arc::make_mut(instance.setting.get_or_insert_default()));
     }
 
-    fn override_to(instance: &mut Instance, status: ServingStatus) {
+    fn override_to(instance: &mut Instance, status: OverrideStatus) {
         let status_override = StatusOverride {
             status,
             by: "ann".into(),
@@ -238,7 +238,7 @@ mod tests {
                 Health::Unhealthy(UnhealthyCause::FailedCheck("TCP".into())),
             ),
             (
-                |one| override_to(one, ServingStatus::OutOfService),
+                |one| override_to(one, OverrideStatus::OutOfService),
                 Health::Disabled(by_ann),
             ),
             (|one| one.registrations[0].is_disconnected = true, Health::Disconnected),
@@ -254,7 +254,7 @@ mod tests {
             (
                 |one| {
                     one.registrations[0].is_enabled = false;
-                    override_to(one, ServingStatus::Up);
+                    override_to(one, OverrideStatus::Up);
                 },
                 Health::Up,
             ),

@@ -2,7 +2,7 @@
 //! ZooKeeper clients, with the same functions for kinds and settings.
 
 use orana_state::registration::KindSet;
-use orana_state::setting::ServingStatus;
+use orana_state::setting::OverrideStatus;
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 
 use super::{Instance, Registration, health};
@@ -158,7 +158,7 @@ impl ListedEntry<'_> {
     }
 
     /// The status that an operator has set.
-    pub fn set_status(&self) -> Option<ServingStatus> {
+    pub fn set_status(&self) -> Option<OverrideStatus> {
         health::status_override(self.instance, self.registration).map(|status_override| status_override.status)
     }
 

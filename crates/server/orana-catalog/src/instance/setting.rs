@@ -8,7 +8,7 @@ use orana_core::audit::{AuditEvent, AuditedInstance};
 use orana_member::unix_ms;
 use orana_state::audit::AuditNote;
 use orana_state::setting::{
-    CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, ServingStatus, SettingWrite, StatusOverride,
+    CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride,
 };
 use orana_state::{CommandAction, InstanceRecord, RejectionReason, ServiceDirectory, Zxid};
 
@@ -23,7 +23,7 @@ pub struct SettingChange {
     /// Switches the instance on or off. It has no effect on an instance that is so by itself.
     pub enabled: Option<bool>,
     /// Sets a status that holds whatever the client reports, or gives it up.
-    pub status: Option<Option<ServingStatus>>,
+    pub status: Option<Option<OverrideStatus>>,
     /// The id of the Eureka registration with which `status` ends.
     pub holder: Option<String>,
     /// The weight; [`DEFAULT_WEIGHT`] is that of an instance without one.
@@ -63,9 +63,9 @@ impl SettingChange {
             Some(true) if registered.is_none_or(|record| record.enabled) => setting.status_override = None,
             Some(enabled) => {
                 let status = if enabled {
-                    ServingStatus::Up
+                    OverrideStatus::Up
                 } else {
-                    ServingStatus::OutOfService
+                    OverrideStatus::OutOfService
                 };
                 let holds_already = |status_override: &StatusOverride| {
                     status_override.status == status && status_override.holders.is_empty()
@@ -120,7 +120,7 @@ fn audit_event(instance: AuditedInstance, before: &InstanceSetting, after: &Inst
     };
     match status(after) {
         same if same == status(before) => AuditEvent::InstanceUpdated(instance),
-        None | Some(ServingStatus::Up) => AuditEvent::InstanceEnabled(instance),
+        None | Some(OverrideStatus::Up) => AuditEvent::InstanceEnabled(instance),
         Some(_) => AuditEvent::InstanceDisabled(instance),
     }
 }
@@ -253,9 +253,9 @@ mod tests {
         let mut registered = InstanceRecord::new("h", 1, BTreeMap::new());
         for (is_registered_enabled, wanted, expected) in [
             (true, true, None),
-            (true, false, Some(ServingStatus::OutOfService)),
-            (false, true, Some(ServingStatus::Up)),
-            (false, false, Some(ServingStatus::OutOfService)),
+            (true, false, Some(OverrideStatus::OutOfService)),
+            (false, true, Some(OverrideStatus::Up)),
+            (false, false, Some(OverrideStatus::OutOfService)),
         ] {
             registered.enabled = is_registered_enabled;
             let change = SettingChange {

@@ -11,7 +11,7 @@ use orana_api::services as api;
 use orana_catalog::{DisabledCause, Health, Instance, Service, StartPhase, UnhealthyCause};
 use orana_member::unix_ms;
 use orana_state::InstanceRecord;
-use orana_state::setting::{CheckMethod, HealthCheck, ServingStatus};
+use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
 
 use super::instances::{owner_of, provider_at};
 use super::processes::{describe_process, parameters};
@@ -23,7 +23,7 @@ use crate::{OperationResult, Operations};
 struct OwnStatus {
     is_enabled: bool,
     is_healthy: bool,
-    serving: ServingStatus,
+    serving: OverrideStatus,
 }
 
 impl OwnStatus {
@@ -35,10 +35,10 @@ impl OwnStatus {
         let is_healthy = setting.is_healthy(primary.lease.is_none(), registered.healthy);
         let serving = match setting.override_for(primary.protocol, &primary.id()) {
             Some(status_override) => status_override.status,
-            None if !is_enabled => ServingStatus::OutOfService,
-            None if is_healthy => ServingStatus::Up,
-            None if registered.is_starting => ServingStatus::Starting,
-            None => ServingStatus::Down,
+            None if !is_enabled => OverrideStatus::OutOfService,
+            None if is_healthy => OverrideStatus::Up,
+            None if registered.is_starting => OverrideStatus::Starting,
+            None => OverrideStatus::Down,
         };
         OwnStatus {
             is_enabled,
@@ -49,11 +49,11 @@ impl OwnStatus {
 
     fn eureka_name(&self) -> &'static str {
         match self.serving {
-            ServingStatus::Up => "UP",
-            ServingStatus::OutOfService => "OUT_OF_SERVICE",
-            ServingStatus::Down => "DOWN",
-            ServingStatus::Starting => "STARTING",
-            ServingStatus::Unknown => "UNKNOWN",
+            OverrideStatus::Up => "UP",
+            OverrideStatus::OutOfService => "OUT_OF_SERVICE",
+            OverrideStatus::Down => "DOWN",
+            OverrideStatus::Starting => "STARTING",
+            OverrideStatus::Unknown => "UNKNOWN",
         }
     }
 }

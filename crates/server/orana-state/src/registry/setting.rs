@@ -58,8 +58,8 @@ pub struct InstanceSetting {
 /// An operator's decision whether an instance gets calls. Stored by position.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StatusOverride {
-    /// Only [`ServingStatus::Up`] gets calls.
-    pub status: ServingStatus,
+    /// Only [`OverrideStatus::Up`] gets calls.
+    pub status: OverrideStatus,
     /// The user, or the address of an anonymous client.
     pub by: String,
     /// Milliseconds since 1970.
@@ -72,7 +72,7 @@ pub struct StatusOverride {
 /// The status that an operator can set. Stored by position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "Eureka defines these statuses")]
-pub enum ServingStatus {
+pub enum OverrideStatus {
     Up,
     OutOfService,
     Down,
@@ -199,7 +199,7 @@ impl InstanceSetting {
     /// Whether a registration is enabled, if its client reports `is_enabled`.
     pub fn is_enabled(&self, protocol: Option<ClientProtocol>, name: &str, is_enabled: bool) -> bool {
         self.override_for(protocol, name).map_or(is_enabled, |status_override| {
-            status_override.status == ServingStatus::Up
+            status_override.status == OverrideStatus::Up
         })
     }
 

@@ -362,11 +362,11 @@ fn setting_commands() -> Vec<Command> {
     use orana_state::setting::*;
     let directory = orana_state::ServiceDirectory::new("public", "/services/shop");
     let statuses = [
-        ServingStatus::Up,
-        ServingStatus::OutOfService,
-        ServingStatus::Down,
-        ServingStatus::Starting,
-        ServingStatus::Unknown,
+        OverrideStatus::Up,
+        OverrideStatus::OutOfService,
+        OverrideStatus::Down,
+        OverrideStatus::Starting,
+        OverrideStatus::Unknown,
     ];
     let http = CheckMethod::Http {
         path: "/health".into(),

@@ -1,7 +1,7 @@
 //! Translates between the instances of Eureka and the records that all protocols share.
 
 use orana_catalog::{ListedEntry, NewRegistration, application_directory};
-use orana_state::setting::ServingStatus;
+use orana_state::setting::OverrideStatus;
 use orana_state::{
     ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
     ServiceDirectory,
@@ -204,23 +204,23 @@ fn health_url(scheme: &str, record: &InstanceRecord) -> String {
     format!("{scheme}://{address}{}", management.health_path())
 }
 
-pub(super) fn to_eureka_status(status: ServingStatus) -> InstanceStatus {
+pub(super) fn to_eureka_status(status: OverrideStatus) -> InstanceStatus {
     match status {
-        ServingStatus::Up => InstanceStatus::Up,
-        ServingStatus::OutOfService => InstanceStatus::OutOfService,
-        ServingStatus::Down => InstanceStatus::Down,
-        ServingStatus::Starting => InstanceStatus::Starting,
-        ServingStatus::Unknown => InstanceStatus::Unknown,
+        OverrideStatus::Up => InstanceStatus::Up,
+        OverrideStatus::OutOfService => InstanceStatus::OutOfService,
+        OverrideStatus::Down => InstanceStatus::Down,
+        OverrideStatus::Starting => InstanceStatus::Starting,
+        OverrideStatus::Unknown => InstanceStatus::Unknown,
     }
 }
 
-pub(super) fn to_serving_status(status: InstanceStatus) -> ServingStatus {
+pub(super) fn to_override_status(status: InstanceStatus) -> OverrideStatus {
     match status {
-        InstanceStatus::Up => ServingStatus::Up,
-        InstanceStatus::OutOfService => ServingStatus::OutOfService,
-        InstanceStatus::Down => ServingStatus::Down,
-        InstanceStatus::Starting => ServingStatus::Starting,
-        InstanceStatus::Unknown => ServingStatus::Unknown,
+        InstanceStatus::Up => OverrideStatus::Up,
+        InstanceStatus::OutOfService => OverrideStatus::OutOfService,
+        InstanceStatus::Down => OverrideStatus::Down,
+        InstanceStatus::Starting => OverrideStatus::Starting,
+        InstanceStatus::Unknown => OverrideStatus::Unknown,
     }
 }
 

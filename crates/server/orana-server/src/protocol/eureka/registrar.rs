@@ -20,8 +20,8 @@ use orana_wire::eureka::{InstanceInfo, InstanceStatus, MetadataEntries};
 
 use super::error::EurekaError;
 use super::instance_record::{
-    RecordTimes, directory_of, from_record, lay_status_over, registration_key, to_eureka_status, to_record,
-    to_serving_status,
+    RecordTimes, directory_of, from_record, lay_status_over, registration_key, to_eureka_status, to_override_status,
+    to_record,
 };
 use super::request::InstanceName;
 use super::status_rules::effective_status;
@@ -292,7 +292,7 @@ impl EurekaRegistrar<'_> {
         holder: Option<&str>,
     ) -> Result<(), EurekaError> {
         let change = SettingChange {
-            status: Some(status.map(to_serving_status)),
+            status: Some(status.map(to_override_status)),
             holder: holder.map(str::to_owned),
             ..SettingChange::default()
         };

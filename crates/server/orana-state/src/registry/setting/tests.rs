@@ -76,7 +76,7 @@ impl Fixture {
         }));
     }
 
-    fn status_override(&mut self, status: ServingStatus, holders: &[&str]) -> Vec<(ChangeKind, String)> {
+    fn status_override(&mut self, status: OverrideStatus, holders: &[&str]) -> Vec<(ChangeKind, String)> {
         let status_override = StatusOverride {
             status,
             by: "ann".into(),
@@ -109,12 +109,12 @@ fn a_switch_hides_the_nodes_of_all_clients_of_an_instance() {
     fixture.register(key(ClientProtocol::Nacos, "n"));
     let events = |kind| [(kind, "n".to_owned()), (kind, "z".to_owned())];
     assert_eq!(
-        fixture.status_override(ServingStatus::OutOfService, &[]),
+        fixture.status_override(OverrideStatus::OutOfService, &[]),
         events(ChangeKind::Deleted)
     );
     assert!(fixture.listed().is_empty());
     assert_eq!(
-        fixture.status_override(ServingStatus::Up, &[]),
+        fixture.status_override(OverrideStatus::Up, &[]),
         events(ChangeKind::Created)
     );
     assert_eq!(fixture.listed(), ["z", "n"]);
@@ -125,7 +125,7 @@ fn a_setting_outlives_its_instance_for_a_minute() {
     for (absence, listed) in [(SETTING_RETENTION_MS - 1, 0), (SETTING_RETENTION_MS, 1)] {
         let mut fixture = Fixture::default();
         fixture.register(key(ClientProtocol::Nacos, "h:1"));
-        fixture.status_override(ServingStatus::OutOfService, &[]);
+        fixture.status_override(OverrideStatus::OutOfService, &[]);
         fixture.now += 10 * SETTING_RETENTION_MS;
         fixture.deregister(key(ClientProtocol::Nacos, "h:1"));
         fixture.now += absence;
@@ -140,7 +140,7 @@ fn a_switch_of_eureka_ends_with_its_registration_and_spares_the_next_process() {
     let mut fixture = Fixture::default();
     fixture.register(key(ClientProtocol::Eureka, "old"));
     fixture.register(key(ClientProtocol::Nacos, "h:1"));
-    fixture.status_override(ServingStatus::OutOfService, &["old"]);
+    fixture.status_override(OverrideStatus::OutOfService, &["old"]);
     fixture.register(key(ClientProtocol::Eureka, "new"));
     assert_eq!(fixture.listed(), ["new"]);
     let events = fixture.deregister(key(ClientProtocol::Eureka, "old"));
