@@ -37,7 +37,7 @@ pub use records::area::Area;
 pub use records::record::{CorruptRecord, Record, StoredRecord};
 pub use records::system::RecordWrite;
 pub use records::{audit, config_attributes, history, system};
-pub use registry::classify::{is_instance_node, is_registration_node};
+pub use registry::classify::{EntryClass, is_instance_node, is_registration_node};
 pub use registry::instance::{
     EntryVersion, InstanceAddress, InstanceRef, StoredEntry, address_of_record, is_service_directory,
 };
@@ -47,11 +47,11 @@ pub use registry::registration::{
     ClientProtocol, InstanceKind, Registration, RegistrationKey, RegistrationOwner, RegistrationRef,
 };
 pub use registry::suspect::{ProviderEntry, ServiceDirectory, Suspicion, SuspicionCause};
-pub use registry::{drain, registration, setting, site};
+pub use registry::{drain, registration, setting, site, status};
 pub use snapshot::SnapshotError;
 pub use state::State;
 pub use tree::acl::{AclEntry, ClientIdentities, ClientIdentity, Permission, SharedAcl};
-pub use tree::change::{ChangeKind, NodeData, TreeChange};
+pub use tree::change::{ChangeKind, EntryChange, NodeData, TreeChange};
 pub use tree::ensemble::EnsembleMember;
 pub use tree::node::NodeOwner;
 pub use tree::query::{NodeRef, StateStats};

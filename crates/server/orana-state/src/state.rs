@@ -12,6 +12,7 @@ use crate::leases::lease_table::LeaseTable;
 use crate::leases::members::Members;
 use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
 use crate::records::system::SYSTEM_PREFIX;
+use crate::registry::drain::DrainScope;
 use crate::registry::instance_change::InstanceObserver;
 use crate::registry::suspect::{HiddenEntries, Suspicion};
 use crate::tree::acl::{AclDecisions, AclEntry, AclTable, Permission};
@@ -161,22 +162,15 @@ impl State {
                 self.report_instances(command, effect, &changes[start..], observers);
             }
         }
-        let with_copies = self.touched_copy_directories(command, &result, &changes[start..]);
-        // The changes of a setting are those that clients see already.
-        if self.system_root != NodeSlot::NONE && !matches!(command.action, CommandAction::SetInstance(_)) {
-            let departures = if self.has_settings() {
-                self.follow_arrivals(&changes[start..])
-            } else {
-                Vec::new()
-            };
-            self.publish_registrations(changes, start);
-            self.hide_drained(command, changes, start);
-            self.follow_departures(departures, changes);
+        // Some facts follow from others. Each step updates its own facts and touches the entries concerned.
+        if self.system_root != NodeSlot::NONE {
+            self.follow_znodes(changes, start);
+            self.follow_settings(changes, start);
+            let with_copies = self.touched_copy_directories(command, &result, &changes[start..]);
+            self.follow_site_copies(&with_copies, changes, observers);
+            self.follow_kinds(changes, start);
         }
-        self.drop_hidden_changes(command, changes, start);
-        if !with_copies.is_empty() {
-            self.align_site_copies(&with_copies, changes, start, observers);
-        }
+        self.derive_events(changes, start);
         CommandOutcome {
             zxid: self.zxid,
             result,
@@ -219,7 +213,7 @@ impl State {
             CommandAction::Audited(change) => self.apply_audited(command, change, changes),
             CommandAction::SetInstance(write) => self.set_instance(command, write, changes),
             CommandAction::RemoveDirectory(directory) => self.remove_directory(directory, changes),
-            CommandAction::WriteRecord(write) => self.write_record(write, changes),
+            CommandAction::WriteRecord(write) => self.write_record_or_drain(write, &DrainScope::default(), changes),
             CommandAction::ReportHeartbeatStatus { term, .. } if *term != self.term => {
                 Err(RejectionReason::LeaseRenewed)
             }

@@ -55,6 +55,9 @@ pub(crate) enum SlabEntry {
     Vacant(NodeSlot),
 }
 
+// Each provider takes one entry, so a new field of a node has to fit into the existing ones.
+const _: () = assert!(size_of::<SlabEntry>() <= 120);
+
 type SlabChunk = [SlabEntry; CHUNK_NODES];
 
 #[derive(Clone)]

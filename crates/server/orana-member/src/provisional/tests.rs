@@ -3,6 +3,7 @@
 mod moving_clients;
 mod shared_leases;
 
+use orana_state::status::Liveness;
 use orana_state::{
     ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
     RegistrationOwner, ServiceDirectory, State, Zxid,
@@ -105,7 +106,9 @@ fn review(overlay: &mut Overlay, now: i64, others_may_lead: bool) {
 
 fn listed(state: &State) -> Vec<String> {
     let directory = ServiceDirectory::new("public", "/services/shop");
-    let entries = state.instances(&directory).filter(|entry| !entry.is_hidden());
+    let entries = state
+        .instances(&directory)
+        .filter(|entry| entry.liveness() != Liveness::Hidden);
     let mut addresses: Vec<String> = entries
         .map(|entry| entry.address(&directory.path).unwrap().to_string())
         .collect();

@@ -49,6 +49,7 @@ impl Fixture {
     fn change(&self, kind: ChangeKind, path: &str) {
         let change = TreeChange {
             is_ephemeral: false,
+            entry: Default::default(),
             data: Default::default(),
             zxid: Zxid(1),
             kind,

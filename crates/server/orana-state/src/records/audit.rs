@@ -213,14 +213,7 @@ impl State {
             return Err(rejection);
         }
         for write in &change.records {
-            let drained = drain::target(write);
-            if let Some(target) = drained.filter(|_| write.data.is_some()) {
-                self.touch_listed(target, &change.drain_scope, changes);
-            }
-            self.write_record(write, changes)?;
-            if let Some(target) = drained.filter(|_| write.data.is_none()) {
-                self.touch_listed(target, &change.drain_scope, changes);
-            }
+            self.write_record_or_drain(write, &change.drain_scope, changes)?;
         }
         for write in &change.attributes {
             self.write_attributes(write, changes);

@@ -251,7 +251,7 @@ impl State {
         let path = PathBuilder::new().of(&self.tree, slot);
         let node = self.tree.node(slot);
         self.change(kind, path, node.acl, node.parent)
-            .with_owner(node.owner)
+            .with_node(node)
             .with_data(&node.data)
     }
 }

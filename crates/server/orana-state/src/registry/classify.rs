@@ -1,4 +1,5 @@
-//! Decides whether a znode is a service registration. Any other ephemeral node is treated as a lock.
+//! Classifies an entry when it is written: whether it is a service registration, of which kind, and what its client
+//! says about it. The result is stored in the node. Any other ephemeral znode is treated as a lock.
 //!
 //! Orana does things to registrations that ZooKeeper never does to a node: it hides them, lets a new session take
 //! them over, keeps them after their session expired, and serves their owner without quorum. Each of these would
@@ -7,25 +8,42 @@
 //!
 //! None of this matters for a node without a session, so a static instance only needs an address and a port.
 
+mod provider_url;
+
 use std::borrow::Cow;
 
-use orana_core::percent;
 use orana_core::registry::tree;
-use serde::Deserialize;
+use orana_core::{Category, percent};
+use serde::{Deserialize, Serialize};
 
 use crate::path;
 use crate::registry::instance::InstanceAddress;
-use crate::state::State;
-use crate::tree::node::{NodeOwner, NodeSlot};
+use crate::registry::instance_record::InstanceRecord;
+use crate::registry::registration::{InstanceKind, RegistrationKey};
+use crate::registry::status::{InstanceFacts, UrlRestriction};
+use crate::tree::node::TreeNode;
+
+const DUBBO_INSTANCE_CLASS: &str = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
 
 /// The payload classes of Dubbo and Spring Cloud Zookeeper.
 const INSTANCE_CLASSES: [&str; 2] = [
-    "org.apache.dubbo.registry.zookeeper.ZookeeperInstance",
+    DUBBO_INSTANCE_CLASS,
     "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance",
 ];
 
 /// The length of the counter that ZooKeeper appends to the name of a sequential node.
 const SEQUENCE_DIGITS: usize = 10;
+
+/// What an entry of a service directory is. Snapshots store the fields by position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryClass {
+    /// The clients that can call it. Every Dubbo URL has [`InstanceKind::DubboProvider`].
+    pub kind: InstanceKind,
+    /// False for the URL of a consumer or a rule.
+    pub is_provider: bool,
+    /// What its client registered.
+    pub facts: InstanceFacts,
+}
 
 /// The fields that identify a `ServiceInstance` of Curator's service discovery.
 #[derive(Deserialize)]
@@ -57,13 +75,83 @@ pub fn is_instance_node(directory: &str, name: &str, data: &[u8], is_ephemeral: 
     instance_address(directory, name, data, is_ephemeral).is_some()
 }
 
-impl State {
-    /// [`is_instance_node`] for a stored child of `directory`.
-    pub(crate) fn is_instance_slot(&self, directory: &str, slot: NodeSlot) -> bool {
-        let data = self.tree.node(slot).data().unwrap_or_default();
-        let is_ephemeral = matches!(self.tree.node(slot).owner, NodeOwner::Lease(_));
-        is_instance_node(directory, &self.tree.name(slot), data, is_ephemeral)
+/// Classifies the znode `name` in `directory`. Returns `None` unless [`is_instance_node`] holds.
+pub(crate) fn classify_znode(directory: &str, name: &str, node: &TreeNode) -> Option<EntryClass> {
+    let data = node.data().unwrap_or_default();
+    if !is_instance_node(directory, name, data, node.is_ephemeral()) {
+        return None;
     }
+    Some(match tree::category_of_directory(directory) {
+        Some(category) => classify_url(category, name, InstanceFacts::READY),
+        None => classify_curator_instance(data),
+    })
+}
+
+/// Classifies a registration of Nacos, Eureka or `/v1`, or a copy from another registry or site.
+pub(crate) fn classify_record(key: &RegistrationKey, kind: InstanceKind, record: &[u8]) -> EntryClass {
+    // A record that a newer version wrote during a rolling upgrade stays listed.
+    let facts = InstanceRecord::decode_facts(record).unwrap_or(InstanceFacts::READY);
+    match tree::category_of_directory(&key.directory) {
+        Some(category) => classify_url(category, &key.name, facts),
+        None => EntryClass {
+            kind,
+            is_provider: true,
+            facts,
+        },
+    }
+}
+
+fn classify_url(directory: Category, url: &str, mut facts: InstanceFacts) -> EntryClass {
+    let is_provider = directory == Category::Providers && provider_url::is_provider(url);
+    if is_provider {
+        facts.url_restriction = provider_url::restriction(url);
+    }
+    // Records repeat the weight of their URL. That weight is for Dubbo consumers to evaluate, as it is in a rule.
+    if !is_provider || facts.url_restriction == Some(UrlRestriction::ZeroWeight) {
+        facts.has_weight = true;
+    }
+    EntryClass {
+        kind: InstanceKind::DubboProvider,
+        is_provider,
+        facts,
+    }
+}
+
+fn classify_curator_instance(data: &[u8]) -> EntryClass {
+    let is_dubbo = memchr::memmem::find(data, DUBBO_INSTANCE_CLASS.as_bytes()).is_some();
+    EntryClass {
+        kind: if is_dubbo {
+            InstanceKind::DubboApplication
+        } else {
+            InstanceKind::Plain
+        },
+        is_provider: true,
+        facts: InstanceFacts {
+            is_enabled: is_dubbo || is_spring_instance_up(data),
+            ..InstanceFacts::READY
+        },
+    }
+}
+
+/// Spring Cloud Zookeeper calls only instances whose `instance_status` is absent, blank or `UP`.
+fn is_spring_instance_up(data: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct SpringInstance {
+        payload: Payload,
+    }
+    #[derive(Deserialize)]
+    struct Payload {
+        metadata: Metadata,
+    }
+    #[derive(Deserialize)]
+    struct Metadata {
+        instance_status: String,
+    }
+    let Ok(instance) = serde_json::from_slice::<SpringInstance>(data) else {
+        return true;
+    };
+    let status = instance.payload.metadata.instance_status;
+    status.trim().is_empty() || status.eq_ignore_ascii_case("UP")
 }
 
 /// The address of a registration or a static instance, or `None` if the node is neither.
@@ -144,9 +232,16 @@ fn split_address(text: &str) -> Option<(InstanceAddress<'_>, &str)> {
 /// Dubbo names the directory after the `interface` parameter, or after the path if the URL has no such parameter.
 /// Both arguments are encoded.
 fn names_interface(path_and_query: &str, interface: &str) -> bool {
-    let (path, query) = path_and_query.split_once("%3F").unwrap_or((path_and_query, ""));
-    let is_interface_parameter = |pair: &str| pair.strip_prefix("interface%3D") == Some(interface);
-    path.strip_prefix("%2F") == Some(interface) || query.split("%26").any(is_interface_parameter)
+    let after_interface = path_and_query
+        .strip_prefix("%2F")
+        .and_then(|path| path.strip_prefix(interface));
+    if after_interface.is_some_and(|rest| rest.is_empty() || rest.starts_with("%3F")) {
+        return true;
+    }
+    let (_, query) = path_and_query.split_once("%3F").unwrap_or_default();
+    query
+        .split("%26")
+        .any(|pair| pair.strip_prefix("interface%3D") == Some(interface))
 }
 
 fn curator_address<'a>(directory: &str, node: &str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {

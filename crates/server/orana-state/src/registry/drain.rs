@@ -12,16 +12,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction};
 use crate::id::Zxid;
-use crate::path;
+use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
 use crate::records::system::{RecordRef, RecordWrite};
-use crate::registry::instance::{InstanceAddress, InstanceRef, address_of_node, address_of_record, has_two_levels};
-use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
+use crate::registry::instance::{InstanceAddress, InstanceRef, has_two_levels};
+use crate::registry::registration::ClientProtocol;
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
 use crate::tree::change::{ChangeKind, TreeChange};
 use crate::tree::node::NodeSlot;
-use crate::tree::query::NodeRef;
 
 /// The area of the system part that contains the drains.
 const AREA: &str = Area::Drains.name();
@@ -117,25 +116,29 @@ impl State {
         self.record_ref(find(WHOLE_SITE)?)
     }
 
-    /// Whether lists leave the node out, because it is drained or its setting says so.
-    pub(crate) fn is_node_hidden(&self, directory: &str, node: &NodeRef<'_>) -> bool {
-        let name = node.name();
-        let registration = node.registration();
-        let address = match &registration {
-            Some(registration) => address_of_record(registration.record),
-            None => address_of_node(directory, &name, node.data().unwrap_or_default(), node.is_ephemeral()),
+    /// Writes a record. If that starts or ends a drain, touches the instances that no other drain covers.
+    pub(crate) fn write_record_or_drain(
+        &mut self,
+        write: &RecordWrite,
+        scope: &DrainScope,
+        changes: &mut Vec<TreeChange>,
+    ) -> Result<CommandEffect, RejectionReason> {
+        let Some(target) = target(write) else {
+            return self.write_record(write, changes);
         };
-        let Some(address) = address else {
-            return false;
-        };
-        let protocol = registration.as_ref().map(|registration| registration.protocol);
-        // A registration with such a setting is no node at all.
-        self.drain_of_entry(PUBLIC_NAMESPACE, &address, protocol).is_some()
-            || (registration.is_none() && self.is_node_disabled(directory, node, &address))
+        self.check_record(write)?;
+        if write.data.is_some() {
+            self.touch_listed(target, scope, changes);
+        }
+        let effect = self.write_record(write, changes)?;
+        if write.data.is_none() {
+            self.touch_listed(target, scope, changes);
+        }
+        Ok(effect)
     }
 
-    /// Reports a change of the listed instances at `target`: called before a drain starts, and after its end.
-    pub(crate) fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
+    /// Touches the undrained instances at `target`: called before a drain starts, and after its end.
+    fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
         let (target, namespace) = split_name(target);
         let is_whole_site = target == WHOLE_SITE;
         let target = InstanceAddress::parse(target);
@@ -149,7 +152,8 @@ impl State {
             });
             in_tree.max(self.registrations_changed(&directory.namespace, &directory.path)) > scope.searched
         };
-        let mut directories = self.service_directories();
+        let mut directories = scope.directories.clone();
+        directories.extend(self.service_directories());
         directories.retain(|one| namespace.is_none_or(|namespace| client_namespace(&one.namespace) == namespace));
         directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
         for directory in directories {
@@ -169,30 +173,8 @@ impl State {
                 .map(|instance| instance.version.slot)
                 .collect::<Vec<NodeSlot>>()
             {
-                let parent = self.tree.node_mut(self.tree.node(slot).parent);
-                // Curator's caches read a list again only if its `cversion` has changed.
-                (parent.pzxid, parent.created) = (self.zxid, parent.created.wrapping_add(1));
-                changes.push(self.change_of(slot, ChangeKind::DataSet));
+                self.touch_with_directory(slot, changes);
             }
-        }
-    }
-
-    /// Replaces the changes of a command, from `start` on, by those that clients may see.
-    pub(crate) fn hide_drained(&self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
-        if let Some(kind) = change_for_clients(command) {
-            let of_tree = changes[start..]
-                .iter_mut()
-                .filter(|change| change.path.starts_with('/'));
-            of_tree.for_each(|change| change.kind = kind);
-        } else if self.has_drains() || self.has_settings() {
-            let is_hidden = |change: &mut TreeChange| {
-                let directory = path::parent(&change.path);
-                applies_to(directory)
-                    && self
-                        .node(&change.path)
-                        .is_some_and(|node| self.is_node_hidden(directory, &node))
-            };
-            changes.extract_if(start.., is_hidden).for_each(drop);
         }
     }
 }

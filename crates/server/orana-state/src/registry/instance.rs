@@ -149,30 +149,31 @@ impl State {
             .into_iter()
             .chain(registered)
             .flat_map(|parent| self.tree.children(parent));
-        slots.map(move |slot| {
-            let node = self.tree.node(slot);
-            let registration = registered
-                .filter(|parent| *parent == node.parent)
-                .and_then(|_| self.registration_ref(slot));
-            InstanceRef {
-                protocol: registration.as_ref().map(|registration| registration.protocol),
-                kind: registration.as_ref().map(|registration| registration.kind),
-                client: registration.as_ref().and_then(|registration| registration.client),
-                name: registration.map_or_else(|| self.tree.name(slot), |registration| registration.name),
-                data: node.data().unwrap_or_default(),
-                lease: match node.owner {
-                    NodeOwner::Lease(lease) => Some(lease),
-                    _ => None,
-                },
-                registered_at: node.ctime,
-                changed_at: node.mtime,
-                version: EntryVersion {
-                    changed: node.mzxid,
-                    slot,
-                },
-                state: self,
-            }
-        })
+        slots.map(move |slot| self.instance_ref(slot, registered == Some(self.tree.node(slot).parent)))
+    }
+
+    /// `is_record` is false for a znode, and true for a registration of another protocol.
+    pub(crate) fn instance_ref(&self, slot: NodeSlot, is_record: bool) -> InstanceRef<'_> {
+        let node = self.tree.node(slot);
+        let registration = if is_record { self.registration_ref(slot) } else { None };
+        InstanceRef {
+            protocol: registration.as_ref().map(|registration| registration.protocol),
+            kind: registration.as_ref().map(|registration| registration.kind),
+            client: registration.as_ref().and_then(|registration| registration.client),
+            name: registration.map_or_else(|| self.tree.name(slot), |registration| registration.name),
+            data: node.data().unwrap_or_default(),
+            lease: match node.owner() {
+                NodeOwner::Lease(lease) => Some(lease),
+                _ => None,
+            },
+            registered_at: node.ctime,
+            changed_at: node.mtime,
+            version: EntryVersion {
+                changed: node.mzxid,
+                slot,
+            },
+            state: self,
+        }
     }
 
     /// The directories of providers, consumers and applications in all namespaces, sorted. Visits all nodes
@@ -180,7 +181,7 @@ impl State {
     pub fn service_directories(&self) -> Vec<ServiceDirectory> {
         let (mut found, mut unvisited) = (Vec::new(), vec![(NodeSlot::ROOT, String::new())]);
         while let Some((parent, path)) = unvisited.pop() {
-            let is_instance = |slot| self.is_instance_slot(&path, slot);
+            let is_instance = |slot| self.tree.node(slot).class.is_some();
             if is_service_directory(&path) || (has_two_levels(&path) && self.tree.children(parent).any(is_instance)) {
                 found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
                 continue;

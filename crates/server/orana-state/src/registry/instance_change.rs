@@ -169,6 +169,8 @@ impl State {
 
 /// Namespace, directory and address of a changed instance.
 pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress<'_>)> {
+    // Ordinary nodes need no parsing.
+    change.entry.kind()?;
     let (parent, name) = path::split(&change.path)?;
     if parent.starts_with('/') {
         return Some((

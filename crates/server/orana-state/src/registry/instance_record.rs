@@ -6,6 +6,7 @@ use orana_core::{InstanceAddress, join_host_port};
 use serde::{Deserialize, Serialize};
 
 use crate::registry::registration::InstanceKind;
+use crate::registry::status::InstanceFacts;
 
 /// An instance as its client has registered it. The fields are encoded by position: add new ones at the end, with a
 /// new format.
@@ -63,20 +64,12 @@ const MAX_STORED_RATIO: usize = 8;
 /// LZ4 cannot shrink data further, so a record that claims a larger size is corrupted.
 const MAX_COMPRESSION_RATIO: usize = 255;
 
-/// What a client says about its instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReportedStatus {
-    pub(crate) enabled: bool,
-    pub(crate) healthy: bool,
-}
-
-/// The beginning of a record in [`COMPRESSED_FORMAT`]: what the state reads for each list.
+/// The beginning of a record in [`COMPRESSED_FORMAT`]: what the state reads without decompressing it.
 #[derive(Serialize, Deserialize)]
 struct CompressedHead<'r> {
     host: &'r str,
     port: u16,
-    enabled: bool,
-    healthy: bool,
+    facts: InstanceFacts,
     /// The size of the fields before compression.
     field_bytes: usize,
 }
@@ -110,8 +103,7 @@ impl InstanceRecord {
         let head = CompressedHead {
             host: &self.host,
             port: self.port,
-            enabled: self.enabled,
-            healthy: self.healthy,
+            facts: facts_of(self.weight, self.enabled, self.healthy),
             field_bytes: fields.len(),
         };
         let mut compressed = postcard::to_allocvec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
@@ -145,18 +137,18 @@ impl InstanceRecord {
     }
 
     /// The status in an encoded record, without the cost of the other fields.
-    pub(crate) fn decode_status(bytes: &[u8]) -> Option<ReportedStatus> {
+    pub(crate) fn decode_facts(bytes: &[u8]) -> Option<InstanceFacts> {
         if let Some((&COMPRESSED_FORMAT, rest)) = bytes.split_first() {
-            let CompressedHead { enabled, healthy, .. } = postcard::from_bytes(rest).ok()?;
-            return Some(ReportedStatus { enabled, healthy });
+            let head: CompressedHead<'_> = postcard::from_bytes(rest).ok()?;
+            return Some(head.facts);
         }
         let (head, mut rest) = postcard::take_from_bytes::<(&[u8], u16, usize)>(fields_of(bytes)?).ok()?;
         let (_host, _port, metadata_entries) = head;
         for _ in 0..metadata_entries {
             (_, rest) = postcard::take_from_bytes::<(&[u8], &[u8])>(rest).ok()?;
         }
-        let (_weight, enabled, healthy): (f64, bool, bool) = postcard::from_bytes(rest).ok()?;
-        Some(ReportedStatus { enabled, healthy })
+        let (weight, enabled, healthy): (f64, bool, bool) = postcard::from_bytes(rest).ok()?;
+        Some(facts_of(weight, enabled, healthy))
     }
 
     /// `HOST:PORT` in the client's spelling, with brackets around an IPv6 address.
@@ -185,6 +177,15 @@ fn fields_of(record: &[u8]) -> Option<&[u8]> {
     (FORMAT..=COMPRESSED_FORMAT).contains(format).then_some(fields)
 }
 
+fn facts_of(weight: f64, is_enabled: bool, is_healthy: bool) -> InstanceFacts {
+    InstanceFacts {
+        is_enabled,
+        is_healthy,
+        has_weight: weight > 0.0,
+        url_restriction: None,
+    }
+}
+
 fn decompress_fields(record: &[u8]) -> Option<Vec<u8>> {
     let (head, compressed) = postcard::take_from_bytes::<CompressedHead<'_>>(record).ok()?;
     if head.field_bytes / MAX_COMPRESSION_RATIO > compressed.len() {
@@ -209,11 +210,11 @@ mod tests {
     fn single_fields_are_read_without_the_others() {
         let bytes = record().encode();
         assert_eq!(InstanceRecord::decode_address(&bytes), Some(("10.0.0.1", 8080)));
-        let status = ReportedStatus {
-            enabled: true,
-            healthy: false,
+        let status = InstanceFacts {
+            is_healthy: false,
+            ..InstanceFacts::READY
         };
-        assert_eq!(InstanceRecord::decode_status(&bytes), Some(status));
+        assert_eq!(InstanceRecord::decode_facts(&bytes), Some(status));
         assert_eq!(InstanceRecord::decode(&bytes), Some(record()));
         assert!(bytes.len() <= 52, "{}", bytes.len());
     }
@@ -249,11 +250,11 @@ mod tests {
         assert!(bytes.len() < record.metadata["methods"].len() / 2);
         assert_eq!(InstanceRecord::decode(&bytes), Some(record));
         assert_eq!(InstanceRecord::decode_address(&bytes), Some(("127.0.0.7", 80)));
-        let status = ReportedStatus {
-            enabled: true,
-            healthy: false,
+        let status = InstanceFacts {
+            is_healthy: false,
+            ..InstanceFacts::READY
         };
-        assert_eq!(InstanceRecord::decode_status(&bytes), Some(status));
+        assert_eq!(InstanceRecord::decode_facts(&bytes), Some(status));
         for length in 0..bytes.len() {
             assert_eq!(InstanceRecord::decode(&bytes[..length]), None);
         }

@@ -28,7 +28,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{LeaseId, Zxid};
 use crate::records::area::Area;
-use crate::records::system::SYSTEM_PREFIX;
 use crate::state::State;
 use crate::tree::acl::AclTable;
 use crate::tree::node::{NodeOwner, NodeSlot, TreeNode};
@@ -83,19 +82,6 @@ impl ClientProtocol {
     /// Whether the client of the instance has registered it somewhere else.
     pub fn is_copy(self) -> bool {
         matches!(self, ClientProtocol::Import | ClientProtocol::Site)
-    }
-}
-
-impl InstanceKind {
-    /// The kind of an instance that a ZooKeeper client has written in the format of Curator. Dubbo names the
-    /// class of its payload.
-    pub fn of_curator_data(data: Option<&[u8]>) -> InstanceKind {
-        let text = std::str::from_utf8(data.unwrap_or_default()).unwrap_or_default();
-        if text.contains("org.apache.dubbo") {
-            InstanceKind::DubboApplication
-        } else {
-            InstanceKind::Plain
-        }
     }
 }
 
@@ -230,49 +216,14 @@ pub struct RegistrationRef<'s> {
     pub changed_at: i64,
 }
 
-/// What a directory contains besides its registrations. Stored as the data of its node in the system part.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-struct DirectorySummary {
-    /// Kinds of the instances that ZooKeeper clients have created.
-    tree_kinds: KindSet,
-    /// Number of registrations of the kind [`InstanceKind::DubboApplication`].
-    dubbo_applications: u32,
+/// The directory and the name under which ZooKeeper clients see the registration that changed at `path`.
+pub(crate) fn public_registration_of_change(path: &str) -> Option<(&str, Cow<'_, str>)> {
+    let (_, rest) = directory_of_change(path).filter(|(namespace, _)| *namespace == PUBLIC_NAMESPACE)?;
+    let (directory, node) = crate::path::split(rest)?;
+    Some((directory, RegistrationName::parse(node.into())?.name))
 }
 
-impl DirectorySummary {
-    fn decode(data: Option<&[u8]>) -> DirectorySummary {
-        match data {
-            Some(&[kinds, a, b, c, d]) => DirectorySummary {
-                tree_kinds: KindSet(kinds),
-                dubbo_applications: u32::from_le_bytes([a, b, c, d]),
-            },
-            _ => DirectorySummary::default(),
-        }
-    }
-
-    fn encode(self) -> [u8; 5] {
-        let [a, b, c, d] = self.dubbo_applications.to_le_bytes();
-        [self.tree_kinds.0, a, b, c, d]
-    }
-
-    /// The kinds that ZooKeeper clients see.
-    fn visible(self) -> KindSet {
-        let others = match self.dubbo_applications {
-            0 => [InstanceKind::Plain].into_iter().collect(),
-            _ => [InstanceKind::Plain, InstanceKind::DubboApplication]
-                .into_iter()
-                .collect(),
-        };
-        KindSet::visible(self.tree_kinds, others, InstanceKind::DubboApplication)
-    }
-}
-
-/// The path of changes of the registrations in a directory, for watches of the server.
-pub fn change_directory(namespace: &str, directory: &str) -> String {
-    format!("{SYSTEM_PREFIX}/{AREA}/{namespace}{directory}")
-}
-
-/// The namespace and the rest of a path that begins with a [`change_directory`].
+/// The namespace and the rest of the path of a change among the registrations; `None` for any other path.
 pub fn directory_of_change(path: &str) -> Option<(&str, &str)> {
     let place = path.strip_prefix(Area::Registrations.path_prefix())?;
     Some(place.split_at(place.find('/')?))
@@ -338,7 +289,7 @@ impl State {
             name,
             client,
             record: node.data().unwrap_or_default(),
-            lease: match node.owner {
+            lease: match node.owner() {
                 NodeOwner::Lease(lease) => Some(lease),
                 _ => None,
             },

@@ -1,6 +1,6 @@
 //! What operators and health checks lay over an instance. A setting belongs to one address of one service,
-//! whichever clients have registered it. The state applies it to the lists of ZooKeeper clients, and the catalog
-//! to all others, with the same functions.
+//! whichever clients have registered it. It is one of the inputs of
+//! [`serving_status`](crate::status::serving_status).
 //!
 //! ```text
 //!  system part: instance-settings / NAMESPACE / "services/shop" / "10.0.0.1:8080"
@@ -17,13 +17,13 @@ use serde::{Deserialize, Serialize};
 use crate::id::Zxid;
 use crate::records::area::Area;
 use crate::records::audit::AuditNote;
-use crate::registry::instance::{InstanceAddress, address_of_record};
-use crate::registry::instance_record::{InstanceRecord, ReportedStatus};
-use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE};
+use crate::registry::instance::InstanceAddress;
+use crate::registry::instance_record::InstanceRecord;
+use crate::registry::registration::ClientProtocol;
+use crate::registry::status::OperatorOverrides;
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
-use crate::tree::node::{NodeOwner, NodeSlot};
-use crate::tree::query::NodeRef;
+use crate::tree::node::NodeSlot;
 
 const AREA: &str = Area::InstanceSettings.name();
 /// The first byte of an encoded setting.
@@ -196,18 +196,16 @@ impl InstanceSetting {
         (!is_other_process).then_some(status_override)
     }
 
-    /// Whether a registration is enabled, if its client reports `is_enabled`.
-    pub fn is_enabled(&self, protocol: Option<ClientProtocol>, name: &str, is_enabled: bool) -> bool {
-        self.override_for(protocol, name).map_or(is_enabled, |status_override| {
-            status_override.status == OverrideStatus::Up
-        })
-    }
-
-    /// Whether a registration is healthy, if its client reports `is_healthy`.
-    pub fn is_healthy(&self, is_persistent: bool, is_healthy: bool) -> bool {
-        match &self.checked {
-            Some(outcome) if is_persistent => outcome.is_healthy,
-            _ => is_healthy,
+    /// What the setting overrides for the registration with this protocol and name. Health checks apply only to
+    /// persistent registrations. A setting knows nothing about drains, so `is_drained` is false.
+    pub fn overrides(&self, protocol: Option<ClientProtocol>, name: &str, is_persistent: bool) -> OperatorOverrides {
+        let status = self.override_for(protocol, name).map(|set| set.status);
+        let checked = self.checked.as_ref().filter(|_| is_persistent);
+        OperatorOverrides {
+            is_drained: false,
+            is_enabled: status.map(|status| status == OverrideStatus::Up),
+            is_healthy: checked.map(|outcome| outcome.is_healthy),
+            has_weight: self.weight.map(|weight| weight > 0.0),
         }
     }
 
@@ -271,7 +269,7 @@ impl State {
     }
 
     /// The setting of the instance to which an entry belongs.
-    fn setting_of_entry(
+    pub(crate) fn setting_of_entry(
         &self,
         namespace: &str,
         directory: &str,
@@ -282,35 +280,6 @@ impl State {
         let instance = InstanceKey::of_entry(directory, name, address);
         let slot = self.tree.child(settings, instance.0.as_bytes())?;
         InstanceSetting::decode(self.tree.node(slot).data()?)
-    }
-
-    /// Whether the registration in `slot` is enabled and healthy.
-    pub(crate) fn is_serving_with_setting(&self, slot: NodeSlot, reported: ReportedStatus) -> bool {
-        let with_setting = || {
-            let directory = self.tree.node(self.tree.node(slot).parent);
-            let namespace = self.tree.node(directory.parent).system_name();
-            self.system_node(&[AREA, namespace, directory.system_name()])?;
-            let registration = self.registration_ref(slot)?;
-            let address = address_of_record(registration.record)?;
-            let path = format!("/{}", directory.system_name());
-            let setting = self.setting_of_entry(namespace, &path, &registration.name, &address)?;
-            let is_persistent = self.tree.node(slot).owner == NodeOwner::Persistent;
-            Some(
-                setting.is_enabled(Some(registration.protocol), &registration.name, reported.enabled)
-                    && setting.is_healthy(is_persistent, reported.healthy),
-            )
-        };
-        with_setting().unwrap_or(reported.enabled && reported.healthy)
-    }
-
-    /// Whether a setting takes the node of a ZooKeeper client out of the lists.
-    pub(crate) fn is_node_disabled(&self, directory: &str, node: &NodeRef<'_>, address: &InstanceAddress<'_>) -> bool {
-        let name = node.name();
-        let Some(setting) = self.setting_of_entry(PUBLIC_NAMESPACE, directory, &name, address) else {
-            return false;
-        };
-        let is_persistent = node.stat().ephemeral_owner == 0;
-        !setting.is_enabled(None, &name, true) || !setting.is_healthy(is_persistent, true)
     }
 }
 

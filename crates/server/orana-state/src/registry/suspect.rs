@@ -15,12 +15,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
 use crate::outcome::{CommandEffect, RejectionReason};
-use crate::registry::classify::is_registration_node;
-use crate::registry::registration::{self, PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
+use crate::registry::registration::{PUBLIC_NAMESPACE, RegistrationKey, RegistrationRef};
 use crate::state::State;
 use crate::tree::PathBuilder;
-use crate::tree::acl::AclTable;
-use crate::tree::change::{ChangeKind, TreeChange};
+use crate::tree::change::TreeChange;
 use crate::tree::node::{NodeOwner, NodeSlot};
 
 pub(crate) use hidden::HiddenEntries;
@@ -114,8 +112,7 @@ impl State {
     /// Whether a lease owns an ephemeral node of the tree that is no registration. Such a node can be a lock or
     /// the seat of a leader, and its client relies on being the only owner.
     pub fn may_hold_lock(&self, lease: LeaseId) -> bool {
-        self.owned_slots(lease)
-            .any(|slot| self.namespace_of(slot).is_none() && self.service_of(slot).is_none())
+        self.owned_slots(lease).any(|slot| self.tree.node(slot).class.is_none())
     }
 
     /// The registration of a lease that owns nothing else, unless a ZooKeeper client has written it.
@@ -186,7 +183,7 @@ impl State {
         let Some(slot) = self.tree.find(path) else {
             return false;
         };
-        let NodeOwner::Lease(owner) = self.tree.node(slot).owner else {
+        let NodeOwner::Lease(owner) = self.tree.node(slot).owner() else {
             return false;
         };
         let may_be_gone = match self.suspicion(owner).map(|suspicion| suspicion.cause) {
@@ -207,8 +204,7 @@ impl State {
                 // ZooKeeper clients see no difference, so the node itself stays as it is.
                 let directory = self.create_registration_directory(PUBLIC_NAMESPACE, &service.path);
                 self.tree.node_mut(directory).pzxid = self.zxid;
-                let path = registration::change_directory(PUBLIC_NAMESPACE, &service.path) + "/-";
-                changes.push(self.change(ChangeKind::DataSet, path.into(), AclTable::OPEN, directory));
+                self.touch(slot, changes);
             }
         }
     }
@@ -221,7 +217,7 @@ impl State {
     }
 
     /// The namespace of a registration in the system part; `None` for a node of the tree.
-    fn namespace_of(&self, slot: NodeSlot) -> Option<&str> {
+    pub(crate) fn namespace_of(&self, slot: NodeSlot) -> Option<&str> {
         let mut above = std::iter::successors(Some(slot), |slot| self.tree.node(*slot).parent.some());
         let (namespace, root) = (above.nth(2)?, above.nth(1)?);
         (root == self.system_root).then(|| self.tree.node(namespace).system_name())
@@ -236,11 +232,9 @@ impl State {
                 path: format!("/{}", self.tree.node(node.parent).system_name()).into(),
             });
         }
-        let path = PathBuilder::new().of(&self.tree, slot);
-        let (directory, name) = crate::path::split(&path)?;
-        is_registration_node(directory, name, node.data().unwrap_or_default()).then(|| ServiceDirectory {
+        node.class.map(|_| ServiceDirectory {
             namespace: PUBLIC_NAMESPACE.into(),
-            path: directory.into(),
+            path: PathBuilder::new().of(&self.tree, node.parent),
         })
     }
 }

@@ -67,7 +67,7 @@ impl State {
         })?;
         let mut unlisted = (ephemerals, reapable);
         for (slot, node) in self.nodes() {
-            let count = match node.owner {
+            let count = match node.owner() {
                 NodeOwner::Persistent if node.previous_owned == NodeSlot::NONE && node.next_owned == NodeSlot::NONE => {
                     continue;
                 }
@@ -88,7 +88,7 @@ impl State {
         let (mut previous, mut at, mut length) = (NodeSlot::NONE, ends.first, 0);
         while at != NodeSlot::NONE {
             match self.tree.slab_entry(at) {
-                Some(SlabEntry::Node(node)) if node.previous_owned == previous && belongs(node.owner) => {
+                Some(SlabEntry::Node(node)) if node.previous_owned == previous && belongs(node.owner()) => {
                     (previous, at) = (at, node.next_owned);
                     length += 1;
                 }
@@ -117,7 +117,7 @@ impl State {
             {
                 return Err(Inconsistency("the node is newer than the latest command", slot));
             }
-            let possible = match node.owner {
+            let possible = match node.owner() {
                 NodeOwner::Persistent | NodeOwner::Container => true,
                 NodeOwner::Lease(_) => node.children == 0,
                 NodeOwner::Ttl(ms) => NodeLifetime::Ttl(ms).is_valid(),

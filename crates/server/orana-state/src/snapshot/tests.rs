@@ -211,10 +211,10 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
                         .into()
                 }
                 3 => node.data = None,
-                4 => node.owner = NodeOwner::Lease(LeaseId((1 << 52) + wide % 6)),
-                5 => node.owner = NodeOwner::Container,
-                6 => node.owner = NodeOwner::Persistent,
-                7 => node.owner = NodeOwner::Ttl(u64::from(number) << 10),
+                4 => node.set_owner(NodeOwner::Lease(LeaseId((1 << 52) + wide % 6))),
+                5 => node.set_owner(NodeOwner::Container),
+                6 => node.set_owner(NodeOwner::Persistent),
+                7 => node.set_owner(NodeOwner::Ttl(u64::from(number) << 10)),
                 8 => *[&mut node.czxid, &mut node.mzxid, &mut node.pzxid][number as usize % 3] = Zxid(wide << 40),
                 9 => node.parent = slot,
                 10 => node.previous = slot,

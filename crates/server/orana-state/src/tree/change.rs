@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use crate::id::Zxid;
+use crate::registry::registration::InstanceKind;
 use crate::tree::acl::SharedAcl;
-use crate::tree::node::{ArcBytes, NodeOwner};
+use crate::tree::node::{ArcBytes, TreeNode};
 
 /// One change made by a command.
 #[derive(Clone, Debug)]
@@ -24,11 +25,32 @@ pub struct TreeChange {
     pub data: NodeData,
     /// Whether a lease owns the node.
     pub is_ephemeral: bool,
+    /// What the change means for the lists of instances. Only the state reads it.
+    pub entry: EntryChange,
+}
+
+/// What `registry/events.rs` needs to know about a changed node, which may be gone by the end of the command.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EntryChange {
+    /// The node was not written, but its status may have changed.
+    pub(crate) is_touch: bool,
+    /// Whether the node was listed before the command.
+    pub(crate) was_listed: bool,
+    /// `None` if the node did not exist before this change, or was an ordinary node.
+    pub(crate) kind_before: Option<InstanceKind>,
+    pub(crate) kind_after: Option<InstanceKind>,
 }
 
 /// The data of a node, which can outlive the node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeData(Option<ArcBytes>);
+
+impl EntryChange {
+    /// `None` if the node was an ordinary one both before and after the change.
+    pub(crate) fn kind(self) -> Option<InstanceKind> {
+        self.kind_before.or(self.kind_after)
+    }
+}
 
 impl TreeChange {
     pub(crate) fn with_data(self, data: &Option<ArcBytes>) -> TreeChange {
@@ -38,9 +60,15 @@ impl TreeChange {
         }
     }
 
-    pub(crate) fn with_owner(self, owner: NodeOwner) -> TreeChange {
+    pub(crate) fn with_node(self, node: &TreeNode) -> TreeChange {
         TreeChange {
-            is_ephemeral: matches!(owner, NodeOwner::Lease(_)),
+            is_ephemeral: node.is_ephemeral(),
+            entry: EntryChange {
+                is_touch: false,
+                was_listed: node.was_listed_before(self.zxid),
+                kind_before: node.instance_kind().filter(|_| self.kind != ChangeKind::Created),
+                kind_after: node.instance_kind().filter(|_| self.kind != ChangeKind::Deleted),
+            },
             ..self
         }
     }

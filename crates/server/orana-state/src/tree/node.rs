@@ -8,6 +8,8 @@ use triomphe::ThinArc;
 
 use crate::command::NodeLifetime;
 use crate::id::{LeaseId, Zxid};
+use crate::registry::classify::EntryClass;
+use crate::registry::registration::InstanceKind;
 use crate::tree::acl::AclId;
 use crate::tree::stat::NodeStat;
 
@@ -80,13 +82,49 @@ impl NodeOwner {
     }
 }
 
+/// A [`NodeOwner`] without alignment. It takes 9 bytes instead of 16, which leaves room for the flags of a node.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(from = "NodeOwner", into = "NodeOwner")]
+pub(crate) enum PackedOwner {
+    Persistent,
+    Lease([u8; 8]),
+    Container,
+    Ttl([u8; 8]),
+}
+
+impl From<NodeOwner> for PackedOwner {
+    fn from(owner: NodeOwner) -> PackedOwner {
+        match owner {
+            NodeOwner::Persistent => PackedOwner::Persistent,
+            NodeOwner::Lease(lease) => PackedOwner::Lease(lease.0.to_ne_bytes()),
+            NodeOwner::Container => PackedOwner::Container,
+            NodeOwner::Ttl(ms) => PackedOwner::Ttl(ms.to_ne_bytes()),
+        }
+    }
+}
+
+impl From<PackedOwner> for NodeOwner {
+    fn from(owner: PackedOwner) -> NodeOwner {
+        match owner {
+            PackedOwner::Persistent => NodeOwner::Persistent,
+            PackedOwner::Lease(lease) => NodeOwner::Lease(LeaseId(i64::from_ne_bytes(lease))),
+            PackedOwner::Container => NodeOwner::Container,
+            PackedOwner::Ttl(ms) => NodeOwner::Ttl(u64::from_ne_bytes(ms)),
+        }
+    }
+}
+
 /// A node. Snapshots contain the fields by position, so any change of them needs a new snapshot format.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct TreeNode {
     /// The whole name, or its difference from a template; see `tree/templates.rs`.
     pub(crate) name: ArcBytes,
     pub(crate) data: Option<ArcBytes>,
-    pub(crate) owner: NodeOwner,
+    pub(crate) owner: PackedOwner,
+    /// Set whenever the node is written. `None` unless it is a registration or a static instance.
+    pub(crate) class: Option<EntryClass>,
+    /// Whether ZooKeeper clients find the node in its directory. Only `registry/events.rs` changes this for a stored node.
+    pub(crate) is_listed: bool,
     pub(crate) czxid: Zxid,
     pub(crate) mzxid: Zxid,
     pub(crate) pzxid: Zxid,
@@ -116,7 +154,9 @@ impl TreeNode {
         TreeNode {
             name: name.into(),
             data: data.map(ArcBytes::from),
-            owner,
+            owner: owner.into(),
+            class: None,
+            is_listed: true,
             czxid: zxid,
             mzxid: zxid,
             pzxid: zxid,
@@ -135,6 +175,27 @@ impl TreeNode {
             created: 0,
             aversion: 0,
         }
+    }
+
+    pub(crate) fn owner(&self) -> NodeOwner {
+        self.owner.into()
+    }
+
+    pub(crate) fn set_owner(&mut self, owner: NodeOwner) {
+        self.owner = owner.into();
+    }
+
+    pub(crate) fn is_ephemeral(&self) -> bool {
+        matches!(self.owner, PackedOwner::Lease(_))
+    }
+
+    pub(crate) fn instance_kind(&self) -> Option<InstanceKind> {
+        self.class.map(|class| class.kind)
+    }
+
+    /// Whether the node was listed before the command that is being applied.
+    pub(crate) fn was_listed_before(&self, command: Zxid) -> bool {
+        self.is_listed && self.czxid != command
     }
 
     /// Equal to a short name exactly if the node has that name.
@@ -164,7 +225,7 @@ impl TreeNode {
             // Number of creations plus deletions, where deletions = created - children.
             cversion: self.created.wrapping_mul(2).wrapping_sub(children),
             aversion: self.aversion,
-            ephemeral_owner: match self.owner {
+            ephemeral_owner: match self.owner() {
                 NodeOwner::Lease(lease) => lease.0,
                 _ => 0,
             },

@@ -24,7 +24,7 @@ impl OwnerList {
 impl State {
     /// Appends a new node to the list of its owner.
     pub(crate) fn add_to_owner(&mut self, slot: NodeSlot) {
-        let last = match self.tree.node(slot).owner {
+        let last = match self.tree.node(slot).owner() {
             NodeOwner::Persistent => return,
             NodeOwner::Container | NodeOwner::Ttl(_) => self.reapable_nodes.last,
             NodeOwner::Lease(id) => self
@@ -41,7 +41,7 @@ impl State {
     /// Inserts a node whose own links are already set: updates its neighbors and its owner.
     pub(crate) fn relink_owner(&mut self, slot: NodeSlot) {
         let node = self.tree.node(slot);
-        let (owner, previous, next) = (node.owner, node.previous_owned, node.next_owned);
+        let (owner, previous, next) = (node.owner(), node.previous_owned, node.next_owned);
         if let NodeOwner::Lease(id) = owner {
             self.ephemerals += 1;
             if let Some(lease) = self.leases.get_mut(&id) {
@@ -53,7 +53,7 @@ impl State {
 
     pub(crate) fn remove_from_owner(&mut self, slot: NodeSlot) {
         let node = self.tree.node(slot);
-        let (owner, previous, next) = (node.owner, node.previous_owned, node.next_owned);
+        let (owner, previous, next) = (node.owner(), node.previous_owned, node.next_owned);
         if let NodeOwner::Lease(id) = owner {
             self.ephemerals -= 1;
             if let Some(lease) = self.leases.get_mut(&id) {

@@ -51,6 +51,14 @@ pub struct NodeRevision {
     mtime: i64,
 }
 
+impl State {
+    fn listed_children(&self, parent: NodeSlot) -> impl Iterator<Item = NodeSlot> + '_ {
+        self.tree
+            .children(parent)
+            .filter(|slot| self.tree.node(*slot).is_listed)
+    }
+}
+
 impl<'s> NodeRef<'s> {
     pub(crate) fn new(state: &'s State, slot: NodeSlot) -> NodeRef<'s> {
         NodeRef {
@@ -78,7 +86,7 @@ impl<'s> NodeRef<'s> {
             return None;
         }
         // Ephemeral nodes have no children.
-        if matches!(self.state.tree.node(self.slot).owner, NodeOwner::Lease(_)) {
+        if matches!(self.state.tree.node(self.slot).owner(), NodeOwner::Lease(_)) {
             return None;
         }
         let path = PathBuilder::new().of(&self.state.tree, self.slot);
@@ -88,19 +96,14 @@ impl<'s> NodeRef<'s> {
     /// The metadata of the node.
     pub fn stat(&self) -> NodeStat {
         let mut stat = self.state.tree.node(self.slot).stat();
-        if let Some(directory) = self.registrations() {
-            let registered = self.state.tree.node(directory);
-            stat.pzxid = stat.pzxid.max(registered.pzxid);
-            stat.num_children += self.state.visible_registrations(directory, self.slot).count() as i32;
+        if stat.num_children > 0 && self.may_have_unlisted_znodes() {
+            stat.num_children = self.state.listed_children(self.slot).count() as i32;
         }
-        if stat.num_children > 0 && (self.drainable_path().is_some() || self.state.hidden.has_directory(self.slot)) {
-            stat.num_children = self.children().count() as i32;
+        if let Some(directory) = self.registrations() {
+            stat.pzxid = stat.pzxid.max(self.state.tree.node(directory).pzxid);
+            stat.num_children += self.state.listed_children(directory).count() as i32;
         }
         stat
-    }
-
-    pub(crate) fn is_ephemeral(&self) -> bool {
-        self.state.tree.node(self.slot).stat().ephemeral_owner != 0
     }
 
     /// The current revision of the node.
@@ -130,35 +133,25 @@ impl<'s> NodeRef<'s> {
         children(self.slot) + self.registrations().map_or(0, children)
     }
 
-    /// The direct children in the order of creation, without instances that are drained, disabled or hidden.
+    /// The direct children in the order of creation, without the instances that ZooKeeper clients must not call.
     pub fn children(&self) -> impl Iterator<Item = NodeRef<'s>> + use<'s> {
-        let (state, tree) = (self.state, self.slot);
+        let state = self.state;
+        let znodes = state
+            .listed_children(self.slot)
+            .map(move |slot| NodeRef::new(state, slot));
         let registrations = self.registrations().into_iter();
-        let registrations = registrations.flat_map(move |directory| state.visible_registrations(directory, tree));
-        let may_hide = state.hidden.has_directory(tree);
-        let children = state
-            .tree
-            .children(tree)
-            .filter(move |slot| !may_hide || !state.is_entry_hidden(*slot));
-        let children = children.map(move |slot| NodeRef::new(state, slot));
-        let children = children.chain(registrations.map(move |slot| NodeRef::of_registration(state, slot)));
-        let directory = self.drainable_path();
-        children.filter(move |child| {
-            directory
-                .as_ref()
-                .is_none_or(|directory| !state.is_node_hidden(directory, child))
-        })
+        let registrations = registrations.flat_map(move |directory| state.listed_children(directory));
+        znodes.chain(registrations.map(move |slot| NodeRef::of_registration(state, slot)))
     }
 
-    /// The path of this node, if a drain or a setting could hide some of its children.
-    fn drainable_path(&self) -> Option<std::sync::Arc<str>> {
-        let has_drains = self.state.has_drains();
-        if !has_drains && !self.state.has_settings() {
-            return None;
+    /// False if all child znodes are certainly listed, so that they need not be counted.
+    fn may_have_unlisted_znodes(&self) -> bool {
+        let state = self.state;
+        if state.hidden.has_directory(self.slot) {
+            return true;
         }
-        let path = PathBuilder::new().of(&self.state.tree, self.slot);
-        let may_hide = has_drains || self.state.settings_directory(PUBLIC_NAMESPACE, &path).is_some();
-        (may_hide && crate::registry::drain::applies_to(&path)).then_some(path)
+        (state.has_drains() || state.has_settings())
+            && state.may_have_overrides(PUBLIC_NAMESPACE, &PathBuilder::new().of(&state.tree, self.slot))
     }
 
     /// The last component of the path; empty for the root.

@@ -42,7 +42,7 @@ impl State {
 
 fn is_reapable(node: &TreeNode, now: i64) -> bool {
     node.children == 0
-        && match node.owner {
+        && match node.owner() {
             // A container that never had a child is kept until it is used.
             NodeOwner::Container => node.created != 0,
             NodeOwner::Ttl(ms) => now.saturating_sub(node.mtime) > ms as i64,

@@ -96,7 +96,7 @@ impl State {
         let slot = self.find_imported(&stat.path).ok_or(RejectionReason::NoNode)?;
         let zxid = self.zxid;
         let node = self.tree.node_mut(slot);
-        if matches!(node.owner, NodeOwner::Lease(_)) {
+        if matches!(node.owner(), NodeOwner::Lease(_)) {
             return Err(RejectionReason::BadArguments);
         }
         // The numbers of the other registry are used up, whatever has become of the data.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::command::NodeLifetime;
 use crate::id::{LeaseId, Zxid};
 use crate::path;
+use crate::registry::classify::classify_znode;
 use crate::state::{RESERVED, State};
 use crate::tree::PathBuilder;
 use crate::tree::acl::{AclEntry, AclTable};
@@ -103,6 +104,7 @@ impl StateBuilder {
         state.bytes += image.data.map_or(0, <[u8]>::len) as u64;
         let node = state.tree.node_mut(slot);
         node.data = data;
+        node.class = path::split(&image.path).and_then(|(directory, name)| classify_znode(directory, name, node));
         node.acl = acl;
         node.czxid = image.czxid;
         node.mzxid = image.mzxid;
@@ -148,7 +150,7 @@ impl State {
     fn insert_empty_node(&mut self, path: &str, owner: NodeOwner) -> Result<NodeSlot, ImageError> {
         let (parent, name) = path::split(path).ok_or(ImageError::Path)?;
         let parent = self.tree.find(parent).ok_or(ImageError::Place)?;
-        if matches!(self.tree.node(parent).owner, NodeOwner::Lease(_)) {
+        if matches!(self.tree.node(parent).owner(), NodeOwner::Lease(_)) {
             return Err(ImageError::Place);
         }
         let key = self.tree.index_key(parent, name.as_bytes());
@@ -170,7 +172,7 @@ impl State {
                 path: paths.of(&self.tree, slot),
                 data: node.data(),
                 acl: self.acls.get(node.acl),
-                owner: node.owner,
+                owner: node.owner(),
                 czxid: node.czxid,
                 mzxid: node.mzxid,
                 pzxid: node.pzxid,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::command::{Command, NodeLifetime, WriteOp};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
+use crate::registry::classify::classify_znode;
 use crate::state::{RESERVED, State};
 use crate::tree::acl::{self, AclId, AclTable, ClientIdentity, Permission};
 use crate::tree::change::{ChangeKind, TreeChange};
@@ -270,13 +271,14 @@ impl State {
         if &*path == "/" || self.tree.find_in_index(key, name.as_bytes()).is_some() {
             return Err(RejectionReason::NodeExists);
         }
-        if matches!(self.tree.node(parent).owner, NodeOwner::Lease(_)) {
+        if matches!(self.tree.node(parent).owner(), NodeOwner::Lease(_)) {
             return Err(RejectionReason::NoChildrenForEphemerals);
         }
         let acl = acl.map_or(AclTable::OPEN, |acl| self.acls.acquire(acl));
         let owner = NodeOwner::of(lifetime, by.issuer);
         let stored = self.tree.share_name(parent, name.as_bytes());
         let mut node = TreeNode::new(&stored, data, owner, acl, self.zxid, self.at);
+        node.class = classify_znode(parent_path, name, &node);
         self.tree.recent_data.share(&mut node.data);
         let slot = self.tree.insert(key, node);
         let parent_node = self.tree.node_mut(parent);
@@ -290,7 +292,7 @@ impl State {
         self.bytes += (path.len() + data.map_or(0, <[u8]>::len)) as u64;
         changes.push(
             self.change(ChangeKind::Created, path.clone(), acl, parent)
-                .with_owner(owner)
+                .with_node(self.tree.node(slot))
                 .with_data(&self.tree.node(slot).data),
         );
         let stat = self.tree.node(slot).stat();
@@ -364,7 +366,7 @@ impl State {
         self.bytes -= (path.len() + node.data().map_or(0, <[u8]>::len)) as u64;
         changes.push(
             self.change(ChangeKind::Deleted, path, node.acl, parent)
-                .with_owner(node.owner)
+                .with_node(&node)
                 .with_data(&node.data),
         );
         (node, before)
@@ -386,12 +388,14 @@ impl State {
         let (zxid, at, bytes) = (self.zxid, self.at, self.bytes);
         let node = self.tree.node_mut(slot);
         let before = SavedData {
+            class: node.class,
             version: node.version,
             mzxid: node.mzxid,
             mtime: node.mtime,
             bytes,
             data: std::mem::replace(&mut node.data, data.map(ArcBytes::from)),
         };
+        node.class = path::split(path).and_then(|(directory, name)| classify_znode(directory, name, node));
         node.version = next_version(node.version);
         node.mzxid = zxid;
         node.mtime = at;
@@ -399,11 +403,12 @@ impl State {
         let length = |data: Option<&[u8]>| data.map_or(0, |data| data.len() as u64);
         self.bytes = bytes - length(before.data.as_deref()) + length(data);
         let parent = parent.some().unwrap_or(NodeSlot::ROOT);
-        changes.push(
-            self.change(ChangeKind::DataSet, path.clone(), acl, parent)
-                .with_owner(self.tree.node(slot).owner)
-                .with_data(&before.data),
-        );
+        let mut change = self
+            .change(ChangeKind::DataSet, path.clone(), acl, parent)
+            .with_node(self.tree.node(slot))
+            .with_data(&before.data);
+        change.entry.kind_before = before.class.map(|class| class.kind);
+        changes.push(change);
         Ok((
             CommandEffect::DataSet(stat),
             UndoRecord::SetData {
@@ -486,6 +491,7 @@ impl State {
             acl: self.acls.shared(acl),
             data: Default::default(),
             is_ephemeral: false,
+            entry: Default::default(),
             parent_acl,
         }
     }

@@ -1,6 +1,7 @@
 //! Every mechanism for registrations applies to the nodes of real clients, and none applies to a lock.
 
-use orana_core::percent;
+use orana_core::registry::tree::category_of_directory;
+use orana_core::{Category, percent};
 use orana_state::audit::AuditedChange;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
@@ -100,9 +101,10 @@ fn treatment_of(node: &str, data: &str) -> Result<Treatment, RejectionReason> {
 }
 
 fn assert_registration(node: &str, data: &str) {
+    let category = category_of_directory(path::parent(node));
     let expected = Treatment {
         is_served_without_quorum: true,
-        is_counted: true,
+        is_counted: category.is_none_or(|category| category == Category::Providers),
         is_drained: drain::applies_to(path::parent(node)),
         is_hidden: true,
         is_taken_over: true,

@@ -1,6 +1,7 @@
 //! Registrations of other protocols, and how ZooKeeper clients see them.
 
 use super::*;
+use crate::records::system::SYSTEM_PREFIX;
 use crate::{
     AclEntry, ChangeKind, Command, CommandAction, CommandEffect, LogEntry, NodeLifetime, RejectionReason, WriteOp,
 };

@@ -1,17 +1,18 @@
 //! Applies the commands that register, change and remove instances of other protocols than ZooKeeper's.
 
 use super::{
-    AREA, ClientProtocol, DirectorySummary, InstanceKind, KindSet, PUBLIC_NAMESPACE, Registration, RegistrationKey,
-    RegistrationName, RegistrationOwner, RegistrationRef, system_tree_node,
+    AREA, ClientProtocol, PUBLIC_NAMESPACE, Registration, RegistrationKey, RegistrationName, RegistrationOwner,
+    RegistrationRef, system_tree_node,
 };
 use crate::command::Command;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::path;
+use crate::registry::classify::{EntryClass, classify_record};
 use crate::state::State;
 use crate::tree::acl::{AclEntry, Permission};
 use crate::tree::change::{ChangeKind, TreeChange};
-use crate::tree::node::{ArcBytes, NodeOwner, NodeSlot};
+use crate::tree::node::{NodeOwner, NodeSlot};
 
 impl State {
     pub(crate) fn register(
@@ -47,7 +48,7 @@ impl State {
         }
         let directory = self.create_registration_directory(&key.namespace, &key.directory);
         let found = self.find_registration(directory, key);
-        let previous = found.map(|slot| self.tree.node(slot).owner);
+        let previous = found.map(|slot| self.tree.node(slot).owner());
         let owner = match (registration.owner.own_lease(), &registration.owner) {
             (None, RegistrationOwner::Lease(lease)) => NodeOwner::Lease(*lease),
             (None, _) => NodeOwner::Persistent,
@@ -71,9 +72,11 @@ impl State {
         let same_kind = found.filter(|slot| self.tree.name(*slot) == name);
         match (found, same_kind) {
             (_, Some(slot)) => {
+                let lease_facts = |state: &State| (state.liveness(slot), state.tree.node(slot).is_ephemeral());
+                let before = lease_facts(self);
                 self.change_owner(slot, owner);
-                self.update_record(slot, record, changes);
-                if matches!(previous, Some(NodeOwner::Lease(lease)) if self.is_suspect(lease)) {
+                self.update_record(slot, key, record, changes);
+                if lease_facts(self) != before {
                     self.touch_registration(slot, changes);
                 }
             }
@@ -81,7 +84,8 @@ impl State {
                 if let Some(slot) = found {
                     self.remove_system_node(slot, changes);
                 }
-                self.insert_registration(directory, &name, record, owner, changes);
+                let class = classify_record(key, *kind, record);
+                self.insert_registration(directory, &name, record, class, owner, changes);
             }
         }
         if !key.protocol.is_copy() {
@@ -102,10 +106,13 @@ impl State {
         directory: NodeSlot,
         name: &str,
         record: &[u8],
+        class: EntryClass,
         owner: NodeOwner,
         changes: &mut Vec<TreeChange>,
     ) {
         let mut node = system_tree_node(name, record, owner, self.zxid, self.at);
+        node.class = Some(class);
+        node.is_listed = false;
         node.name = (*self.tree.share_name(directory, name.as_bytes())).into();
         self.attach_system_node(directory, name, node, changes);
     }
@@ -120,7 +127,7 @@ impl State {
     }
 
     /// Removes the copy of an instance that its client has registered now.
-    pub(super) fn remove_copy(&mut self, directory: NodeSlot, name: &str, changes: &mut Vec<TreeChange>) {
+    fn remove_copy(&mut self, directory: NodeSlot, name: &str, changes: &mut Vec<TreeChange>) {
         let copy = self.first_registration(directory, name, |found, _| found.protocol == ClientProtocol::Import);
         if let Some(slot) = copy {
             self.remove_system_node(slot, changes);
@@ -137,7 +144,7 @@ impl State {
         let directory = self.registration_directory(&key.namespace, &key.directory);
         let slot = directory.and_then(|directory| self.find_registration(directory, key));
         let slot = slot.ok_or(RejectionReason::NoNode)?;
-        let owner = self.tree.node(slot).owner;
+        let owner = self.tree.node(slot).owner();
         self.remove_system_node(slot, changes);
         let ended = match owner {
             NodeOwner::Lease(lease) if ends_lease && self.lease(lease).is_some_and(|lease| lease.owned == 0) => {
@@ -150,21 +157,9 @@ impl State {
     }
 
     pub(crate) fn create_registration_directory(&mut self, namespace: &str, directory: &str) -> NodeSlot {
-        let name = directory.trim_start_matches('/');
-        if let Some(slot) = self.system_node(&[AREA, namespace, name]) {
-            return slot;
-        }
-        let slot = self.create_system_node(&[AREA, namespace, name]);
-        let summary = DirectorySummary {
-            tree_kinds: if namespace == PUBLIC_NAMESPACE {
-                self.tree_kinds(directory)
-            } else {
-                KindSet::default()
-            },
-            dubbo_applications: 0,
-        };
-        self.set_summary(slot, summary);
-        slot
+        let names = [AREA, namespace, directory.trim_start_matches('/')];
+        self.system_node(&names)
+            .unwrap_or_else(|| self.create_system_node(&names))
     }
 
     /// Called before an empty container is reaped. If it is the directory of a service, as Curator creates
@@ -181,61 +176,56 @@ impl State {
         }
     }
 
-    /// The kinds of the instances that ZooKeeper clients have created in a directory.
-    pub(super) fn tree_kinds(&self, path: &str) -> KindSet {
-        let Some(directory) = self.tree.find(path) else {
-            return KindSet::default();
-        };
-        let children = self.tree.children(directory);
-        // Providers of an interface are the only kind in their directory, and there may be many.
-        if matches!(self.tree.node(directory).stored_name(), b"providers" | b"consumers") {
-            return KindSet::default();
+    /// Cleans up after the writes in `changes[start..]`: a new znode replaces the imported copy of its instance, and a
+    /// deleted directory takes its empty counterpart in the system part with it.
+    pub(crate) fn follow_znodes(&mut self, changes: &mut Vec<TreeChange>, start: usize) {
+        if !self.has_public_registrations() {
+            return;
         }
-        let mut kinds = KindSet::default();
-        for slot in children {
-            let kind = InstanceKind::of_curator_data(self.tree.node(slot).data());
-            if !kinds.contains(kind) && self.is_instance_slot(path, slot) {
-                kinds.insert(kind);
+        let mut removals = Vec::new();
+        for change in changes[start..].iter().filter(|change| change.path.starts_with('/')) {
+            if change.kind == ChangeKind::Created
+                && let Some((directory, name)) = path::split(&change.path)
+                && let Some(registrations) = self.registration_directory(PUBLIC_NAMESPACE, directory)
+            {
+                self.remove_copy(registrations, name, &mut removals);
+            }
+            if change.kind == ChangeKind::Deleted
+        && let Some(registrations) = self.registration_directory(PUBLIC_NAMESPACE, &change.path)
+        // Unless `keep_revision` has marked it in this command.
+        && self.tree.node(registrations).mzxid != self.zxid
+            {
+                self.forget_system_node(registrations);
             }
         }
-        kinds
+        changes.append(&mut removals);
     }
 
-    pub(super) fn set_summary(&mut self, directory: NodeSlot, summary: DirectorySummary) {
-        let node = self.tree.node_mut(directory);
-        let previous = node.data.replace(ArcBytes::from(&summary.encode()[..]));
-        self.bytes = self.bytes + 5 - previous.map_or(0, |data| data.len() as u64);
-    }
-
-    fn update_record(&mut self, slot: NodeSlot, record: &[u8], changes: &mut Vec<TreeChange>) {
+    fn update_record(&mut self, slot: NodeSlot, key: &RegistrationKey, record: &[u8], changes: &mut Vec<TreeChange>) {
         if self.tree.node(slot).data() == Some(record) {
             return;
         }
-        let was_serving = self.is_registration_serving(slot);
+        let node = self.tree.node_mut(slot);
+        node.class = node.instance_kind().map(|kind| classify_record(key, kind, record));
         self.set_system_data(slot, record, changes);
-        if was_serving != self.is_registration_serving(slot) {
-            // A registration has no children. Its `pzxid` says when it has last entered or left the list.
-            self.tree.node_mut(slot).pzxid = self.zxid;
-        }
         let directory = self.tree.node(slot).parent;
         self.tree.node_mut(directory).pzxid = self.zxid;
     }
 
     /// Clients read the registration again, because its lease is silent or no longer so.
     pub(crate) fn touch_registration(&mut self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
-        let (zxid, parent) = (self.zxid, self.tree.node(slot).parent);
-        self.tree.node_mut(slot).mzxid = zxid;
-        self.tree.node_mut(parent).pzxid = zxid;
-        changes.push(self.change_of(slot, ChangeKind::DataSet));
+        self.tree.node_mut(slot).mzxid = self.zxid;
+        self.touch_with_directory(slot, changes);
     }
 
     pub(crate) fn change_owner(&mut self, slot: NodeSlot, owner: NodeOwner) {
-        if self.tree.node(slot).owner == owner {
+        if self.tree.node(slot).owner() == owner {
             return;
         }
         self.remove_from_owner(slot);
         let node = self.tree.node_mut(slot);
-        (node.owner, node.previous_owned, node.next_owned) = (owner, NodeSlot::NONE, NodeSlot::NONE);
+        node.set_owner(owner);
+        (node.previous_owned, node.next_owned) = (NodeSlot::NONE, NodeSlot::NONE);
         self.add_to_owner(slot);
     }
 }

@@ -1,6 +1,7 @@
 //! Settings, as ZooKeeper clients see them, and their ends.
 
 use super::*;
+use crate::registry::registration::PUBLIC_NAMESPACE;
 use crate::{
     AclEntry, ChangeKind, Command, CommandAction, InstanceKind, LogEntry, NodeLifetime, Registration, RegistrationKey,
     RegistrationOwner, RejectionReason, WriteOp,

@@ -11,22 +11,14 @@ use crate::records::area::Area;
 use crate::records::system::{RecordWrite, SYSTEM_PREFIX};
 use crate::registry::instance::InstanceRef;
 use crate::registry::instance_change::locate;
-use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName};
+use crate::registry::registration::{ClientProtocol, RegistrationName};
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
 use crate::tree::acl::Permission;
 use crate::tree::change::{ChangeKind, TreeChange};
 use crate::tree::node::NodeSlot;
 
-/// An instance with a setting that may have lost a registration.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Departure {
-    directory: ServiceDirectory,
-    instance: InstanceKey,
-}
-
 impl State {
-    /// `changes` gets the changes that ZooKeeper clients see.
     pub(crate) fn set_instance(
         &mut self,
         by: &Command,
@@ -62,43 +54,53 @@ impl State {
         self.entries_of(directory, instance).next().is_some()
     }
 
-    /// Called before clients learn of the changes of a command: a new instance keeps a young setting and loses
-    /// an expired one. Returns the instances whose settings need [`State::follow_departures`].
-    pub(crate) fn follow_arrivals(&mut self, changes: &[TreeChange]) -> Vec<Departure> {
-        let mut departures = Vec::new();
-        for change in changes {
-            let Some((directory, instance)) = self.instance_with_settings(change) else {
-                continue;
-            };
-            let Some(mut setting) = self.setting(&directory, &instance).and_then(|stored| stored.setting) else {
-                continue;
-            };
-            // New data can have another address.
-            if change.kind != ChangeKind::Created {
-                departures.push(Departure { directory, instance });
-            } else if setting.is_expired(self.at) {
-                self.store_setting(&directory, &instance, &InstanceSetting::default());
-            } else if setting.vacant_since.take().is_some() {
-                self.store_setting(&directory, &instance, &setting);
+    /// Updates the settings of the instances that `changes[start..]` add and remove. A new instance keeps a recent
+    /// setting and loses an expired one.
+    pub(crate) fn follow_settings(&mut self, changes: &mut Vec<TreeChange>, start: usize) {
+        if !self.has_settings() {
+            return;
+        }
+        let mut arrivals = BTreeSet::new();
+        let mut departures = BTreeSet::new();
+        for change in changes[start..].iter().filter(|change| !change.entry.is_touch) {
+            match change.kind {
+                ChangeKind::Created => arrivals.extend(self.instance_with_settings(change)),
+                // New data can have another address.
+                ChangeKind::Deleted | ChangeKind::DataSet => departures.extend(self.instance_with_settings(change)),
             }
         }
-        // Each one searches its directory.
-        departures.sort_unstable();
-        departures.dedup();
-        departures
+        for (directory, instance) in arrivals {
+            self.follow_arrival(&directory, &instance, changes);
+        }
+        for (directory, instance) in departures {
+            self.follow_departure(&directory, &instance, changes);
+        }
     }
 
-    /// Called after clients have learned of the changes of a command. `changes` gets further ones.
-    pub(crate) fn follow_departures(&mut self, departures: Vec<Departure>, changes: &mut Vec<TreeChange>) {
-        for Departure { directory, instance } in departures {
-            let Some(before) = self.setting(&directory, &instance).and_then(|stored| stored.setting) else {
-                continue;
-            };
-            let mut setting = before.clone();
-            self.follow_registrations(&directory, &instance, &mut setting);
-            if setting != before {
-                self.replace_setting(&directory, &instance, &setting, changes);
-            }
+    fn follow_arrival(&mut self, directory: &ServiceDirectory, instance: &InstanceKey, changes: &mut Vec<TreeChange>) {
+        let Some(mut setting) = self.setting(directory, instance).and_then(|stored| stored.setting) else {
+            return;
+        };
+        if setting.is_expired(self.at) {
+            self.replace_setting(directory, instance, &InstanceSetting::default(), changes);
+        } else if setting.vacant_since.take().is_some() {
+            self.store_setting(directory, instance, &setting);
+        }
+    }
+
+    fn follow_departure(
+        &mut self,
+        directory: &ServiceDirectory,
+        instance: &InstanceKey,
+        changes: &mut Vec<TreeChange>,
+    ) {
+        let Some(before) = self.setting(directory, instance).and_then(|stored| stored.setting) else {
+            return;
+        };
+        let mut setting = before.clone();
+        self.follow_registrations(directory, instance, &mut setting);
+        if setting != before {
+            self.replace_setting(directory, instance, &setting, changes);
         }
     }
 
@@ -155,22 +157,7 @@ impl State {
         })
     }
 
-    /// The names under which ZooKeeper clients find the instance in their lists.
-    fn listed_names(&self, directory: &ServiceDirectory, instance: &InstanceKey) -> BTreeSet<String> {
-        if *directory.namespace != *PUBLIC_NAMESPACE {
-            return BTreeSet::new();
-        }
-        let is_listed = |name: &String| {
-            let node = self.node(&format!("{}/{name}", directory.path));
-            node.is_some_and(|node| !self.is_node_hidden(&directory.path, &node))
-        };
-        let names = self
-            .entries_of(directory, instance)
-            .map(|entry| entry.name.into_owned());
-        names.filter(is_listed).collect()
-    }
-
-    /// Stores a setting, and reports what changes for ZooKeeper clients.
+    /// Stores a setting, and touches the entries of its instance.
     fn replace_setting(
         &mut self,
         directory: &ServiceDirectory,
@@ -178,9 +165,7 @@ impl State {
         setting: &InstanceSetting,
         changes: &mut Vec<TreeChange>,
     ) {
-        let before = self.listed_names(directory, instance);
         self.store_setting(directory, instance, setting);
-        let after = self.listed_names(directory, instance);
         let slots: Vec<NodeSlot> = self
             .entries_of(directory, instance)
             .map(|entry| entry.version.slot)
@@ -200,21 +185,8 @@ impl State {
                 node.mzxid = zxid;
                 node.mtime = at;
                 node.version = node.version.wrapping_add(1);
-            } else if before != after {
-                // Curator's caches read a list again only if its `cversion` has changed.
-                let parent = self.tree.node_mut(parent);
-                parent.pzxid = zxid;
-                parent.created = parent.created.wrapping_add(1);
             }
-        }
-        let in_tree = self.directory_in_tree(directory);
-        for name in before.union(&after) {
-            let was_listed = before.contains(name);
-            let is_listed = after.contains(name);
-            let is_own_node = in_tree.is_some_and(|parent| self.tree.child(parent, name.as_bytes()).is_some());
-            if was_listed != is_listed || !is_own_node {
-                self.publish_visibility([&directory.path, name], in_tree, was_listed, is_listed, changes);
-            }
+            self.touch(slot, changes);
         }
     }
 

@@ -4,10 +4,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orana_core::registry::tree;
-use orana_core::{Category, ServiceUrl};
-use serde::Deserialize;
-
 use super::write::server_command;
 use super::{COPY_AREA, PARTLY_SHOWN, SHOWN, SitePolicy, WAITING, group_of, stored_path};
 use crate::command::{Command, CommandAction};
@@ -16,9 +12,8 @@ use crate::path;
 use crate::records::area::Area;
 use crate::registry::instance::{InstanceRef, address_of_record};
 use crate::registry::instance_change::InstanceObserver;
-use crate::registry::instance_record::InstanceRecord;
 use crate::registry::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, directory_of_change};
-use crate::registry::setting::InstanceKey;
+use crate::registry::status::ServingStatus;
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
 use crate::tree::change::TreeChange;
@@ -62,7 +57,6 @@ impl State {
                 touched.extend(self.registered_services(*lease));
             }
             (CommandAction::WriteSiteCopies(write), _) => _ = touched.insert(write.directory.clone()),
-            (CommandAction::SetInstance(write), _) => _ = touched.insert(write.directory.clone()),
             (CommandAction::Audited(change), _) => {
                 for write in &change.records {
                     if let [namespace, path, _] = &write.key[..]
@@ -77,16 +71,14 @@ impl State {
         touched
     }
 
-    /// Shows and withdraws copies. The changes of the command begin at `start`.
-    pub(crate) fn align_site_copies(
+    /// Shows and withdraws copies. Observers learn about these changes as actions of the server.
+    pub(crate) fn follow_site_copies(
         &mut self,
         directories: &BTreeSet<ServiceDirectory>,
         changes: &mut Vec<TreeChange>,
-        start: usize,
         observers: &[Arc<dyn InstanceObserver>],
     ) {
-        let mut arrivals = Vec::new();
-        let mut departures = Vec::new();
+        let start = changes.len();
         for directory in directories {
             self.forget_empty_groups(directory);
             for (group, is_shown) in self.wanted_visibility(directory) {
@@ -103,29 +95,21 @@ impl State {
                 }
                 for copy in self.tree.children(group).collect::<Vec<_>>() {
                     if is_shown && !doubles.contains(&copy) {
-                        self.show_copy(directory, copy, &mut arrivals);
+                        self.show_copy(directory, copy, changes);
                     } else {
-                        self.withdraw_copy(directory, copy, &mut departures);
+                        self.withdraw_copy(directory, copy, changes);
                     }
                 }
             }
         }
-        self.publish_copies(&mut arrivals, observers);
-        self.publish_copies(&mut departures, observers);
-        // A cache that follows the events gets the new instances before it loses the old ones.
-        changes.splice(start..start, arrivals);
-        changes.append(&mut departures);
-    }
-
-    /// Replaces the changes of registrations by those that clients see.
-    fn publish_copies(&mut self, changes: &mut Vec<TreeChange>, observers: &[Arc<dyn InstanceObserver>]) {
-        if changes.is_empty() {
-            return;
+        if changes.len() > start {
+            self.report_instances(
+                &server_command(),
+                &CommandEffect::RecordWritten,
+                &changes[start..],
+                observers,
+            );
         }
-        let command = server_command();
-        self.report_instances(&command, &CommandEffect::RecordWritten, changes, observers);
-        self.publish_registrations(changes, 0);
-        self.hide_drained(&command, changes, 0);
     }
 
     fn forget_empty_groups(&mut self, directory: &ServiceDirectory) {
@@ -166,7 +150,7 @@ impl State {
                 break;
             }
             let group = group_of(kind, &entry.name);
-            if groups.contains(&*group) && self.is_serving(directory, &entry, kind) {
+            if groups.contains(&*group) && entry.status(directory).is_some_and(ServingStatus::prevents_failover) {
                 groups.remove(&*group);
             }
         }
@@ -175,15 +159,12 @@ impl State {
 
     /// The entries that were registered at this site, each with its kind.
     fn local_entries(&self, directory: &ServiceDirectory) -> impl Iterator<Item = (InstanceRef<'_>, InstanceKind)> {
-        let is_interface = tree::category_of_directory(&directory.path).is_some();
-        self.instances(directory).filter_map(move |entry| {
-            let kind = match entry.kind {
-                _ if entry.protocol == Some(ClientProtocol::Site) => return None,
-                _ if is_interface => InstanceKind::DubboProvider,
-                Some(kind) => kind,
-                None => InstanceKind::of_curator_data(Some(entry.data)),
-            };
-            Some((entry, kind))
+        let local = self
+            .instances(directory)
+            .filter(|entry| entry.protocol != Some(ClientProtocol::Site));
+        local.filter_map(|entry| {
+            let class = entry.class().filter(|class| class.is_provider)?;
+            Some((entry, class.kind))
         })
     }
 
@@ -206,69 +187,4 @@ impl State {
         };
         self.tree.children(group).filter(is_double).collect()
     }
-
-    /// Whether an instance of an application has a weight. Nacos clients drop one with the weight 0.
-    fn has_weight(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
-        let key = entry
-            .address(&directory.path)
-            .map(|address| InstanceKey::of_address(&address));
-        let setting = key.and_then(|key| self.setting(directory, &key)?.setting);
-        let registered = || entry.protocol.and_then(|_| InstanceRecord::decode(entry.data));
-        let weight = setting.and_then(|setting| setting.weight);
-        weight
-            .or_else(|| registered().map(|record| record.weight))
-            .is_none_or(|weight| weight > 0.0)
-    }
-
-    /// Whether an entry is serving, has a weight and is known to live. `Instance::serves_locally` of the catalog
-    /// judges the same.
-    fn is_serving(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>, kind: InstanceKind) -> bool {
-        let is_unconfirmed = entry.lease.is_some_and(|lease| {
-            let has_missed_heartbeats = self
-                .heartbeat_status(lease)
-                .is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
-            has_missed_heartbeats || (self.suspicion(lease).is_some() && !self.suspects_may_live())
-        });
-        let is_enabled = match kind {
-            InstanceKind::DubboProvider => is_enabled_provider(&entry.name),
-            InstanceKind::Plain if entry.protocol.is_none() && !is_spring_node_up(entry.data) => false,
-            _ => self.has_weight(directory, entry),
-        };
-        is_enabled && !is_unconfirmed && !entry.is_hidden() && self.is_counted(directory, entry)
-    }
-}
-
-/// As `RegistryDirectory.toInvokers` and the load balancers decide.
-fn is_enabled_provider(name: &str) -> bool {
-    let Ok(url) = ServiceUrl::from_node_name(name) else {
-        return false;
-    };
-    let is_rule = url.has_rule_protocol() || url.protocol() == Some("consumer");
-    let has_no_weight = url.number::<f64>("weight").is_some_and(|weight| weight <= 0.0);
-    let is_disabled = match url.parameter("disabled") {
-        Some(_) => url.flag_or("disabled", false),
-        None => !url.flag_or("enabled", true),
-    };
-    url.category() == Some(Category::Providers) && !is_rule && !is_disabled && !has_no_weight
-}
-
-/// Spring Cloud Zookeeper keeps the status of an instance in its node.
-fn is_spring_node_up(data: &[u8]) -> bool {
-    #[derive(Deserialize)]
-    struct Node {
-        payload: Payload,
-    }
-    #[derive(Deserialize)]
-    struct Payload {
-        metadata: Metadata,
-    }
-    #[derive(Deserialize)]
-    struct Metadata {
-        instance_status: String,
-    }
-    let Ok(node) = serde_json::from_slice::<Node>(data) else {
-        return true;
-    };
-    let status = node.payload.metadata.instance_status;
-    status.trim().is_empty() || status.eq_ignore_ascii_case("UP")
 }

@@ -55,7 +55,6 @@ impl State {
             // Otherwise another site would be a way around the ACL.
             self.check_permission(in_tree, Permission::Create, &[])?;
         }
-        // New copies come first, so that a cache that follows the events is never empty.
         let mut written = BTreeSet::new();
         for copy in &write.copies {
             written.insert(self.store_copy(write, copy, changes));

@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::ServiceDirectory;
-use crate::command::{Command, CommandAction};
 use crate::id::LeaseId;
 use crate::outcome::{CommandEffect, RejectionReason};
-use crate::registry::instance::InstanceRef;
 use crate::state::State;
-use crate::tree::change::{ChangeKind, TreeChange};
+use crate::tree::change::TreeChange;
 use crate::tree::node::{NodeOwner, NodeSlot};
 
 /// Pairs of a lease and the node of a directory in which its entries are hidden.
@@ -24,6 +22,10 @@ impl HiddenEntries {
     pub(crate) fn insert(&mut self, lease: LeaseId, directory: NodeSlot) {
         self.by_lease.insert((lease, directory));
         self.by_directory.insert((directory, lease));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_lease.is_empty()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (LeaseId, NodeSlot)> + '_ {
@@ -47,20 +49,13 @@ impl HiddenEntries {
     }
 }
 
-impl InstanceRef<'_> {
-    /// Whether lists leave the entry out, because its client may have ended.
-    pub fn is_hidden(&self) -> bool {
-        self.state.is_entry_hidden(self.version.slot)
-    }
-}
-
 impl State {
     pub(crate) fn is_entry_hidden(&self, slot: NodeSlot) -> bool {
-        if self.hidden.by_lease.is_empty() {
+        if self.hidden.is_empty() {
             return false;
         }
         let node = self.tree.node(slot);
-        matches!(node.owner, NodeOwner::Lease(lease) if self.hidden.by_lease.contains(&(lease, node.parent)))
+        matches!(node.owner(), NodeOwner::Lease(lease) if self.hidden.by_lease.contains(&(lease, node.parent)))
             && self.service_of(slot).is_some()
     }
 
@@ -81,7 +76,9 @@ impl State {
         for slot in &entries {
             Arc::make_mut(&mut self.hidden).insert(lease, self.tree.node(*slot).parent);
         }
-        self.report_visibility(&entries, ChangeKind::Deleted, changes);
+        for slot in entries {
+            self.touch_with_directory(slot, changes);
+        }
         Ok(CommandEffect::Hidden)
     }
 
@@ -94,7 +91,9 @@ impl State {
             Arc::make_mut(&mut self.hidden).remove(lease, *parent);
         }
         let entries = self.entries_below(lease, &parents);
-        self.report_visibility(&entries, ChangeKind::Created, changes);
+        for slot in entries {
+            self.touch_with_directory(slot, changes);
+        }
     }
 
     fn entries_below(&self, lease: LeaseId, parents: &BTreeSet<NodeSlot>) -> Vec<NodeSlot> {
@@ -102,40 +101,5 @@ impl State {
             .owned_slots(lease)
             .filter(|slot| parents.contains(&self.tree.node(*slot).parent));
         below.filter(|slot| self.service_of(*slot).is_some()).collect()
-    }
-
-    /// Entries have left their lists, or have returned to them.
-    fn report_visibility(&mut self, entries: &[NodeSlot], kind: ChangeKind, changes: &mut Vec<TreeChange>) {
-        let zxid = self.zxid;
-        for slot in entries.iter().copied() {
-            if self.namespace_of(slot).is_some() {
-                if self.is_in_service(slot) {
-                    // The `pzxid` of a registration says when it has last entered or left the list.
-                    self.tree.node_mut(slot).pzxid = zxid;
-                }
-                self.touch_registration(slot, changes);
-            } else {
-                // Curator's caches read a list again only if its `cversion` has changed.
-                let parent = self.tree.node_mut(self.tree.node(slot).parent);
-                parent.pzxid = zxid;
-                parent.created = parent.created.wrapping_add(1);
-                changes.push(self.change_of(slot, kind));
-            }
-        }
-    }
-
-    /// Removes the changes of hidden nodes, from `start` on. A cache of a client would list them again.
-    pub(crate) fn drop_hidden_changes(&self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
-        if self.hidden.by_lease.is_empty() || matches!(command.action, CommandAction::Hide { .. }) {
-            return;
-        }
-        let is_hidden = |change: &mut TreeChange| {
-            change.path.starts_with('/')
-                && self
-                    .tree
-                    .find(&change.path)
-                    .is_some_and(|slot| self.is_entry_hidden(slot))
-        };
-        changes.extract_if(start.., is_hidden).for_each(drop);
     }
 }

@@ -8,9 +8,9 @@ use orana_core::{Category, ServiceUrl};
 use super::ServiceDirectory;
 use crate::id::LeaseId;
 use crate::registry::instance::InstanceRef;
+use crate::registry::status::{Liveness, ServingStatus};
 use crate::state::State;
 use crate::tree::node::NodeSlot;
-use crate::tree::query::NodeRef;
 
 /// One registration of an instance that is serving.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,12 +48,12 @@ impl State {
             .filter(|directory| has_providers(directory) && !self.is_entry_hidden(slot))
     }
 
-    /// The providers in a directory, also hidden ones. Those that are drained or disabled are left out.
+    /// The providers in a directory that are serving if their clients are alive, which is for the caller to judge.
     pub fn provider_entries(&self, directory: &ServiceDirectory) -> Vec<ProviderEntry> {
         let is_interface = tree::category_of_directory(&directory.path).is_some();
         let providers = self
             .instances(directory)
-            .filter(|entry| self.is_counted(directory, entry));
+            .filter(|entry| entry.status_assuming(directory, Liveness::Alive) == Some(ServingStatus::Serving));
         let describe = |entry: InstanceRef<'_>| {
             let address = entry.address(&directory.path);
             let service = is_interface.then(|| ServiceUrl::service_key_of_node(&entry.name));
@@ -69,18 +69,5 @@ impl State {
             }
         };
         providers.map(describe).collect()
-    }
-
-    pub(crate) fn is_counted(&self, directory: &ServiceDirectory, entry: &InstanceRef<'_>) -> bool {
-        let slot = entry.version.slot;
-        if entry.protocol.is_none() {
-            return self.service_of(slot).is_some() && !self.is_node_hidden(&directory.path, &NodeRef::new(self, slot));
-        }
-        let address = entry.address(&directory.path);
-        self.is_in_service(slot)
-            && address.is_none_or(|address| {
-                self.drain_of_entry(&directory.namespace, &address, entry.protocol)
-                    .is_none()
-            })
     }
 }

@@ -1,6 +1,7 @@
 //! Rolls back the operations of a multi when a later one is rejected.
 
 use crate::id::Zxid;
+use crate::registry::classify::EntryClass;
 use crate::state::State;
 use crate::tree::acl::AclId;
 use crate::tree::node::{ArcBytes, NodeSlot, TreeNode};
@@ -39,6 +40,7 @@ pub(super) struct SavedParent {
 
 pub(super) struct SavedData {
     pub(super) data: Option<ArcBytes>,
+    pub(super) class: Option<EntryClass>,
     pub(super) version: i32,
     pub(super) mzxid: Zxid,
     pub(super) mtime: i64,
@@ -76,6 +78,7 @@ impl State {
                 self.bytes = before.bytes;
                 let node = self.tree.node_mut(slot);
                 node.data = before.data;
+                node.class = before.class;
                 node.version = before.version;
                 node.mzxid = before.mzxid;
                 node.mtime = before.mtime;
