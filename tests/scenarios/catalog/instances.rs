@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::changes::ListAudit;
+use orana_api::drains::StartDrain;
 use orana_api::processes::{InstanceState, Process};
 use orana_api::services::{ChangeInstance, HealthCheck, ListConsumers, ListInstances, ListServices};
 use orana_tests::clients::admin_client::ensure_fields;
@@ -211,6 +212,59 @@ fn only_changed_entries_are_laid_over_an_instance() {
         ensure_fields(&only_node(clients, "shop")?, json!({"metadata": metadata}))?;
         ensure!(processes(clients, "shop")?[0].weight == Some(2.5));
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn weight_zero_stops_the_calls_to_a_eureka_instance_until_the_weight_is_raised() {
+    with_server("weight-zero", |_, clients| {
+        let set_weight = |weight| {
+            clients.operate(&ChangeInstance {
+                id: "shop".to_owned(),
+                address: format!("{HOST}:1"),
+                weight: Some(weight),
+                ..ChangeInstance::default()
+            })
+        };
+        let wait_for_status = |status: &str| {
+            eventually(TIMEOUT, || {
+                ensure_fields(&clients.ports.eureka_list("shop")?[0], json!({"status": status}))
+            })
+        };
+        let mut instance = eureka_instance("shop", 1);
+        clients.register_in_eureka(&instance)?;
+        set_weight(0.0)?;
+        wait_for_status("OUT_OF_SERVICE")?;
+        ensure_fields(&clients.ports.http_list("shop")?[0], json!({"healthy": false}))?;
+        ensure_fields(
+            &clients.ports.nacos_list("shop")?[0],
+            json!({"weight": 0.0, "enabled": true}),
+        )?;
+
+        // A client that repeats the status it sees in the list does not make that status permanent.
+        instance["status"] = json!("OUT_OF_SERVICE");
+        clients.register_in_eureka(&instance)?;
+        set_weight(100.0)?;
+        wait_for_status("UP")
+    });
+}
+
+#[tier(basic)]
+fn an_instance_with_weight_zero_is_withheld_from_dubbo_and_does_not_allow_a_drain() {
+    with_server("weight-zero-drain", |_, clients| {
+        let dubbo = ("metadata", r#"{"dubbo.endpoints":"[]"}"#);
+        nacos_instance(clients, "POST", "shop", "1", &[dubbo])?;
+        nacos_instance(clients, "POST", "shop", "2", &[dubbo, ("weight", "0")])?;
+        ensure!(clients.ports.nacos_list("shop")?.len() == 1);
+
+        let drain = |port: u16| {
+            clients.operate(&StartDrain {
+                address: format!("{HOST}:{port}"),
+                ..StartDrain::default()
+            })
+        };
+        ensure!(drain(1).is_err(), "the last serving instance was drained");
+        drain(2).map(drop)
     });
 }
 

@@ -12,7 +12,7 @@ use orana_state::site::{SITE_KEY, SiteCopy};
 use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, ServiceDirectory, path};
 
 use crate::instance::{check_metadata_size, omit_url_metadata};
-use crate::{DEFAULT_CLUSTER, EntryRole, Health, Instance, Listing, Registration, ServiceId, health};
+use crate::{DEFAULT_CLUSTER, EntryRole, Instance, Listing, Registration, ServiceId, health};
 
 /// The metadata, or the parameter of a URL, with which Spring Cloud and Dubbo name a zone.
 const ZONE_KEY: &str = "zone";
@@ -79,11 +79,11 @@ impl DirectoryOffer {
         for group in listing.groups.iter().filter(|group| group.role == EntryRole::Provider) {
             let mut listed = Vec::new();
             for instance in group.instances.iter() {
-                for (registration, health) in listed_registrations(instance) {
+                for registration in listed_registrations(instance) {
                     if registration.is_protected || !is_copyable {
                         offer.skipped += 1;
                     } else {
-                        listed.push((instance, registration, health.is_serving()));
+                        listed.push((instance, registration, instance.status_of(registration).is_serving()));
                     }
                 }
             }
@@ -110,18 +110,17 @@ impl DirectoryOffer {
 
 /// The local registrations of an instance that consumers have. An application needs only its best one of each kind,
 /// but one port of a provider can have a URL for each protocol.
-fn listed_registrations(instance: &Instance) -> impl Iterator<Item = (&Registration, Health)> {
+fn listed_registrations(instance: &Instance) -> impl Iterator<Item = &Registration> {
     let all = instance.registrations.iter();
     let local = all.filter(|registration| registration.protocol != Some(ClientProtocol::Site));
-    local.clone().filter_map(move |registration| {
+    local.clone().filter(move |&registration| {
         let is_rival =
             |other: &&Registration| other.kind == registration.kind && other.is_protected == registration.is_protected;
         let is_needed = registration.kind == InstanceKind::DubboProvider
             || instance
                 .best_of(local.clone().filter(is_rival))
                 .is_some_and(|best| std::ptr::eq(best, registration));
-        let health = health(instance, registration, i64::MAX);
-        (is_needed && health.is_listed()).then_some((registration, health))
+        is_needed && health(instance, registration, i64::MAX).is_listed()
     })
 }
 

@@ -95,6 +95,8 @@ pub enum StateCause {
     DisabledByOperator,
     /// A rule disables it.
     DisabledByRule,
+    /// Its client or an operator has set its weight to 0.
+    ZeroWeight,
     /// A drain hides it.
     Drained,
 }

@@ -37,7 +37,10 @@ fn check_calls(operator: &ProtocolClients, scheme: &str) -> Result<()> {
     let mut heavy = AxumShop::start(&runtime, &app, |server| server.weight(3.0).drain_time(AN_HOUR))?;
     let idle = AxumShop::start(&runtime, &app, |server| server.weight(0.0))?;
     let shop = runtime.block_on(app.instances(&name))?;
-    wait_for_ports(&shop, &[light.port, heavy.port, idle.port])?;
+    // `/v1` tells its clients not to call an instance with weight 0. The other registries leave that to the SDK.
+    let listed_idle = Vec::from_iter((scheme != "orana").then_some(idle.port));
+    let wait_for_weighted = |ports: &[u16]| wait_for_ports(&shop, &[ports, &listed_idle[..]].concat());
+    wait_for_weighted(&[light.port, heavy.port])?;
     ensure_shares(&runtime, &shop, &[(light.port, 25), (heavy.port, 75)])?;
 
     let address = format!("127.0.0.1:{}", heavy.port);
@@ -53,16 +56,16 @@ fn check_calls(operator: &ProtocolClients, scheme: &str) -> Result<()> {
         ensure!(status.safe, "{status:?}");
         Ok(())
     })?;
-    wait_for_ports(&shop, &[light.port, idle.port])?;
+    wait_for_weighted(&[light.port])?;
     ensure_shares(&runtime, &shop, &[(light.port, 100)])?;
     operator.operate(&EndDrain {
         address,
         ..EndDrain::default()
     })?;
-    wait_for_ports(&shop, &[light.port, heavy.port, idle.port])?;
+    wait_for_weighted(&[light.port, heavy.port])?;
 
     heavy.begin_stop();
-    wait_for_ports(&shop, &[light.port, idle.port])?;
+    wait_for_weighted(&[light.port])?;
     ensure!(heavy.get("/port")? == (200, heavy.port.to_string()));
     Ok(())
 }

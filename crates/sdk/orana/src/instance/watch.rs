@@ -40,7 +40,7 @@ impl InstanceWatch {
         }
     }
 
-    /// The healthy instances, ordered by address. Those with the weight 0 are among them.
+    /// The healthy instances, ordered by address. Depending on the registry, those with weight 0 are among them.
     pub fn current(&self) -> Arc<[ServiceInstance]> {
         self.lists.borrow().clone()
     }

@@ -108,7 +108,7 @@ impl Listing {
         for entry in state.instances(directory) {
             revision = revision.max(entry.version.changed);
             has_persistent |= entry.lease.is_none();
-            reader.add(state, &directory.path, is_protected, &entry);
+            reader.add(&directory.path, is_protected, &entry);
         }
         let settings = reader.read_settings(state, directory);
         let groups = reader.build_groups(state, directory, &settings);
@@ -180,7 +180,7 @@ impl<'p> ListingReader<'p> {
         }
     }
 
-    fn add(&mut self, state: &State, directory: &str, is_protected: bool, entry: &InstanceRef<'_>) {
+    fn add(&mut self, directory: &str, is_protected: bool, entry: &InstanceRef<'_>) {
         let parsed = match self.parsed.get(&entry.version) {
             Some((instance, registration)) => Ok((instance.address.clone(), (*registration).clone())),
             None => Registration::parse(directory, entry),
@@ -189,7 +189,7 @@ impl<'p> ListingReader<'p> {
             Ok(parsed) => parsed,
             Err(reason) => return self.ignore(&entry.name, reason),
         };
-        registration.watch_state(state, entry, is_protected);
+        registration.watch_state(entry, is_protected);
         match self.facts.get(&registration.facts) {
             Some(equal) => registration.facts = equal.clone(),
             None => _ = self.facts.insert(registration.facts.clone()),

@@ -1,8 +1,10 @@
-//! The only place that decides whether an instance is serving, and why not.
+//! Explains the [`ServingStatus`] of an instance to operators: who disabled it, which check failed, and whether it is
+//! still warming up. The status itself is decided in `orana-state`.
 
 use std::fmt;
 
-use orana_state::setting::{OverrideStatus, StatusOverride};
+use orana_state::setting::StatusOverride;
+use orana_state::status::{NotServingReason, ServingStatus, SuspectReason, UnlistedReason};
 
 use super::{Instance, Registration};
 
@@ -53,6 +55,11 @@ pub enum UnhealthyCause {
 pub enum DisabledCause {
     /// Its client has registered it so.
     Registered,
+    /// Its client or an operator has set its weight to 0.
+    ZeroWeight {
+        /// Whether only its Dubbo URL says so. Consumers still receive that URL, because a rule can change its weight.
+        is_in_url: bool,
+    },
     /// An operator or a script has switched it off.
     Operator {
         /// The user, or the address of an anonymous client.
@@ -64,47 +71,39 @@ pub enum DisabledCause {
 
 /// The health of an instance as one of its registrations describes it. `now` is in milliseconds since 1970.
 pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Health {
-    if instance.is_drained {
-        return Health::Drained;
-    }
-    if registration.is_hidden {
-        return Health::Hidden;
-    }
-    if let Some(status_override) =
-        status_override(instance, registration).filter(|status_override| status_override.status != OverrideStatus::Up)
-    {
-        return Health::Disabled(DisabledCause::Operator {
-            by: status_override.by.clone(),
-            at: status_override.at,
-        });
-    }
-    if !is_enabled(instance, registration) || registration.is_disabled_in_url {
-        return Health::Disabled(DisabledCause::Registered);
-    }
-    if !is_healthy(instance, registration) {
-        let outcome = instance.setting.as_ref().and_then(|setting| setting.checked.as_ref());
-        return match outcome {
-            Some(outcome) if registration.lease.is_none() => {
-                Health::Unhealthy(UnhealthyCause::FailedCheck(outcome.check.clone()))
-            }
-            _ if registration.is_starting => Health::Starting(StartPhase::NotReady),
-            _ => Health::Unhealthy(UnhealthyCause::Reported),
-        };
-    }
-    if registration.is_suspect {
-        return Health::Suspect;
-    }
-    if registration.is_disconnected {
-        return Health::Disconnected;
-    }
-    if registration.has_missed_heartbeats {
-        return Health::Unhealthy(UnhealthyCause::MissedHeartbeats);
-    }
     let warm_up_ms = registration.facts.warm_up_ms;
-    if warm_up_ms > 0 && now < registration.started_at.saturating_add(warm_up_ms) {
-        return Health::Starting(StartPhase::WarmingUp);
+    let is_warming_up = warm_up_ms > 0 && now < registration.started_at.saturating_add(warm_up_ms);
+    match instance.status_of(registration) {
+        ServingStatus::Serving if is_warming_up => Health::Starting(StartPhase::WarmingUp),
+        ServingStatus::Serving => Health::Up,
+        ServingStatus::Suspect(SuspectReason::SelfPreservation | SuspectReason::Partitioned) => Health::Suspect,
+        ServingStatus::Suspect(SuspectReason::LostConnection) => Health::Disconnected,
+        ServingStatus::Suspect(SuspectReason::MissedHeartbeats) => Health::Unhealthy(UnhealthyCause::MissedHeartbeats),
+        ServingStatus::NotServing(reason) => explain(reason, instance, registration),
+        ServingStatus::Unlisted(UnlistedReason::Drained) => Health::Drained,
+        ServingStatus::Unlisted(UnlistedReason::Hidden) => Health::Hidden,
     }
-    Health::Up
+}
+
+fn explain(reason: NotServingReason, instance: &Instance, registration: &Registration) -> Health {
+    match reason {
+        NotServingReason::DisabledByOperator => {
+            let set = status_override(instance, registration);
+            let (by, at) = set.map(|set| (set.by.clone(), set.at)).unwrap_or_default();
+            Health::Disabled(DisabledCause::Operator { by, at })
+        }
+        NotServingReason::DisabledByClient => Health::Disabled(DisabledCause::Registered),
+        NotServingReason::FailedCheck => {
+            let outcome = instance.setting.as_ref().and_then(|setting| setting.checked.as_ref());
+            let check = outcome.map(|outcome| outcome.check.clone()).unwrap_or_default();
+            Health::Unhealthy(UnhealthyCause::FailedCheck(check))
+        }
+        NotServingReason::ReportedUnhealthy if registration.is_starting => Health::Starting(StartPhase::NotReady),
+        NotServingReason::ReportedUnhealthy => Health::Unhealthy(UnhealthyCause::Reported),
+        NotServingReason::ZeroWeight => Health::Disabled(DisabledCause::ZeroWeight {
+            is_in_url: instance.effective_facts(registration).has_weight,
+        }),
+    }
 }
 
 pub(super) fn status_override<'i>(instance: &'i Instance, registration: &Registration) -> Option<&'i StatusOverride> {
@@ -112,33 +111,16 @@ pub(super) fn status_override<'i>(instance: &'i Instance, registration: &Registr
     setting.override_for(registration.protocol, &registration.id())
 }
 
-pub(super) fn is_enabled(instance: &Instance, registration: &Registration) -> bool {
-    match &instance.setting {
-        Some(setting) => setting.is_enabled(registration.protocol, &registration.id(), registration.is_enabled),
-        None => registration.is_enabled,
-    }
-}
-
-pub(super) fn is_healthy(instance: &Instance, registration: &Registration) -> bool {
-    match &instance.setting {
-        Some(setting) => setting.is_healthy(registration.lease.is_none(), registration.is_healthy),
-        None => registration.is_healthy,
-    }
-}
-
 impl Health {
-    /// Whether all consumers call the instance, and it is known to live.
-    pub fn is_serving(&self) -> bool {
-        matches!(self, Health::Up | Health::Starting(StartPhase::WarmingUp))
-    }
-
     /// Whether consumers other than Nacos clients have the instance in their lists.
     pub fn is_listed(&self) -> bool {
-        self.is_serving()
-            || matches!(
-                self,
-                Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedHeartbeats)
-            )
+        match self {
+            Health::Up | Health::Suspect | Health::Disconnected => true,
+            Health::Starting(phase) => *phase == StartPhase::WarmingUp,
+            Health::Unhealthy(cause) => *cause == UnhealthyCause::MissedHeartbeats,
+            Health::Disabled(cause) => matches!(cause, DisabledCause::ZeroWeight { is_in_url: true }),
+            Health::Hidden | Health::Drained => false,
+        }
     }
 
     /// Lower for a better health.
@@ -170,6 +152,7 @@ impl fmt::Display for Health {
             Health::Unhealthy(UnhealthyCause::FailedCheck(check)) => write!(f, "its health check has failed: {check}"),
             Health::Disabled(DisabledCause::Registered) => f.write_str("its client has registered it as disabled"),
             Health::Disabled(DisabledCause::Operator { by, .. }) => write!(f, "`{by}` disabled it"),
+            Health::Disabled(DisabledCause::ZeroWeight { .. }) => f.write_str("its weight is 0"),
             Health::Drained => f.write_str("its address is drained"),
         }
     }
@@ -180,7 +163,8 @@ mod tests {
     use std::collections::BTreeSet;
     use std::sync::Arc;
 
-    use orana_state::setting::{CheckOutcome, InstanceSetting};
+    use orana_state::setting::{CheckOutcome, InstanceSetting, OverrideStatus};
+    use orana_state::status::Liveness;
 
     use super::*;
     use crate::fixture::Fixture;
@@ -218,19 +202,26 @@ mod tests {
             at: 5,
         };
         type Change = fn(&mut Instance);
-        let cases: [(Change, Health); 13] = [
+        let cases: [(Change, Health); 14] = [
+            (
+                |one| set(one, |setting| setting.weight = Some(0.0)),
+                Health::Disabled(DisabledCause::ZeroWeight { is_in_url: false }),
+            ),
             (|_| {}, Health::Up),
             (
-                |one| one.registrations[0].has_missed_heartbeats = true,
+                |one| one.registrations[0].liveness = Liveness::Suspect(SuspectReason::MissedHeartbeats),
                 Health::Unhealthy(UnhealthyCause::MissedHeartbeats),
             ),
-            (|one| one.registrations[0].is_suspect = true, Health::Suspect),
             (
-                |one| one.registrations[0].is_healthy = false,
+                |one| one.registrations[0].liveness = Liveness::Suspect(SuspectReason::SelfPreservation),
+                Health::Suspect,
+            ),
+            (
+                |one| one.registrations[0].reported.is_healthy = false,
                 Health::Unhealthy(UnhealthyCause::Reported),
             ),
             (
-                |one| one.registrations[0].is_enabled = false,
+                |one| one.registrations[0].reported.is_enabled = false,
                 Health::Disabled(DisabledCause::Registered),
             ),
             (
@@ -241,26 +232,29 @@ mod tests {
                 |one| override_to(one, OverrideStatus::OutOfService),
                 Health::Disabled(by_ann),
             ),
-            (|one| one.registrations[0].is_disconnected = true, Health::Disconnected),
-            (|one| one.registrations[0].is_hidden = true, Health::Hidden),
+            (
+                |one| one.registrations[0].liveness = Liveness::Suspect(SuspectReason::LostConnection),
+                Health::Disconnected,
+            ),
+            (|one| one.registrations[0].liveness = Liveness::Hidden, Health::Hidden),
             (|one| one.is_drained = true, Health::Drained),
             (
                 |one| {
-                    one.registrations[0].is_healthy = false;
+                    one.registrations[0].reported.is_healthy = false;
                     one.registrations[0].is_starting = true;
                 },
                 Health::Starting(StartPhase::NotReady),
             ),
             (
                 |one| {
-                    one.registrations[0].is_enabled = false;
+                    one.registrations[0].reported.is_enabled = false;
                     override_to(one, OverrideStatus::Up);
                 },
                 Health::Up,
             ),
             (
                 |one| {
-                    one.registrations[0].is_healthy = false;
+                    one.registrations[0].reported.is_healthy = false;
                     check(one, true);
                 },
                 Health::Up,

@@ -1,8 +1,9 @@
 //! The only place that decides what a client gets in a list of instances. The state decides the same for
-//! ZooKeeper clients, with the same functions for kinds and settings.
+//! ZooKeeper clients, with the same functions for kinds and for the serving status.
 
 use orana_state::registration::KindSet;
 use orana_state::setting::OverrideStatus;
+use orana_state::status::{Liveness, ServingStatus, SuspectReason, serving_status};
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 
 use super::{Instance, Registration, health};
@@ -42,12 +43,11 @@ pub struct ListedEntry<'i> {
 /// there already. An instance appears once. Only where a protocol identifies instances by ids does each id of
 /// that protocol appear.
 pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader: ListReader) -> Vec<ListedEntry<'i>> {
-    let instances = instances.filter(|instance| !instance.is_drained);
     let readable = |instance: &'i Instance| {
         instance
             .registrations
             .iter()
-            .filter(|one| !one.is_protected && !one.is_hidden)
+            .filter(move |one| !one.is_protected && !matches!(instance.status_of(one), ServingStatus::Unlisted(_)))
     };
     let kinds = |are_own: bool| -> KindSet {
         let registrations = instances.clone().flat_map(readable);
@@ -135,16 +135,33 @@ impl PartialEq for ListedEntry<'_> {
 }
 
 impl ListedEntry<'_> {
-    /// Whether the instance shall get calls.
+    /// Whether the list may present the instance as one to call. Dubbo consumers also evaluate its URL.
+    pub fn is_callable(&self) -> bool {
+        let facts = self.registration.reported.without_url_restriction();
+        let overrides = self.instance.overrides_of(self.registration);
+        serving_status(facts, self.registration.liveness, overrides).is_callable()
+    }
+
+    /// False if its client or an operator has set the weight to 0, other than in a Dubbo URL.
+    pub fn has_weight(&self) -> bool {
+        self.instance.effective_facts(self.registration).has_weight
+    }
+
+    /// False if its client or an operator has disabled the instance, other than in a Dubbo URL.
     pub fn is_enabled(&self) -> bool {
-        health::is_enabled(self.instance, self.registration)
+        self.instance.effective_facts(self.registration).is_enabled
     }
 
     /// Whether the instance works, as far as this reader shall know.
     pub fn is_healthy(&self) -> bool {
-        let is_heard =
-            self.reader != ListReader::Nacos || self.registration.is_heard() || self.registration.may_renew_elsewhere;
-        is_heard && health::is_healthy(self.instance, self.registration)
+        let has_missed_heartbeats = matches!(
+            self.registration.liveness,
+            Liveness::Suspect(SuspectReason::MissedHeartbeats | SuspectReason::SelfPreservation)
+        );
+        if has_missed_heartbeats && self.reader == ListReader::Nacos {
+            return false;
+        }
+        self.instance.effective_facts(self.registration).is_healthy
     }
 
     /// Whether an instance that is not healthy is starting.
@@ -154,7 +171,10 @@ impl ListedEntry<'_> {
 
     /// Whether the expiry of its lease is held back.
     pub fn is_suspect(&self) -> bool {
-        self.registration.is_suspect
+        matches!(
+            self.registration.liveness,
+            Liveness::Suspect(SuspectReason::SelfPreservation | SuspectReason::Partitioned)
+        )
     }
 
     /// The status that an operator has set.
@@ -250,6 +270,18 @@ mod tests {
         assert_eq!(ids(&fixture, ListReader::Nacos), ["n"]);
         assert_eq!(ids(&fixture, ListReader::Eureka), ["e1", "e2"]);
         assert_eq!(ids(&fixture, ListReader::Http), ["e1"], "the newest healthy one");
+    }
+
+    #[test]
+    fn an_instance_with_weight_zero_stays_enabled_but_is_not_callable() {
+        let mut fixture = Fixture::default();
+        fixture.register(Nacos, "n", 1, |record| record.weight = 0.0);
+        let listing = fixture.listing("/services/shop");
+        for reader in [ListReader::Nacos, ListReader::Eureka, ListReader::Http] {
+            let entry = listing.listed(reader)[0];
+            assert!(entry.is_enabled() && entry.is_healthy());
+            assert!(!entry.is_callable() && !entry.instance.is_serving());
+        }
     }
 
     #[test]

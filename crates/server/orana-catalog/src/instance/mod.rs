@@ -14,6 +14,7 @@ use std::sync::Arc;
 use orana_core::ServiceUrl;
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::site::SITE_KEY;
+use orana_state::status::{InstanceFacts, Liveness, OperatorOverrides, ServingStatus, serving_status};
 use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord};
 use smallvec::SmallVec;
 
@@ -50,12 +51,12 @@ impl Instance {
     pub(crate) fn new(address: InstanceAddress<'static>, mut registrations: SmallVec<[Registration; 1]>) -> Instance {
         let lives = registrations
             .iter()
-            .any(|registration| registration.is_heard() && !registration.is_disconnected && registration.is_healthy);
+            .any(|registration| registration.liveness == Liveness::Alive && registration.reported.is_healthy);
         if lives {
             for registration in &mut registrations {
-                registration.has_missed_heartbeats = false;
-                registration.is_suspect = false;
-                registration.is_disconnected = false;
+                if matches!(registration.liveness, Liveness::Suspect(_)) {
+                    registration.liveness = Liveness::Alive;
+                }
             }
         }
         Instance {
@@ -102,7 +103,32 @@ impl Instance {
 
     /// Whether consumers call the instance, as far as no rule says otherwise.
     pub fn is_serving(&self) -> bool {
-        self.health(i64::MAX).is_serving()
+        self.status_of(self.primary()).is_serving()
+    }
+
+    /// The status of the instance according to one of its registrations.
+    pub fn status_of(&self, registration: &Registration) -> ServingStatus {
+        serving_status(
+            registration.reported,
+            registration.liveness,
+            self.overrides_of(registration),
+        )
+    }
+
+    /// What a registration reports, with the overrides of operators and health checks applied.
+    pub fn effective_facts(&self, registration: &Registration) -> InstanceFacts {
+        registration.reported.with_overrides(self.overrides_of(registration))
+    }
+
+    fn overrides_of(&self, registration: &Registration) -> OperatorOverrides {
+        let of_setting = match &self.setting {
+            Some(setting) => setting.overrides(registration.protocol, &registration.id(), registration.lease.is_none()),
+            None => OperatorOverrides::default(),
+        };
+        OperatorOverrides {
+            is_drained: self.is_drained,
+            ..of_setting
+        }
     }
 
     /// Whether only other sites have it.
@@ -123,10 +149,9 @@ impl Instance {
         }
     }
 
-    /// Whether the instance keeps the calls of its service at this site, under the policy `fallback`. A weight of 0
-    /// takes it out of the traffic, although it is healthy.
+    /// Whether the instance keeps the calls of its service at this site, under the policy `fallback`.
     pub fn serves_locally(&self) -> bool {
-        !self.is_remote() && self.is_serving() && self.record_of(self.primary()).weight > 0.0
+        !self.is_remote() && self.status_of(self.primary()).prevents_failover()
     }
 
     /// Whether no client has to renew the instance.
@@ -142,7 +167,7 @@ impl Instance {
             .registrations
             .iter()
             .filter(|registration| registration.lease.is_none());
-        persistent.any(|registration| health::is_healthy(self, registration))
+        persistent.any(|registration| self.effective_facts(registration).is_healthy)
     }
 
     /// Whether an ACL hides its primary registration from clients without a password.

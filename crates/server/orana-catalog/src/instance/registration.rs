@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
+use orana_state::status::{InstanceFacts, Liveness};
 use orana_state::{
     ClientProtocol, EntryVersion, InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
-    ServiceDirectory, State, StoredEntry, SuspicionCause, is_instance_node,
+    ServiceDirectory, StoredEntry,
 };
 use orana_wire::discovery::ServiceInstance;
 use serde::Deserialize;
@@ -42,21 +43,11 @@ pub struct Registration {
     pub version: EntryVersion,
     /// Whether only members without quorum have it.
     pub is_provisional: bool,
-    pub(crate) is_enabled: bool,
-    pub(crate) is_healthy: bool,
+    /// What its client registered, as the state classified it.
+    pub(crate) reported: InstanceFacts,
+    pub(crate) liveness: Liveness,
+    /// Whether it is unhealthy only because it is still starting.
     pub(crate) is_starting: bool,
-    /// Whether its URL tells consumers not to call it.
-    pub(crate) is_disabled_in_url: bool,
-    /// Whether its client has missed its beats.
-    pub(crate) has_missed_heartbeats: bool,
-    /// Whether the expiry of its lease is held back.
-    pub(crate) is_suspect: bool,
-    /// Whether it is a suspect only because this member is cut off from those at which it probably renews.
-    pub(crate) may_renew_elsewhere: bool,
-    /// Whether its client has lost its connection, and has not returned.
-    pub(crate) is_disconnected: bool,
-    /// Whether lists leave it out, because its client may have ended.
-    pub(crate) is_hidden: bool,
     /// Whether an ACL hides it from clients of other protocols.
     pub(crate) is_protected: bool,
     /// 0 if it is unknown.
@@ -106,14 +97,14 @@ impl Registration {
             }
             None => None,
         };
-        let is_registration =
-            entry.protocol.is_some() || is_instance_node(directory, &entry.name, entry.data, entry.lease.is_some());
+        let class = entry.class();
         let mut names = directory.rsplit('/');
         let Some(category) = tree::category_of_directory(directory) else {
             let (kind, record) = match entry.kind.zip(stored) {
                 Some(registered) => registered,
                 None => read_tree_node(directory, &entry.name, Some(entry.data))
-                    .filter(|_| is_registration)
+                    .zip(class)
+                    .map(|((_, record), class)| (class.kind, record))
                     .ok_or("its data is not a Curator instance with the name and ID of this path")?,
             };
             let facts = ProcessFacts::of_application(names.next().unwrap_or_default(), kind, &record);
@@ -132,17 +123,12 @@ impl Registration {
         let interface = names.nth(1).unwrap_or_default();
         let interface = percent::decode(interface).unwrap_or(interface.into());
         let facts = ProcessFacts::of_url(category, &interface, &url);
-        if facts.role != EntryRole::Rule && !is_registration {
+        if facts.role != EntryRole::Rule && class.is_none() {
             return Err("its name is not a Dubbo URL of this interface".to_owned());
         }
         let mut registration = Registration::new(entry, InstanceKind::DubboProvider, facts, stored.as_ref());
         registration.started_at = url.number_or("timestamp", entry.registered_at);
         registration.process_id = url.number_or("pid", 0);
-        // As `RegistryDirectory.toInvokers` decides.
-        registration.is_disabled_in_url = match url.parameter("disabled") {
-            Some(_) => url.flag_or("disabled", false),
-            None => !url.flag_or("enabled", true),
-        };
         let address = InstanceAddress::new(host, url.port().unwrap_or(0));
         Ok((address.into_owned(), registration))
     }
@@ -167,16 +153,10 @@ impl Registration {
             changed_at: entry.changed_at,
             started_at: entry.registered_at,
             version: entry.version,
-            is_enabled: record.is_none_or(|record| record.enabled),
-            is_healthy: record.is_none_or(|record| record.healthy),
+            reported: entry.class().map_or(InstanceFacts::READY, |class| class.facts),
+            liveness: Liveness::Alive,
             is_starting: record.is_some_and(|record| record.is_starting),
-            is_disabled_in_url: false,
-            has_missed_heartbeats: false,
-            is_suspect: false,
-            may_renew_elsewhere: false,
             is_provisional: entry.is_provisional(),
-            is_disconnected: false,
-            is_hidden: false,
             is_protected: false,
             process_id: 0,
             facts: Arc::new(facts),
@@ -185,20 +165,9 @@ impl Registration {
     }
 
     /// Reads what can change while name and data stay the same.
-    pub(crate) fn watch_state(&mut self, state: &State, entry: &InstanceRef<'_>, is_directory_protected: bool) {
+    pub(crate) fn watch_state(&mut self, entry: &InstanceRef<'_>, is_directory_protected: bool) {
         self.lease = entry.lease;
-        let suspicion = entry.lease.and_then(|lease| state.suspicion(lease));
-        let cause = suspicion.map(|suspicion| suspicion.cause);
-        self.is_suspect = cause == Some(SuspicionCause::MissedHeartbeats);
-        self.may_renew_elsewhere = self.is_suspect && state.suspects_may_live();
-        self.is_disconnected = cause == Some(SuspicionCause::LostConnection);
-        self.is_hidden = entry.is_hidden();
-        let heartbeat_status = entry
-            .protocol
-            .and(entry.lease)
-            .and_then(|lease| state.heartbeat_status(lease));
-        self.has_missed_heartbeats =
-            heartbeat_status.is_some_and(|heartbeat_status| heartbeat_status.has_missed_heartbeats);
+        self.liveness = entry.liveness();
         // A URL is a name, which the list of the directory shows.
         let are_data_protected = self.kind != InstanceKind::DubboProvider && entry.is_protected();
         self.is_protected = entry.protocol.is_none() && (is_directory_protected || are_data_protected);
@@ -228,11 +197,6 @@ impl Registration {
     /// The protocol in answers of the API.
     pub fn registered_through(&self) -> &'static str {
         self.protocol.map_or("zookeeper", ClientProtocol::name)
-    }
-
-    /// Whether its client shows signs of life.
-    pub(crate) fn is_heard(&self) -> bool {
-        !self.has_missed_heartbeats && !self.is_suspect
     }
 
     /// The URL of an entry of an interface.

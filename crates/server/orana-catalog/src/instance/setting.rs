@@ -165,7 +165,7 @@ impl Catalog {
                 enabled: instance
                     .registrations
                     .iter()
-                    .all(|registration| registration.is_enabled),
+                    .all(|registration| registration.reported.is_enabled),
                 ..instance.primary().record(&instance.address)
             });
             let (before, expected) = self.read_setting(directory, key)?;

@@ -141,7 +141,7 @@ impl DrainForecast {
         let lost = proven_providers(service).filter(|provider| self.covers(service, provider));
         let mut sites = BTreeSet::new();
         for kind in lost.map(kind_of).collect::<BTreeSet<bool>>() {
-            let copies = proven_providers(drained).filter(|copy| kind_of(copy) == kind && copy.record().weight > 0.0);
+            let copies = proven_providers(drained).filter(|copy| kind_of(copy) == kind);
             let of_kind: Vec<String> = copies.filter_map(Instance::site).collect();
             if of_kind.is_empty() {
                 return Vec::new();

@@ -12,6 +12,7 @@ use orana_catalog::{DisabledCause, Health, Instance, Service, StartPhase, Unheal
 use orana_member::unix_ms;
 use orana_state::InstanceRecord;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
+use orana_state::status::InstanceFacts;
 
 use super::instances::{owner_of, provider_at};
 use super::processes::{describe_process, parameters};
@@ -31,8 +32,12 @@ impl OwnStatus {
     fn of(instance: &Instance, registered: &InstanceRecord) -> OwnStatus {
         let primary = instance.primary();
         let setting = instance.setting.as_deref().cloned().unwrap_or_default();
-        let is_enabled = setting.is_enabled(primary.protocol, &primary.id(), registered.enabled);
-        let is_healthy = setting.is_healthy(primary.lease.is_none(), registered.healthy);
+        let InstanceFacts {
+            is_enabled,
+            is_healthy,
+            has_weight,
+            ..
+        } = instance.effective_facts(primary);
         let serving = match setting.override_for(primary.protocol, &primary.id()) {
             Some(status_override) => status_override.status,
             None if !is_enabled => OverrideStatus::OutOfService,
@@ -43,7 +48,10 @@ impl OwnStatus {
         OwnStatus {
             is_enabled,
             is_healthy,
-            serving,
+            serving: match serving {
+                OverrideStatus::Up if !has_weight => OverrideStatus::OutOfService,
+                other => other,
+            },
         }
     }
 
@@ -60,7 +68,7 @@ impl OwnStatus {
 
 fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
     Some(match health {
-        _ if is_disabled_by_rule && health.is_serving() => StateCause::DisabledByRule,
+        _ if is_disabled_by_rule => StateCause::DisabledByRule,
         Health::Up => return None,
         Health::Starting(StartPhase::NotReady) => StateCause::NotReady,
         Health::Starting(StartPhase::WarmingUp) => StateCause::WarmingUp,
@@ -72,6 +80,7 @@ fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
         Health::Unhealthy(UnhealthyCause::FailedCheck(_)) => StateCause::FailedCheck,
         Health::Disabled(DisabledCause::Registered) => StateCause::DisabledByClient,
         Health::Disabled(DisabledCause::Operator { .. }) => StateCause::DisabledByOperator,
+        Health::Disabled(DisabledCause::ZeroWeight { .. }) => StateCause::ZeroWeight,
         Health::Drained => StateCause::Drained,
     })
 }
@@ -134,7 +143,7 @@ impl Operations {
 
         let now = unix_ms();
         let rule = service_health.disabling_rule(provider);
-        let cause = cause_of(&provider.health(now), rule.is_some());
+        let cause = cause_of(&provider.health(now), rule.is_some() && provider.is_serving());
         let primary = provider.primary();
         let registered = primary.record(&address);
         let status = OwnStatus::of(provider, &registered);

@@ -72,7 +72,7 @@ pub(super) fn describe_process(instance: &Instance, side: Side, disabling_rule: 
         tag: url.parameter("dubbo.tag").map(str::to_owned),
         state: describe_health(&health),
         provisional: instance.registrations.iter().any(|one| one.is_provisional),
-        serving: side == Side::Provider && health.is_serving(),
+        serving: side == Side::Provider && instance.is_serving(),
         reason: (health != Health::Up).then(|| health.to_string()),
         disabled_by: None,
         disabled_at: None,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use orana_api::site_policies::{RemoteInstances, SitePolicy, SiteSelection};
 use orana_api::sites::LinkState;
 use orana_api::{Message, message};
-use orana_catalog::{Health, Instance, StartPhase, UnhealthyCause};
+use orana_catalog::{DisabledCause, Health, Instance, StartPhase, UnhealthyCause};
 
 /// Why a local instance does not keep the calls at its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,12 +26,13 @@ impl LocalAbsence {
         }
         Some(match instance.health(i64::MAX) {
             Health::Drained => LocalAbsence::Drained,
+            Health::Disabled(DisabledCause::ZeroWeight { .. }) => LocalAbsence::WithoutWeight,
             Health::Disabled(_) => LocalAbsence::Disabled,
             Health::Suspect | Health::Disconnected | Health::Hidden => LocalAbsence::MissedHeartbeats,
             Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => LocalAbsence::MissedHeartbeats,
             Health::Unhealthy(_) => LocalAbsence::Unhealthy,
             Health::Starting(StartPhase::NotReady) => LocalAbsence::Starting,
-            Health::Up | Health::Starting(StartPhase::WarmingUp) => LocalAbsence::WithoutWeight,
+            Health::Up | Health::Starting(StartPhase::WarmingUp) => return None,
         })
     }
 

@@ -120,6 +120,16 @@ fn no_site_is_needed_while_a_local_instance_stays() {
 }
 
 #[test]
+fn an_instance_that_is_not_serving_does_not_allow_draining_the_last_one_that_is() {
+    for restriction in ["weight=0", "enabled=false"] {
+        let other = format!("dubbo://east:2/a.B?version=1&{restriction}");
+        let site = FollowingSite::new(snapshot_of(&[LOCAL, other.as_str()]));
+        assert_eq!(site.evaluations("east:1", true), ["refused"], "{restriction}");
+        assert_eq!(site.evaluations("east:2", true), [""], "{restriction}");
+    }
+}
+
+#[test]
 fn a_copy_that_is_drained_here_takes_nothing_over() {
     let mut site = FollowingSite::new(snapshot_of(&[LOCAL]));
     site.copy_provider(REMOTE);

@@ -239,7 +239,7 @@ fn to_listed(entry: &ListedEntry<'_>) -> ListedInstance {
         address: record.address(),
         tls_port: record.tls_port,
         weight: record.weight,
-        healthy: entry.is_healthy() && entry.is_enabled(),
+        healthy: entry.is_callable(),
         suspect: entry.is_suspect(),
         provisional: registration.is_provisional,
         metadata: match registration.kind {

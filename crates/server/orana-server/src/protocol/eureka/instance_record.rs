@@ -153,6 +153,11 @@ pub(super) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> In
     if overridden.is_some() || registration.protocol != Some(ClientProtocol::Import) {
         lay_status_over(&mut listed, overridden);
     }
+    // Eureka has no weights, and its clients call every instance that is UP. Only lists show this status. It is neither
+    // stored nor reported as an override, so heartbeats and replication cannot make it permanent.
+    if listed.status == InstanceStatus::Up && !entry.is_callable() {
+        listed.status = InstanceStatus::OutOfService;
+    }
     listed
 }
 

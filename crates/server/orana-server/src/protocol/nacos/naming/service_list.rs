@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use orana_catalog::{DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ServiceId, listed};
 use orana_core::InstanceAddress;
+use orana_state::InstanceKind;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
 use super::registration::is_cluster_name;
@@ -41,6 +42,9 @@ pub(crate) struct NamedInstance {
     pub(crate) weight: f64,
     pub(crate) healthy: bool,
     pub(crate) enabled: bool,
+    /// Whether the lists for consumers omit it although it is enabled. Nacos clients, and Spring Cloud through them, skip
+    /// an instance with weight 0 themselves, but Dubbo calls every instance of a pushed list.
+    pub(crate) is_withheld: bool,
     pub(crate) ephemeral: bool,
     pub(crate) metadata: BTreeMap<String, String>,
 }
@@ -104,6 +108,7 @@ fn name_instance(entry: &ListedEntry<'_>) -> NamedInstance {
         weight: record.weight / NACOS_WEIGHT_UNIT,
         healthy: entry.is_healthy(),
         enabled: entry.is_enabled(),
+        is_withheld: entry.registration.kind != InstanceKind::Plain && !entry.has_weight(),
         ephemeral: entry.registration.lease.is_some(),
         metadata: record.metadata,
     }
@@ -121,7 +126,7 @@ impl ServiceList<'_> {
         let service = self.service;
         let grouped_name = service.grouped_name();
         let mut selected = self.instances;
-        selected.retain(|instance| instance.enabled && filter.accepts(instance));
+        selected.retain(|instance| instance.enabled && !instance.is_withheld && filter.accepts(instance));
         let healthy = selected.iter().filter(|instance| instance.healthy).count();
         let is_protected = self
             .protect_threshold
