@@ -5,16 +5,16 @@ use base64::prelude::BASE64_STANDARD;
 use orana_api::{Problem, ProblemCode, message};
 use orana_core::percent;
 
-use crate::request::ApiResult;
-
 const MAX_FIELDS: usize = 5_000;
+
+type FormResult<T> = Result<T, Box<Problem>>;
 
 /// Names and values in the order of the form. A name can occur several times.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct FormValues(pub(crate) Vec<(String, String)>);
 
 impl FormValues {
-    pub(crate) fn parse(text: &str) -> ApiResult<FormValues> {
+    pub(crate) fn parse(text: &str) -> FormResult<FormValues> {
         let mut values = Vec::new();
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
             check_room(&values)?;
@@ -26,7 +26,7 @@ impl FormValues {
 
     /// The body of a POST. A file in the field `NAME` becomes two values, so that a review can pass it on in hidden
     /// fields: `NAME` with its content in Base64, and `NAME-name`.
-    pub(crate) async fn read(content_type: &str, body: &[u8]) -> ApiResult<FormValues> {
+    pub(crate) async fn read(content_type: &str, body: &[u8]) -> FormResult<FormValues> {
         let Ok(boundary) = multer::parse_boundary(content_type) else {
             return FormValues::parse(&String::from_utf8_lossy(body));
         };
@@ -61,11 +61,11 @@ impl FormValues {
 }
 
 /// Decodes a segment of a path, where `+` is no space.
-pub(crate) fn decode_segment(segment: &str) -> ApiResult<String> {
+pub(crate) fn decode_segment(segment: &str) -> FormResult<String> {
     decode(&segment.replace('+', "%2B"))
 }
 
-fn decode(text: &str) -> ApiResult<String> {
+fn decode(text: &str) -> FormResult<String> {
     Ok(percent::decode(text).map_err(malformed)?.into_owned())
 }
 
@@ -73,7 +73,7 @@ fn malformed(error: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::BadRequest, format!("invalid URL or form: {error}"))
 }
 
-fn check_room(values: &[(String, String)]) -> ApiResult<()> {
+fn check_room(values: &[(String, String)]) -> FormResult<()> {
     if values.len() < MAX_FIELDS {
         return Ok(());
     }

@@ -7,15 +7,20 @@
 //!
 //! A page is a function and a template. Its sentences are in `locales/`, and the parts that pages share in `ui/`.
 //! A form posts to its own page, with the action in the field `do`. A change has a `Review` first.
+//!
+//! Imports go one way: `serve` → `frame` → `pages` → `page` → `ui` → `request` → `words`. If two sections would
+//! import each other, the part that they share belongs in `ui/`.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
 mod assets;
 mod commands;
+mod context;
 mod form;
 mod frame;
 mod html;
 mod link;
+mod number;
 mod page;
 mod pages;
 mod request;
@@ -23,7 +28,8 @@ mod serve;
 mod ui;
 mod words;
 
-pub use serve::{ConsoleContext, ask_for_login, serve};
+pub use context::ConsoleContext;
+pub use serve::{ask_for_login, serve};
 
 /// Whether a client that has not logged in may use the path.
 pub fn is_public(path: &str) -> bool {

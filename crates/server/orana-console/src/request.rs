@@ -12,9 +12,9 @@ use orana_api::{EncodedRequest, Endpoint, Problem, ProblemCode, TextList, messag
 use serde::de::DeserializeOwned;
 
 use crate::commands::shell_commands;
+use crate::context::ConsoleContext;
 use crate::form::FormValues;
 use crate::link::Link;
-use crate::serve::ConsoleContext;
 use crate::words::{Language, Sentence};
 
 /// Parameters that concern one view of a page. Links to variants of the page drop them.

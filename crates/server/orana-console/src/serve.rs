@@ -6,9 +6,9 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use orana_api::Problem;
 use orana_api::accounts::{GetSession, Session};
-use orana_api::client::ApiClient;
 use orana_api::services::{DEFAULT_NAMESPACE, ListNamespaces};
 
+use crate::context::ConsoleContext;
 use crate::form::FormValues;
 use crate::html::Html;
 use crate::link::Link;
@@ -19,24 +19,6 @@ use crate::{assets, frame, pages};
 
 const CONTENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                               connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
-
-/// What the server tells the console about one request of a browser.
-pub struct ConsoleContext {
-    /// A client of the API with the rights of the browser's user.
-    pub api: ApiClient,
-    /// Whether patterns limit these rights to some services or namespaces.
-    pub is_limited: bool,
-    /// Whether the browser uses TLS.
-    pub is_encrypted: bool,
-    /// The path below which the browser finds the console, without a slash at its end; empty for none.
-    pub prefix: std::sync::Arc<str>,
-    /// The name of this site.
-    pub site: Option<String>,
-    /// The number of the latest applied command. The browser loads the page again when there is a later one.
-    pub revision: i64,
-    /// Milliseconds since 1970.
-    pub now: i64,
-}
 
 /// Sends the browser to the login, and then back to `uri`.
 pub fn ask_for_login(uri: &Uri) -> Response {

@@ -10,7 +10,7 @@ use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
 use unic_langid::LanguageIdentifier;
 
 use crate::html::Html;
-use crate::ui::{self, Quantity};
+use crate::number::{self, Quantity};
 
 #[cfg(test)]
 mod tests;
@@ -122,7 +122,7 @@ impl Language {
         // The marks for bidirectional text would end up in names that users copy.
         bundle.set_use_isolating(false);
         bundle.set_formatter(Some(|value, _| match value {
-            FluentValue::Number(number) => Some(ui::number(number.value)),
+            FluentValue::Number(number) => Some(number::number(number.value)),
             _ => None,
         }));
         for source in self.sources() {

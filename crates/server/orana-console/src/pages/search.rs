@@ -12,7 +12,7 @@ use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui;
+use crate::ui::{self, short_name};
 
 /// The kinds in the order of the page, with their icons.
 const GROUPS: [(Kind, &str); 7] = [
@@ -129,11 +129,11 @@ fn row(request: &PageRequest, hit: &SearchHit) -> HitRow {
     let mut name = hit.id.clone();
     let detail = match hit.kind {
         Kind::Service => {
-            name = services::short_name(&hit.id);
+            name = short_name(&hit.id);
             let full_name = ServiceIdParts::of(&hit.id).name.trim_end_matches(':');
             (full_name != name).then(|| full_name.to_owned())
         }
-        Kind::Method => hit.service.as_deref().map(services::short_name),
+        Kind::Method => hit.service.as_deref().map(short_name),
         Kind::Config | Kind::Rule => hit.group.clone(),
         Kind::Address | Kind::Application | Kind::Instance => hit.detail.clone(),
     };

@@ -3,6 +3,7 @@
 use askama::Template;
 
 use crate::html::Html;
+use crate::number::Quantity;
 use crate::ui;
 
 /// The size of the view box.
@@ -163,7 +164,7 @@ impl ChartPeriod {
 }
 
 impl ChartUnit {
-    pub(crate) fn format(self, value: impl ui::Quantity) -> String {
+    pub(crate) fn format(self, value: impl Quantity) -> String {
         match self {
             ChartUnit::Count => ui::number(value),
             ChartUnit::Share => ui::percent(value),

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use askama::Template;
 use askama::filters::HtmlSafe;
 
-use super::Quantity;
 use crate::html::Html;
+use crate::number::Quantity;
 use crate::request::PageRequest;
 
 /// More instances than this share the cells in proportion.

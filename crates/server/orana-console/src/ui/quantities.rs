@@ -4,33 +4,12 @@ use askama::Template;
 use chrono::DateTime;
 
 use crate::html::Html;
+use crate::number::{Quantity, number};
 use crate::request::PageRequest;
 use crate::words::Sentence;
 
 /// The message and the seconds of each unit, the largest first.
 const DURATION_UNITS: [(&str, f64); 3] = [("days", 86_400.0), ("hours", 3_600.0), ("minutes", 60.0)];
-
-/// A number of any type, or a reference to one.
-pub(crate) trait Quantity {
-    fn value(&self) -> f64;
-}
-
-macro_rules! quantities {
-    ($($number:ty),*) => {
-        $(impl Quantity for $number {
-            fn value(&self) -> f64 {
-                *self as f64
-            }
-        })*
-    };
-}
-quantities!(u8, u16, u32, u64, usize, i32, i64, f32, f64);
-
-impl<T: Quantity> Quantity for &T {
-    fn value(&self) -> f64 {
-        (**self).value()
-    }
-}
 
 /// The script shows it in the zone of the browser.
 #[derive(Template)]
@@ -38,29 +17,6 @@ impl<T: Quantity> Quantity for &T {
 struct TimeTemplate {
     exact: String,
     shown: String,
-}
-
-/// With commas between thousands, and with fewer decimals the larger it is.
-pub(crate) fn number(number: impl Quantity) -> String {
-    let value = number.value();
-    let decimals = match value.abs() {
-        100.0.. => 0,
-        10.0.. => 1,
-        _ => 2,
-    };
-    let digits = format!("{:.decimals$}", value.abs());
-    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
-    let mut text = String::from(if value < 0.0 { "-" } else { "" });
-    for (index, digit) in whole.chars().enumerate() {
-        if index > 0 && (whole.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    match fraction.trim_end_matches('0') {
-        "" => text,
-        fraction => format!("{text}.{fraction}"),
-    }
 }
 
 /// `share` is from 0 to 1.

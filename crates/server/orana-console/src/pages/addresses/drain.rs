@@ -8,9 +8,8 @@ use super::progress::badges;
 use super::{chosen_addresses, next_page};
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review};
-use crate::pages::instances::service_name;
 use crate::request::{ApiResult, PageRequest};
-use crate::ui;
+use crate::ui::{self, service_name};
 use crate::words::Sentence;
 
 /// A host can have hundreds of services. Those in danger come first.

@@ -13,7 +13,6 @@ use orana_api::processes::InstanceState;
 use orana_api::site_drains::WHOLE_SITE;
 use orana_core::InstanceAddress;
 pub(super) use progress::drain_cards;
-pub(super) use whole_site::drained_name;
 
 use super::{events, instances};
 use crate::html::Html;

@@ -8,11 +8,11 @@ use orana_api::site_drains::WHOLE_SITE;
 use orana_api::{Problem, message};
 
 use super::progress::{origin, scope};
-use super::{chosen_addresses, drained_name, next_page};
+use super::{chosen_addresses, next_page};
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui;
+use crate::ui::{self, drained_name};
 use crate::words::Sentence;
 
 const MAX_ADDRESSES: usize = 100;

@@ -31,15 +31,6 @@ struct ProgressTemplate<'a> {
     cards: Html,
 }
 
-/// What a drain has taken out: an address, or the whole site.
-pub(in crate::pages) fn drained_name(request: &PageRequest, address: &str) -> Html {
-    if address == WHOLE_SITE {
-        request.say("drains-whole-site").html()
-    } else {
-        Html::text(address)
-    }
-}
-
 fn progress_link(request: &PageRequest) -> Link {
     request.link("/addresses").segment(WHOLE_SITE)
 }

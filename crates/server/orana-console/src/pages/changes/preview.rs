@@ -8,7 +8,7 @@ use orana_api::{Endpoint, Message, Problem};
 
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review};
-use crate::pages::{configs, rules};
+use crate::pages::rules;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;

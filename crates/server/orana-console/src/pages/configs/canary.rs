@@ -8,14 +8,14 @@ use orana_api::configs::{
     CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, GetDraft, ListenerCounts, StartCanaryRelease,
 };
 
+use super::OpenConfig;
 use super::editor::Edit;
 use super::listeners::MAX_ROWS;
-use super::{OpenConfig, address_of, connection_of};
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::pages::changes::{self, Preview};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, address_of, connection_of};
 use crate::words::Sentence;
 
 /// The fields that select the clients.

@@ -4,12 +4,12 @@ use askama::Template;
 use orana_api::configs::{Config, ConfigListener, DraftStatus, GetDraft, ListVersions, VersionSummary};
 use orana_api::{Message, Problem, ProblemCode, message};
 
-use super::{OpenConfig, address_of, connection_of, editor, history, type_name};
+use super::{OpenConfig, editor, history, type_name};
 use crate::html::Html;
 use crate::page::PageResult;
 use crate::pages::changes;
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, address_of, connection_of};
 
 /// A larger text is shown without colors and line numbers.
 pub(super) const MAX_COLORED_BYTES: usize = 200 << 10;

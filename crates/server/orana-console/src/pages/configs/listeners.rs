@@ -1,15 +1,13 @@
 //! The clients that follow a configuration, and the text that each has.
 
 use askama::Template;
-use orana_api::Protocol;
 use orana_api::configs::{ConfigListener, ListListeners};
 
 use super::OpenConfig;
 use crate::html::Html;
 use crate::page::PageResult;
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
-use crate::words::Sentence;
+use crate::ui::{self, Level, address_of, connection_host, connection_of};
 
 pub(super) const MAX_ROWS: usize = 500;
 
@@ -22,25 +20,6 @@ struct ListenersTemplate<'a> {
     listeners: Vec<ConfigListener>,
     hidden: usize,
     is_incomplete: bool,
-}
-
-/// The address by which a canary release selects the client, or else that of its connection.
-pub(in crate::pages) fn address_of(listener: &ConfigListener) -> String {
-    let reported = listener.reported_address.clone();
-    reported.unwrap_or_else(|| connection_host(listener))
-}
-
-fn connection_host(listener: &ConfigListener) -> String {
-    listener.address.ip().to_canonical().to_string()
-}
-
-pub(in crate::pages) fn connection_of(request: &PageRequest, listener: &ConfigListener) -> Sentence {
-    match listener.protocol {
-        // A client that polls uses many connections, so it has no port.
-        Protocol::Nacos if listener.address.port() == 0 => request.say("configs-long-poll"),
-        Protocol::Nacos => request.say("configs-grpc"),
-        protocol => request.label("protocol", protocol),
-    }
 }
 
 impl OpenConfig<'_> {

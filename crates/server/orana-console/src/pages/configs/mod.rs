@@ -22,7 +22,6 @@ use std::borrow::Cow;
 use axum::http::StatusCode;
 use orana_api::configs::{Config, ConfigName, ConfigPath, GetConfig, ListListeners};
 
-pub(super) use self::listeners::{address_of, connection_of};
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};

@@ -5,12 +5,12 @@ use orana_api::instance_details::{InstanceDetails, RemoveInstance};
 use orana_api::services::{ChangeInstance, HealthCheck};
 use orana_api::{Problem, ProblemCode, message};
 
-use super::{change_of, facts, link_of, service_name};
+use super::{change_of, facts, link_of};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui;
+use crate::ui::{self, service_name};
 use crate::words::Sentence;
 
 #[derive(Template)]

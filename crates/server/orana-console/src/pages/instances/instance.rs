@@ -11,13 +11,13 @@ use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
 use orana_core::InstanceAddress;
 
 use super::facts::{self, Figure};
-use super::{level, link_of, read, service_link, service_name};
+use super::{level, link_of, read, service_link};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::{addresses, changes, events, services};
+use crate::pages::{addresses, changes, events};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, service_name, short_name};
 use crate::words::Sentence;
 
 /// The event log of an address also has the entries of its other services.
@@ -117,7 +117,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
     Page::new(Html::text(&details.process.address), &template)
         .below(
             Link::service(&details.service),
-            Html::text(services::short_name(&details.service)),
+            Html::text(short_name(&details.service)),
         )
         .show()
 }

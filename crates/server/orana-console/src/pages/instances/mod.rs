@@ -8,24 +8,16 @@ mod metadata_form;
 mod new;
 mod test_call;
 
-use askama::Template;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails};
 use orana_api::processes::{InstanceState, Process};
-use orana_api::service_id::ServiceIdParts;
 use orana_api::services::ChangeInstance;
 
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
-
-#[derive(Template)]
-#[template(path = "instances/provisional.html")]
-struct ProvisionalTemplate<'a> {
-    request: &'a PageRequest,
-}
+use crate::ui::{self, Level, mark_if_provisional, service_name};
 
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match *path {
@@ -77,11 +69,6 @@ fn link_of(details: &InstanceDetails) -> Link {
     link(&details.service, &details.process.address)
 }
 
-/// The name in the id of a service, without the empty version and group of an interface.
-pub(super) fn service_name(id: &str) -> &str {
-    ServiceIdParts::of(id).name.trim_end_matches(':')
-}
-
 pub(super) fn service_link(id: &str) -> Html {
     ui::link(Link::service(id), service_name(id))
 }
@@ -104,13 +91,4 @@ pub(super) fn state(request: &PageRequest, process: &Process) -> Html {
         request.label("instances-state", process.state)
     };
     mark_if_provisional(request, process, ui::state(level(process.state), label))
-}
-
-/// Puts a badge behind the state of an instance that only members without quorum know.
-pub(super) fn mark_if_provisional(request: &PageRequest, process: &Process, state: Html) -> Html {
-    if process.provisional {
-        Html::join([state, Html::of(&ProvisionalTemplate { request })], " ")
-    } else {
-        state
-    }
 }

@@ -6,12 +6,13 @@ use orana_api::services::HealthCheck;
 use orana_api::{Problem, message};
 
 use super::actions::{check_fields, posted_check};
+use super::link_of;
 use super::metadata_form::MetadataForm;
-use super::{link_of, service_name};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
+use crate::ui::service_name;
 
 #[derive(Template)]
 #[template(path = "instances/new.html")]

@@ -12,9 +12,8 @@ use super::{link, service_link};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::services::short_name;
 use crate::request::{ApiResult, PageRequest};
-use crate::ui;
+use crate::ui::{self, short_name};
 
 /// Longer arguments get one line for each value.
 const MAX_SINGLE_LINE: usize = 60;

@@ -5,9 +5,8 @@ use orana_api::monitor::{CallStatistics, Series, SeriesMark};
 use orana_core::audit::AuditEvent;
 
 use crate::html::Html;
-use crate::pages::addresses::drained_name;
 use crate::request::PageRequest;
-use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};
+use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart, drained_name};
 use crate::words::Sentence;
 
 pub(super) const DAY_MS: i64 = 86_400_000;

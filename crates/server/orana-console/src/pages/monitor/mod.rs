@@ -9,12 +9,11 @@ pub(super) use charts::{call_cells, call_charts};
 use orana_api::monitor::{GetSeries, Grouping, ListTop, Series, SeriesPoint};
 use orana_api::{PointInTime, Side};
 
-use super::instances::service_name;
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui;
+use crate::ui::{self, service_name};
 use crate::words::Sentence;
 
 /// The shortest time that zooming in leads to.

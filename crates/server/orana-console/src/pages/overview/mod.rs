@@ -14,7 +14,7 @@ use super::{changes, cluster, monitor};
 use crate::html::Html;
 use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, drained_name};
 
 #[derive(Template)]
 #[template(path = "overview/overview.html")]
@@ -90,7 +90,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
 
 impl OverviewTemplate<'_> {
     fn drained(&self, drain: &OpenProblem) -> Html {
-        super::addresses::drained_name(self.request, &drain.subject)
+        drained_name(self.request, &drain.subject)
     }
 }
 

@@ -4,9 +4,9 @@ use orana_api::overview::{OpenProblem, OpenProblemKind as Kind};
 
 use crate::html::Html;
 use crate::link::Link;
-use crate::pages::{rules, services};
+use crate::pages::rules;
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, short_name};
 use crate::words::Sentence;
 
 /// Further callers are left out of a sentence.
@@ -68,7 +68,7 @@ impl<'a> ProblemRow<'a> {
         let subject = match kind {
             Kind::NoAdministrator => request.say("section-access").html(),
             Kind::NoQuorum | Kind::StorageNearLimit => request.say("section-cluster").html(),
-            _ if concerns_service(kind) => Html::text(services::short_name(&problem.subject)),
+            _ if concerns_service(kind) => Html::text(short_name(&problem.subject)),
             _ => Html::text(&problem.subject),
         };
         let term = match kind {

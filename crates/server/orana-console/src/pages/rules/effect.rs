@@ -5,9 +5,8 @@ use orana_api::changes::{ChangeEffect, ChangeResult};
 use orana_api::rules::{CallSettings, CallerEffect};
 
 use crate::html::Html;
-use crate::pages::services::short_name;
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, short_name};
 
 /// The check box with which a user accepts a warning.
 const ACCEPTANCE: &str = "accept";

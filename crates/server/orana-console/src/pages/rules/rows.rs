@@ -9,9 +9,8 @@ use orana_api::traffic::ServiceTraffic;
 use super::sentences::{SharedCalls, clause_sentence, condition_text, share_sentence, shared_calls};
 use crate::html::Html;
 use crate::link::Link;
-use crate::pages::services::short_name;
 use crate::request::PageRequest;
-use crate::ui;
+use crate::ui::{self, short_name};
 
 /// The kinds of documents that have the field `enabled`.
 const SWITCHABLE_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];

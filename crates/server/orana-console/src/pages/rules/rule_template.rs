@@ -11,8 +11,8 @@ use crate::form::FormValues;
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult, Review};
-use crate::pages::services::short_name;
 use crate::request::{ApiResult, PageRequest};
+use crate::ui::short_name;
 
 const KINDS: [RuleTemplateKind; 9] = [
     RuleTemplateKind::Timeout,

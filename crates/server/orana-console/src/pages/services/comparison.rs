@@ -3,11 +3,11 @@
 use askama::Template;
 use orana_api::services::{CompareInstances, Comparison};
 
-use super::short_name;
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
 use crate::request::PageRequest;
+use crate::ui::short_name;
 
 #[derive(Template)]
 #[template(path = "services/comparison.html")]

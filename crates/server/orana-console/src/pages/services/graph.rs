@@ -5,11 +5,11 @@ use orana_api::monitor::CallStatistics;
 use orana_api::services::{Service, ServiceKind};
 use orana_api::traffic::{CallerGroup, ServiceTraffic};
 
-use super::{health_cells, short_name, state_level};
+use super::{health_cells, state_level};
 use crate::html::Html;
 use crate::link::Link;
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, short_name};
 use crate::words::Sentence;
 
 /// On each side. The last one stands for all further ones.

@@ -6,12 +6,12 @@ use orana_api::services::{
     DEFAULT_GROUP, ListServices, Service, ServiceKind, ServiceList, ServiceState, ServiceTotals,
 };
 
-use super::{failing_instances, has_failing_calls, headline, health_cells, protocol_names, short_name, state_label};
+use super::{failing_instances, has_failing_calls, headline, health_cells, protocol_names, state_label};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
 use crate::request::PageRequest;
-use crate::ui;
+use crate::ui::{self, short_name};
 
 const WORST_FIRST: &str = "worst";
 /// The parameters of the page that an export keeps.

@@ -3,6 +3,7 @@
 mod comparison;
 mod consumers;
 mod graph;
+mod links;
 mod list;
 mod notices;
 mod removal;
@@ -12,7 +13,6 @@ mod sites;
 mod summary;
 mod tabs;
 
-use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{Service, ServiceState};
 
 use crate::html::Html;
@@ -35,15 +35,6 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
 /// The state of a service with its shape and color.
 pub(super) fn state_label(request: &PageRequest, state: ServiceState) -> Html {
     ui::state(state_level(state), request.label("services-state", state))
-}
-
-/// A Dubbo interface without package, version and group; any other name without group and namespace.
-pub(super) fn short_name(id: &str) -> String {
-    let name = ServiceIdParts::of(id).name;
-    match name.split_once(':') {
-        Some((interface, _)) => interface.rsplit('.').next().unwrap_or_default().to_owned(),
-        None => name.to_owned(),
-    }
 }
 
 fn state_level(state: ServiceState) -> Level {
@@ -91,20 +82,4 @@ fn protocol_names(service: &Service) -> Vec<String> {
         other => other.to_uppercase(),
     };
     service.protocols.iter().map(name).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_an_interface_loses_its_package() {
-        for (id, expected) in [
-            ("com.shop.StockService:1.0.0:", "StockService"),
-            ("com.shop.StockService::@DEFAULT_GROUP@dev", "StockService"),
-            ("search.shop.com@SHOP@dev", "search.shop.com"),
-        ] {
-            assert_eq!(short_name(id), expected);
-        }
-    }
 }

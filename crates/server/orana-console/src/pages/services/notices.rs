@@ -5,7 +5,7 @@ use orana_api::Message;
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{BlockingRule, Service, ServiceDetails, ServiceKind, ServiceState};
 
-use super::service::instance_link;
+use super::links::instance_link;
 use super::{failing_instances, has_failing_calls};
 use crate::html::Html;
 use crate::link::Link;

@@ -2,10 +2,11 @@
 
 use orana_api::services::RemoveService;
 
-use super::{service, short_name};
+use super::service;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::request::PageRequest;
+use crate::ui::short_name;
 
 pub(super) async fn review(request: &PageRequest, id: &str) -> PageResult {
     let service = service::read(request, id).await?.service;

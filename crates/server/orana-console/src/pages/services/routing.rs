@@ -6,7 +6,7 @@ use orana_api::explain::{CallExplanation, ExplainCall, RoutingStage};
 use orana_api::services::{Service, ServiceDetails};
 use orana_api::traffic::ServiceTraffic;
 
-use super::service::instance_link;
+use super::links::instance_link;
 use super::summary::{read_traffic, rules_card};
 use crate::html::Html;
 use crate::link::Link;

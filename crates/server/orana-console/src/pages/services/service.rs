@@ -4,12 +4,13 @@ use askama::Template;
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{GetService, Service, ServiceDetails, ServiceKind};
 
-use super::{consumers, headline, notices, protocol_names, routing, short_name, summary, tabs};
+use super::links::{instance_link, rule_template_link};
+use super::{consumers, headline, notices, protocol_names, routing, summary, tabs};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, short_name};
 
 /// The page of each other version or namespace has an entry in the menu.
 const MAX_OTHERS: usize = 8;
@@ -54,16 +55,6 @@ pub(super) async fn read(request: &PageRequest, id: &str) -> ApiResult<ServiceDe
         group: None,
     };
     request.call(&query).await
-}
-
-/// `/instances/SERVICE/PAGE`.
-pub(super) fn instance_link(service: &Service, page: &str) -> Link {
-    Link::new("/instances").segment(&service.id).segment(page)
-}
-
-/// The form of a new rule.
-pub(super) fn rule_template_link(request: &PageRequest, service: &Service) -> Link {
-    request.link("/change").with("service", &service.id)
 }
 
 fn list_tabs(request: &PageRequest, details: &ServiceDetails, current: &str) -> Vec<ServiceTab> {

@@ -8,13 +8,12 @@ use orana_api::site_policies::{
 };
 use orana_api::sites::LinkState;
 
-use super::short_name;
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult, Review};
 use crate::pages::rules::code_list;
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, short_name};
 
 const POLICIES: [SitePolicy; 3] = [SitePolicy::Fallback, SitePolicy::Both, SitePolicy::Local];
 

@@ -6,14 +6,13 @@ use orana_api::processes::{InstanceState, ServiceInstance};
 use orana_api::services::{ListInstances, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare, ServiceTraffic, WeightCause};
 
-use super::service::{instance_link, rule_template_link};
+use super::links::{instance_link, rule_template_link};
 use super::{graph, sites};
 use crate::html::Html;
 use crate::link::Link;
-use crate::pages::instances::mark_if_provisional;
 use crate::pages::rules::{RuleContext, rule_rows};
 use crate::request::{ApiResult, PageRequest};
-use crate::ui::{self, Level};
+use crate::ui::{self, Level, mark_if_provisional};
 
 /// The parameters that have a column until the user chooses others.
 const USUAL_COLUMNS: usize = 2;

@@ -7,7 +7,7 @@ use orana_api::events::ListEvents;
 use orana_api::monitor::{CallStatistics, GetSeries, Grouping, ListTop};
 use orana_api::services::{Service, ServiceDetails, ServiceMethod};
 
-use super::service::{instance_link, rule_template_link};
+use super::links::{instance_link, rule_template_link};
 use crate::html::Html;
 use crate::link::Link;
 use crate::pages::{changes, events, monitor};
