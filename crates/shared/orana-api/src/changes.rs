@@ -47,7 +47,7 @@ impl std::str::FromStr for CallTimeout {
     }
 }
 
-/// Writes the rules for a rule template.
+/// Writes the rules for a rule template. A field that belongs to another template is an error.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]

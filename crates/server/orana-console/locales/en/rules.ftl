@@ -5,6 +5,7 @@ message-unknown-rule = There is no rule <code>{ $key }</code> that can be enable
 message-rule-layout = <code>{ $key }</code> cannot be changed safely because of its formatting. Edit its YAML instead.
 message-rule-ignored = The rule <code>{ $key }</code> is disabled, or its key is not <code>{ $inner_key }</code>. Enable it, or edit its YAML.
 message-no-dubbo-interface = Rules apply to Dubbo interfaces only.
+message-rule-template-unused-field = The template <code>{ $template }</code> does not use <code>{ $field }</code>. Remove it, or choose another template.
 message-rule-template-range = Enter a whole number from { $min } to { $max }.
 message-rule-template-unknown-address = No provider is registered at <code>{ $address }</code>.
 message-rule-template-bad-condition = Write the parameter as <code>NAME=VALUE</code>.

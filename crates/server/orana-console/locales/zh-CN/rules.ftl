@@ -5,6 +5,7 @@ message-unknown-rule = 没有可以开关的规则 <code>{ $key }</code>。
 message-rule-layout = <code>{ $key }</code> 的格式无法安全地修改，请直接编辑其内容。
 message-rule-ignored = 规则 <code>{ $key }</code> 已关闭，或其 key 不是 <code>{ $inner_key }</code>。请先开启它，或编辑其内容。
 message-no-dubbo-interface = 规则仅适用于 Dubbo 接口。
+message-rule-template-unused-field = 规则模板 <code>{ $template }</code> 不使用 <code>{ $field }</code>。请删除该字段，或选择其他模板。
 message-rule-template-range = 请输入 { $min } 到 { $max } 之间的整数。
 message-rule-template-unknown-address = <code>{ $address }</code> 上没有已注册的提供者。
 message-rule-template-bad-condition = 请按 <code>名称=值</code> 的格式填写参数。

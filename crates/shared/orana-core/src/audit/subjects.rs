@@ -143,6 +143,36 @@ impl fmt::Display for LoginMethod {
 }
 
 impl RuleTemplateKind {
+    /// Whether the template applies to the instances that `address` or `where` select.
+    pub fn selects_instances(self) -> bool {
+        match self {
+            Self::Weight | Self::Share | Self::Disable | Self::Tag => true,
+            Self::Balance | Self::Timeout | Self::Retries | Self::Access | Self::Route => false,
+        }
+    }
+
+    /// Whether `method` can limit the template to one method.
+    pub fn accepts_method(self) -> bool {
+        match self {
+            Self::Balance | Self::Timeout | Self::Retries => true,
+            Self::Weight | Self::Share | Self::Disable | Self::Access | Self::Tag | Self::Route => false,
+        }
+    }
+
+    /// Whether `force` decides what happens to calls that match no provider.
+    pub fn accepts_force(self) -> bool {
+        match self {
+            Self::Tag | Self::Route => true,
+            Self::Weight
+            | Self::Share
+            | Self::Balance
+            | Self::Timeout
+            | Self::Retries
+            | Self::Disable
+            | Self::Access => false,
+        }
+    }
+
     /// Returns the name that the API uses, such as `timeout`.
     pub fn name(self) -> &'static str {
         match self {

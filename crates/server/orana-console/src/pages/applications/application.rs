@@ -5,6 +5,7 @@ use orana_api::Side;
 use orana_api::applications::{
     ApplicationDetails, ApplicationGraph, ApplicationInstance, GetApplication, GetApplicationGraph, Neighbor,
 };
+use orana_api::changes::RuleTemplateKind;
 use orana_api::events::{EventList, ListEvents};
 use orana_api::monitor::CallStatistics;
 use orana_api::services::{ListServices, Service, ServiceKind, ServiceList};
@@ -19,9 +20,19 @@ use crate::words::Sentence;
 
 const MAX_EVENTS: u32 = 10;
 /// The rules that the menu offers, by their intent.
-const RULE_TEMPLATES: [&str; 4] = ["timeout", "weight", "share", "route"];
+const RULE_TEMPLATES: [RuleTemplateKind; 4] = [
+    RuleTemplateKind::Timeout,
+    RuleTemplateKind::Weight,
+    RuleTemplateKind::Share,
+    RuleTemplateKind::Route,
+];
 /// The rules for selected instances.
-const INSTANCE_RULE_TEMPLATES: [&str; 4] = ["weight", "share", "disable", "tag"];
+const INSTANCE_RULE_TEMPLATES: [RuleTemplateKind; 4] = [
+    RuleTemplateKind::Weight,
+    RuleTemplateKind::Share,
+    RuleTemplateKind::Disable,
+    RuleTemplateKind::Tag,
+];
 
 #[derive(Template)]
 #[template(path = "applications/application.html")]
@@ -116,11 +127,11 @@ impl ApplicationTemplate<'_> {
         services.find(|service| service.kind == ServiceKind::Interface && self.provides(service))
     }
 
-    fn rule_templates(&self) -> [&'static str; 4] {
+    fn rule_templates(&self) -> [RuleTemplateKind; 4] {
         RULE_TEMPLATES
     }
 
-    fn instance_rule_templates(&self) -> [&'static str; 4] {
+    fn instance_rule_templates(&self) -> [RuleTemplateKind; 4] {
         INSTANCE_RULE_TEMPLATES
     }
 

@@ -1,7 +1,7 @@
 //! The page of one instance. It answers: is it alive, does it get calls, may I stop it?
 
 use askama::Template;
-use orana_api::changes::{AuditEntry, AuditEvent, ListAudit};
+use orana_api::changes::{AuditEntry, AuditEvent, ListAudit, RuleTemplateKind};
 use orana_api::events::{EventEntry, EventKind, ListEvents};
 use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
 use orana_api::processes::ListState;
@@ -261,7 +261,7 @@ impl InstanceTemplate<'_> {
     }
 
     fn weight_rule_link(&self) -> Link {
-        let form = self.request.link("/change").with("template", "weight");
+        let form = self.request.link("/change").with("template", RuleTemplateKind::Weight);
         form.with("service", &self.details.service)
             .with("address", &self.details.process.address)
     }

@@ -1,6 +1,7 @@
 //! The list of rules as sentences: one row with a switch for each document, and in it one line for each clause.
 
 use askama::Template;
+use orana_api::changes::RuleTemplateKind;
 use orana_api::configs::{ConfigName, RuleState, RuleSummary};
 use orana_api::rules::{RuleAction, RuleClause, RuleMatch, RuleOverride};
 use orana_api::services::Service;
@@ -59,7 +60,7 @@ struct ClauseLine {
 fn route_form(form: Link, when: &[RuleMatch], then: &[RuleMatch], force: bool) -> Option<Link> {
     match when {
         _ if !then.is_empty() => {
-            let form = form.with("template", "route").with("force", force);
+            let form = form.with("template", RuleTemplateKind::Route).with("force", force);
             Some(
                 form.with("when", condition_text(when))
                     .with("then", condition_text(then)),
@@ -67,7 +68,10 @@ fn route_form(form: Link, when: &[RuleMatch], then: &[RuleMatch], force: bool) -
         }
         [hosts] if hosts.key == "host" => {
             let list = if hosts.negated { "allow" } else { "deny" };
-            Some(form.with("template", "access").with(list, hosts.values.join(", ")))
+            Some(
+                form.with("template", RuleTemplateKind::Access)
+                    .with(list, hosts.values.join(", ")),
+            )
         }
         _ => None,
     }
@@ -81,13 +85,20 @@ fn override_form(form: Link, set: &RuleOverride) -> Option<Link> {
         return None;
     }
     let template = match (setting.name.as_str(), &set.providers[..]) {
-        ("disabled", [address]) => return Some(form.with("template", "disable").with("address", address)),
-        ("timeout", []) => "timeout",
-        ("retries", []) => "retries",
-        ("loadbalance", []) => "balance",
+        ("disabled", [address]) => {
+            return Some(
+                form.with("template", RuleTemplateKind::Disable)
+                    .with("address", address),
+            );
+        }
+        ("timeout", []) => RuleTemplateKind::Timeout,
+        ("retries", []) => RuleTemplateKind::Retries,
+        ("loadbalance", []) => RuleTemplateKind::Balance,
         _ => return None,
     };
-    let form = form.with("template", template).with(template, &setting.value);
+    let form = form
+        .with("template", template)
+        .with(&template.to_string(), &setting.value);
     Some(form.with("method", setting.method.as_deref().unwrap_or_default()))
 }
 
@@ -105,7 +116,7 @@ fn form_link(request: &PageRequest, clause: &RuleClause, shared: Option<&SharedC
     let form = request.link("/change").with(scope, subject);
     if let Some(shared) = shared {
         let form = form
-            .with("template", "share")
+            .with("template", RuleTemplateKind::Share)
             .with("percent", (shared.share * 100.0).round());
         return Some(match &shared.condition {
             Some(condition) => form.with("where", condition),
@@ -117,11 +128,13 @@ fn form_link(request: &PageRequest, clause: &RuleClause, shared: Option<&SharedC
         RuleAction::Set { set } if is_of_service => override_form(form, set),
         RuleAction::Weights { groups } => {
             let group = groups.iter().min_by_key(|group| group.addresses.len())?;
-            let form = form.with("template", "weight").with("weight", group.weight);
+            let form = form
+                .with("template", RuleTemplateKind::Weight)
+                .with("weight", group.weight);
             Some(with_addresses(form, &group.addresses))
         }
         RuleAction::Tag { name, addresses } if !addresses.is_empty() => Some(with_addresses(
-            form.with("template", "tag").with("tag", name),
+            form.with("template", RuleTemplateKind::Tag).with("tag", name),
             addresses,
         )),
         _ => None,

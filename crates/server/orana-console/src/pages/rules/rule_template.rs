@@ -32,8 +32,7 @@ const INCOMPLETE: [&str; 3] = ["missing-field", "rule-template-no-selection", "r
 #[template(path = "rules/rule_template.html")]
 struct FormTemplate<'a> {
     request: &'a PageRequest,
-    /// The name of the intent in the API.
-    kind: String,
+    kind: RuleTemplateKind,
     tabs: Vec<RuleTemplateTab>,
     /// The hidden fields with the services or the application.
     scope: Html,
@@ -89,12 +88,13 @@ fn chosen_addresses(request: &PageRequest) -> Vec<&str> {
 
 fn read_rule_template(request: &PageRequest, kind: RuleTemplateKind) -> ApiResult<ApplyRuleTemplate> {
     let addresses = TextList::split(&chosen_addresses(request).join(","));
-    let has_force = matches!(kind, RuleTemplateKind::Route | RuleTemplateKind::Tag) && !is_ticked(request, "remove");
+    let has_force = kind.accepts_force() && !is_ticked(request, "remove");
     Ok(ApplyRuleTemplate {
         service: request.list("service"),
         application: request.text("application"),
         namespace: Some(request.namespace.clone()),
-        addresses: Some(addresses).filter(|list| !list.0.is_empty()),
+        // The URL keeps the selected instances while the user visits the tabs of other templates.
+        addresses: Some(addresses).filter(|list| kind.selects_instances() && !list.0.is_empty()),
         condition: request.text("where"),
         method: request.text("method"),
         weight: request.parsed("weight")?,
@@ -142,10 +142,6 @@ impl FormTemplate<'_> {
             return Html::default();
         }
         Html::of(&OptionsTemplate { options })
-    }
-
-    fn is_one_of(&self, kinds: &str) -> bool {
-        kinds.split(' ').any(|kind| kind == self.kind)
     }
 
     fn is_removal(&self) -> bool {
@@ -257,7 +253,7 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
     let hidden = scope.fields().map(|(name, value)| request.hidden_field(name, value));
     review.body = Html::of(&FormTemplate {
         request,
-        kind: kind.to_string(),
+        kind,
         tabs: scope.tabs(request, kind),
         scope: Html::join(hidden, ""),
         present: choices.present(request, kind).await?,

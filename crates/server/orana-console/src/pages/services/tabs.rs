@@ -2,7 +2,7 @@
 
 use askama::Template;
 use orana_api::Side;
-use orana_api::changes::ListChanges;
+use orana_api::changes::{ListChanges, RuleTemplateKind};
 use orana_api::events::ListEvents;
 use orana_api::monitor::{CallStatistics, GetSeries, Grouping, ListTop};
 use orana_api::services::{Service, ServiceDetails, ServiceMethod};
@@ -117,7 +117,7 @@ fn method_row<'a>(request: &PageRequest, service: &Service, method: &'a ServiceM
         parameters: types.unwrap_or_else(|| "–".to_owned()),
         result: short_type(method.returns.as_deref().unwrap_or("–")),
         test: instance_link(service, "test").with("method", name),
-        timeout: form.with("template", "timeout").with("method", name),
+        timeout: form.with("template", RuleTemplateKind::Timeout).with("method", name),
         routing: Link::service(&service.id).segment("routing").with("method", name),
     }
 }

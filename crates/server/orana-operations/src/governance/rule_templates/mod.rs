@@ -6,20 +6,21 @@
 //! (`ConfigParser`).
 
 mod documents;
+mod template;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
-use orana_api::changes::{ApplyRuleTemplate, CallTimeout, RuleTemplateKind};
-use orana_api::{Message, TextList, message};
+use orana_api::changes::{ApplyRuleTemplate, LoadBalancer};
+use orana_api::{Message, message};
 use orana_state::InstanceAddress;
 
 use super::routed_service::{RoutedProvider, RoutedService, RuleSource};
 use super::rule_value::RuleValue;
 use crate::{OperationError, OperationResult};
 use documents::{DocumentEditor, ItemEdit, RuleKind, RuleSubject, quote};
+use template::{RuleTemplate, items};
 
 const MIN_SHARE_WEIGHT: f64 = 100.0;
 
@@ -63,16 +64,16 @@ pub(super) fn plan_rule_template<'a>(
         editor: DocumentEditor::new(rules, request.force),
         warnings: Vec::new(),
     };
-    match request.template {
-        RuleTemplateKind::Weight => planner.set_weight(),
-        RuleTemplateKind::Share => planner.share(),
-        RuleTemplateKind::Balance => planner.set_balance(),
-        RuleTemplateKind::Timeout => planner.set_timeout(),
-        RuleTemplateKind::Retries => planner.set_retries(),
-        RuleTemplateKind::Disable => planner.disable(),
-        RuleTemplateKind::Access => planner.restrict_access(),
-        RuleTemplateKind::Tag => planner.tag(),
-        RuleTemplateKind::Route => planner.route(),
+    match RuleTemplate::parse(request)? {
+        RuleTemplate::Weight { weight } => planner.set_weight(weight),
+        RuleTemplate::Share { percent } => planner.share(percent),
+        RuleTemplate::Balance { balancer } => planner.set_balance(balancer),
+        RuleTemplate::Timeout { millis } => planner.set_number("timeout", millis),
+        RuleTemplate::Retries { retries } => planner.set_number("retries", retries),
+        RuleTemplate::Disable => planner.disable(),
+        RuleTemplate::Access { allow, deny } => planner.restrict_access(allow, deny),
+        RuleTemplate::Tag { name } => planner.tag(name),
+        RuleTemplate::Route { when, then } => planner.route(when, then),
     }?;
     Ok(RuleTemplatePlan {
         texts: planner.editor.into_texts(),
@@ -93,10 +94,6 @@ fn share_weights(percent: u32, chosen: usize, others: usize) -> [u32; 2] {
     weights.map(|weight| (weight / smallest * MIN_SHARE_WEIGHT).round() as u32)
 }
 
-fn items(list: &Option<TextList>) -> &[String] {
-    list.as_ref().map_or(&[], |list| &list.0)
-}
-
 /// Whether an item sets this parameter and nothing else, for all consumers.
 fn sets_only(item: &RuleValue, side: &str, parameter: &str) -> bool {
     let is_for_all_hosts = side == "provider" || !item.has("addresses") || item.texts("addresses") == ["0.0.0.0"];
@@ -113,29 +110,6 @@ fn names_one_of(item: &RuleValue, key: &str, addresses: &BTreeSet<String>) -> bo
 }
 
 impl RuleTemplatePlanner<'_> {
-    /// The value to set; `None` if the request removes the setting.
-    fn value<T>(&self, field: &str, value: Option<T>) -> OperationResult<Option<T>> {
-        if self.request.remove {
-            return Ok(None);
-        }
-        value.map(Some).ok_or_else(|| OperationError::missing(field))
-    }
-
-    fn number(&self, field: &str, number: Option<u32>, range: RangeInclusive<u32>) -> OperationResult<Option<u32>> {
-        match self.value(field, number)? {
-            Some(number) if !range.contains(&number) => Err(OperationError::invalid(
-                field,
-                message!(
-                    "rule-template-range",
-                    "expected a whole number from {min} to {max}",
-                    min = range.start(),
-                    max = range.end()
-                ),
-            )),
-            number => Ok(number),
-        }
-    }
-
     fn addresses_where(&self, is_wanted: impl Fn(&RoutedProvider) -> bool) -> BTreeSet<String> {
         let found = self.providers.iter().filter(|provider| is_wanted(provider));
         found.map(|provider| provider.address_in_rules()).collect()
@@ -196,15 +170,14 @@ impl RuleTemplatePlanner<'_> {
         Ok(())
     }
 
-    fn set_weight(&mut self) -> OperationResult<()> {
-        let weight = self.number("weight", self.request.weight, 0..=1_000_000)?;
+    fn set_weight(&mut self, weight: Option<u32>) -> OperationResult<()> {
         let addresses = self.selected()?;
         let weights = addresses.iter().filter_map(|address| Some((address.clone(), weight?)));
         self.replace_weights(Some(&addresses), weights.collect())
     }
 
-    fn share(&mut self) -> OperationResult<()> {
-        let Some(percent) = self.number("percent", self.request.percent, 0..=100)? else {
+    fn share(&mut self, percent: Option<u32>) -> OperationResult<()> {
+        let Some(percent) = percent else {
             return self.replace_weights(None, Vec::new());
         };
         let chosen = self.selected()?;
@@ -260,24 +233,13 @@ impl RuleTemplatePlanner<'_> {
         }
     }
 
-    fn set_balance(&mut self) -> OperationResult<()> {
-        let name = self.value("balance", self.request.balance)?;
-        let value = name.map(|name| quote(&name.to_string()));
+    fn set_balance(&mut self, balancer: Option<LoadBalancer>) -> OperationResult<()> {
+        let value = balancer.map(|balancer| quote(&balancer.to_string()));
         self.set_parameter("loadbalance", value, "type: balancing\nenabled: true\n")
     }
 
-    fn set_timeout(&mut self) -> OperationResult<()> {
-        let millis = self.request.timeout.map(|timeout| match timeout {
-            CallTimeout::Millis(millis) => millis,
-            CallTimeout::Span(span) => u32::try_from(span.millis()).unwrap_or(u32::MAX),
-        });
-        let millis = self.number("timeout", millis, 1..=3_600_000)?;
-        self.set_parameter("timeout", millis.map(|millis| millis.to_string()), "")
-    }
-
-    fn set_retries(&mut self) -> OperationResult<()> {
-        let retries = self.number("retries", self.request.retries, 0..=100)?;
-        self.set_parameter("retries", retries.map(|retries| retries.to_string()), "")
+    fn set_number(&mut self, name: &str, number: Option<u32>) -> OperationResult<()> {
+        self.set_parameter(name, number.map(|number| number.to_string()), "")
     }
 
     /// Sets a parameter for all consumers. `value` is YAML, and `head` the first lines of the item.
@@ -327,11 +289,11 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn restrict_access(&mut self) -> OperationResult<()> {
+    fn restrict_access(&mut self, allow: &[String], deny: &[String]) -> OperationResult<()> {
         let mut added = Vec::new();
         if !self.request.remove {
-            added.extend(barring_condition("allow", "!=", items(&self.request.allow))?);
-            added.extend(barring_condition("deny", "=", items(&self.request.deny))?);
+            added.extend(barring_condition("allow", "!=", allow)?);
+            added.extend(barring_condition("deny", "=", deny)?);
             if added.is_empty() {
                 return Err(OperationError::invalid(
                     "allow",
@@ -352,9 +314,7 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn route(&mut self) -> OperationResult<()> {
-        let when = self.request.when.as_deref().unwrap_or_default();
-        let then = self.value("then", self.request.then.as_deref().filter(|then| !then.is_empty()))?;
+    fn route(&mut self, when: &str, then: Option<&str>) -> OperationResult<()> {
         let item = then.map(|then| quote(format!("{when} => {then}").trim()));
         let has_same_subject = |item: &RuleValue| {
             item.condition()
@@ -367,10 +327,7 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn tag(&mut self) -> OperationResult<()> {
-        let Some(name) = self.request.tag.as_deref().filter(|name| !name.is_empty()) else {
-            return Err(OperationError::missing("tag"));
-        };
+    fn tag(&mut self, name: &str) -> OperationResult<()> {
         let selected = if self.request.remove {
             BTreeSet::new()
         } else {
