@@ -15,7 +15,7 @@ use crate::commands::shell_commands;
 use crate::context::ConsoleContext;
 use crate::form::FormValues;
 use crate::link::Link;
-use crate::words::{Language, Sentence};
+use crate::words::{Language, Sentence, label_id};
 
 /// Parameters that concern one view of a page. Links to variants of the page drop them.
 const PASSING_PARAMETERS: [&str; 3] = ["lang", "theme", "change"];
@@ -143,9 +143,9 @@ impl PageRequest {
         self.language.say(id)
     }
 
-    /// The label of a term of the API: the message `KIND-TERM`, with hyphens for underscores and spaces.
+    /// The label of a term of the API. `words/term_tests.rs` lists the enums that have labels.
     pub(crate) fn label(&self, kind: &str, term: impl Display) -> Sentence {
-        self.say(&format!("{kind}-{}", term.to_string().replace(['_', ' '], "-")))
+        self.say(&label_id(kind, term))
     }
 
     /// Another page in the same namespace.

@@ -13,6 +13,8 @@ use crate::html::Html;
 use crate::number::{self, Quantity};
 
 #[cfg(test)]
+pub(crate) mod term_tests;
+#[cfg(test)]
 mod tests;
 
 /// The file of one topic in both languages.
@@ -69,6 +71,11 @@ pub(crate) struct Sentence {
 enum Argument {
     Markup(Html),
     Number(f64),
+}
+
+/// The ID of the message that labels a term: `KIND-TERM`, with hyphens for underscores and spaces.
+pub(crate) fn label_id(kind: &str, term: impl Display) -> String {
+    format!("{kind}-{}", term.to_string().replace(['_', ' '], "-"))
 }
 
 impl Language {

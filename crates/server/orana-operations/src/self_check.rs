@@ -5,7 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::{AccessPolicy, Account, AccountKind, Caller, ProtocolKind};
-use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck, OpenProblem, OpenProblemKind, SelfCheck};
+use orana_api::overview::{
+    Diagnostic, DiagnosticArea, DiagnosticLevel, DiagnosticTarget, GetSelfCheck, OpenProblem, OpenProblemKind,
+    SelfCheck,
+};
 use orana_api::{Message, message};
 use orana_catalog::Snapshot;
 use orana_core::audit::AuditEvent;
@@ -14,17 +17,27 @@ use orana_state::State;
 use orana_wire::zookeeper::data::session_password;
 
 use crate::audit::{AuditQuery, configs_of};
-use crate::inventory::visible_services;
+use crate::inventory::{describe_protocol_kind, visible_services};
 use crate::{ClientPort, OperationResult, Operations};
 
 const RECENT_MS: i64 = 30 * 86_400_000;
 const MAX_SEARCHED_WRITES: usize = 1_000;
 const MAX_LISTED_CLIENTS: usize = 20;
 
-fn diagnostic(level: DiagnosticLevel, subject: &str, message: Message, hint: Option<Message>) -> Diagnostic {
+fn diagnostic(
+    level: DiagnosticLevel,
+    subject: DiagnosticTarget,
+    message: Message,
+    hint: Option<Message>,
+) -> Diagnostic {
+    let mut words = Vec::new();
+    words.extend(subject.area.map(|area| area.to_string()));
+    words.extend(subject.protocol.map(|protocol| protocol.to_string()));
+    words.extend(subject.name.clone());
     Diagnostic {
         level,
-        subject: subject.to_owned(),
+        subject: words.join(" "),
+        target: subject,
         summary: message.text.clone(),
         hint: hint.as_ref().map(Message::to_string).unwrap_or_default(),
         message,
@@ -32,8 +45,29 @@ fn diagnostic(level: DiagnosticLevel, subject: &str, message: Message, hint: Opt
     }
 }
 
-fn warning(subject: &str, message: Message, hint: Message) -> Diagnostic {
+fn warning(subject: DiagnosticTarget, message: Message, hint: Message) -> Diagnostic {
     diagnostic(DiagnosticLevel::Warning, subject, message, Some(hint))
+}
+
+fn area_target(area: DiagnosticArea) -> DiagnosticTarget {
+    DiagnosticTarget {
+        area: Some(area),
+        ..DiagnosticTarget::default()
+    }
+}
+
+fn protocol_target(protocol: ProtocolKind) -> DiagnosticTarget {
+    DiagnosticTarget {
+        protocol: Some(describe_protocol_kind(protocol)),
+        ..DiagnosticTarget::default()
+    }
+}
+
+fn named_target(name: &str) -> DiagnosticTarget {
+    DiagnosticTarget {
+        name: Some(name.to_owned()),
+        ..DiagnosticTarget::default()
+    }
 }
 
 fn is_loopback(address: SocketAddr) -> bool {
@@ -41,7 +75,7 @@ fn is_loopback(address: SocketAddr) -> bool {
 }
 
 /// What the anonymous clients of a port that other hosts reach may do.
-fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configs: bool) -> Diagnostic {
+fn check_open_port(subject: DiagnosticTarget, protocol: ProtocolKind, protects_configs: bool) -> Diagnostic {
     let (level, text) = match (protocol, protects_configs) {
         (ProtocolKind::ZooKeeper, true) => (
             DiagnosticLevel::Danger,
@@ -108,7 +142,10 @@ fn check_open_port(subject: &str, protocol: ProtocolKind, protects_configs: bool
 }
 
 fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool) -> Diagnostic {
-    let subject = &format!("{} {}", port.protocol.name(), port.address);
+    let subject = DiagnosticTarget {
+        name: Some(port.address.to_string()),
+        ..protocol_target(port.protocol)
+    };
     let is_remote = !is_loopback(port.address) || policy.has_only_remote_clients;
     if port.anonymous.is_some() && is_remote {
         check_open_port(subject, port.protocol, policy.anonymous.protects_configs())
@@ -223,13 +260,13 @@ fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
         ),
         _ => return None,
     };
-    Some(warning(&problem.subject, text, hint))
+    Some(warning(named_target(&problem.subject), text, hint))
 }
 
 /// Judges a protocol adapter in `plain-logins`. Where applications have the choice of TLS, their logins decide: the
 /// audit log has those of all members. Without TLS they have no choice, and `http` has the passwords of operators.
 fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &State, now: i64) -> Diagnostic {
-    let subject = protocol.name();
+    let subject = protocol_target(protocol);
     let offers_tls = ports.iter().any(|port| port.protocol == protocol && port.has_tls);
     if !offers_tls || protocol == ProtocolKind::Http {
         return warning(
@@ -245,7 +282,7 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
         );
     }
     let recent = state.audit_log().take_while(|entry| entry.at >= now - RECENT_MS);
-    let of_protocol = recent.filter(|entry| entry.protocol == subject);
+    let of_protocol = recent.filter(|entry| entry.protocol == protocol.name());
     let plain = of_protocol.filter(|entry| matches!(entry.note.event, AuditEvent::LoggedIn { plaintext: true, .. }));
     let accounts: BTreeSet<String> = plain.map(|entry| entry.user).collect();
     if accounts.is_empty() {
@@ -274,7 +311,7 @@ fn check_certificate_users(policy: &AccessPolicy, users: &[Account]) -> Vec<Diag
     let mut diagnostics = Vec::new();
     if users.iter().any(|user| user.by_certificate) && !policy.anonymous.elsewhere.is_empty() {
         diagnostics.push(warning(
-            "certificates",
+            area_target(DiagnosticArea::Certificates),
             message!(
                 "check-anonymous-certificates",
                 "A certificate without a user is an anonymous client, even after its user was removed."
@@ -299,7 +336,7 @@ fn check_secrets(state: &State) -> Vec<Diagnostic> {
             count = weak
         );
         diagnostics.push(warning(
-            "users",
+            area_target(DiagnosticArea::Users),
             text,
             message!("hint-digest-md5", "Protect data directories and backups."),
         ));
@@ -313,7 +350,7 @@ fn check_secrets(state: &State) -> Vec<Diagnostic> {
             count = endless
         );
         diagnostics.push(warning(
-            "tokens",
+            area_target(DiagnosticArea::Tokens),
             text,
             message!("hint-endless-tokens", "Create tokens with `--for`."),
         ));
@@ -331,7 +368,7 @@ fn check_imported_sessions(state: &State) -> Option<Diagnostic> {
         return None;
     }
     Some(warning(
-        "sessions",
+        area_target(DiagnosticArea::Sessions),
         message!(
             "check-imported-sessions",
             "Sessions from ZooKeeper, which other clients can take over: {count}.",
@@ -361,7 +398,7 @@ fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Diagnostic> {
             protocol = protocol
         );
         warning(
-            client,
+            named_target(client),
             text,
             message!("hint-direct-writer", "`orana audit` shows its changes."),
         )
@@ -388,7 +425,7 @@ fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Diagnostic> {
         "Versions in use: {versions}.",
         versions = Vec::from_iter(releases).join(", ")
     );
-    Some(diagnostic(DiagnosticLevel::Ok, "Dubbo", text, None))
+    Some(diagnostic(DiagnosticLevel::Ok, named_target("Dubbo"), text, None))
 }
 
 impl Operations {
@@ -401,7 +438,7 @@ impl Operations {
         diagnostics.extend(check_certificate_users(policy, &self.access.users()));
         if self.access.is_development() {
             diagnostics.push(warning(
-                "users",
+                area_target(DiagnosticArea::Users),
                 message!(
                     "check-development-mode",
                     "The server runs in development mode, without authentication."
@@ -413,7 +450,7 @@ impl Operations {
             ));
         } else if !has_administrator {
             diagnostics.push(warning(
-                "users",
+                area_target(DiagnosticArea::Users),
                 message!("check-no-administrator", "There is no administrator yet."),
                 message!("hint-no-administrator", "Run `orana user setup NAME`."),
             ));
@@ -427,7 +464,7 @@ impl Operations {
                 limit = usage.max_bytes
             );
             diagnostics.push(warning(
-                "memory",
+                area_target(DiagnosticArea::Memory),
                 text,
                 message!(
                     "hint-state-full",
@@ -437,7 +474,7 @@ impl Operations {
         }
         if self.member.members().len() < 3 {
             diagnostics.push(warning(
-                "cluster",
+                area_target(DiagnosticArea::Cluster),
                 message!("check-few-members", "The loss of one host stops all writes."),
                 message!("hint-few-members", "Run three members."),
             ));
@@ -451,7 +488,10 @@ impl Operations {
                 "The monitor service has no passwords, so its clients may report and read all statistics."
             );
             diagnostics.push(warning(
-                &format!("monitor {address}"),
+                DiagnosticTarget {
+                    name: Some(address.to_string()),
+                    ..area_target(DiagnosticArea::Monitor)
+                },
                 text,
                 message!("hint-open-monitor", "Restrict access to this port with a firewall."),
             ));
@@ -525,6 +565,8 @@ mod tests {
             };
             let diagnostic = check_port(&port, &AccessPolicy::default(), true);
             assert_eq!(diagnostic.level, expected, "{protocol:?} {address}");
+            assert_eq!(diagnostic.subject, format!("{} {address}", protocol.name()));
+            assert_eq!(diagnostic.target.name.as_deref(), Some(address));
         }
     }
 }

@@ -172,6 +172,8 @@ pub struct ConfigWrite {
     pub etag: String,
     /// The content diff, in the unified format.
     pub diff: String,
+    /// Whether the change deletes the configuration.
+    pub deleted: bool,
 }
 
 /// The effect of changed rules on the registered consumers.
@@ -218,15 +220,28 @@ pub struct ConsumerEffect {
     pub names: Vec<String>,
 }
 
+/// Why a dry run did not evaluate a consumer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum UnevaluatedReason {
+    /// The consumer runs Dubbo 2.6, which reads only copies of service rules.
+    OldDubbo,
+    /// The dry run reached its limit of consumers or time.
+    Limit,
+    /// A route depends on the consumer's application, which is unknown.
+    Unnamed,
+}
+display_as_name!(UnevaluatedReason);
+
 /// Consumers whose calls a dry run has not tried.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct UnevaluatedConsumers {
     /// The reason.
     pub why: String,
-    /// The reason as a code: `limit`, `old-dubbo` or `unnamed`.
-    #[serde(default)]
-    pub code: String,
+    /// The reason as a code.
+    pub code: UnevaluatedReason,
     /// Their number.
     pub count: usize,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::rules::RuleClause;
+use crate::rules::{ConsumerName, RuleClause};
 
 /// Shows the providers that a consumer reaches, and why.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -58,6 +58,8 @@ pub struct CallExplanation {
     /// The consumer, as `APPLICATION@HOST`.
     #[serde(rename = "as")]
     pub consumer: String,
+    /// The same consumer, with application and host as separate fields.
+    pub caller: ConsumerName,
     /// The number of the latest command that the member has applied.
     pub revision: i64,
     /// The number of providers in the consumer's list.
@@ -93,12 +95,33 @@ pub struct CallExplanation {
     pub unknown_method: bool,
 }
 
+/// What a routing stage filters providers by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RoutingStageKind {
+    /// An override rule.
+    Configurator,
+    /// Whether the provider is enabled and has a protocol that the consumer supports.
+    Usable,
+    /// Whether the provider has the method.
+    Method,
+    /// The tag of the call.
+    Tag,
+    /// Any other router.
+    #[serde(other)]
+    Other,
+}
+display_as_name!(RoutingStageKind);
+
 /// What a part of a rule has removed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RoutingStage {
     /// The router, such as `tag` or `condition`.
     pub name: String,
+    /// What the stage filters by.
+    pub kind: RoutingStageKind,
     /// The rule and its line.
     pub rule: String,
     /// The number of providers before this stage.

@@ -176,6 +176,12 @@ pub struct TopList {
 pub struct TopRow {
     /// Its name.
     pub name: String,
+    /// The service; `null` if the rows are applications or hosts.
+    pub service: Option<String>,
+    /// The method; `null` unless the rows are methods.
+    pub method: Option<String>,
+    /// The application; `null` unless the rows are applications or callers.
+    pub application: Option<String>,
     /// Its calls.
     #[serde(flatten)]
     pub calls: CallStatistics,

@@ -278,6 +278,40 @@ pub enum DiagnosticLevel {
 }
 display_as_name!(DiagnosticLevel);
 
+/// A part of the server that the self-check examines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum DiagnosticArea {
+    /// User accounts.
+    Users,
+    /// API tokens.
+    Tokens,
+    /// Client certificates.
+    Certificates,
+    /// ZooKeeper sessions.
+    Sessions,
+    /// The size of the state.
+    Memory,
+    /// The set of members.
+    Cluster,
+    /// Dubbo's monitor service.
+    Monitor,
+}
+display_as_name!(DiagnosticArea);
+
+/// What a result of the self-check is about. At least one field is set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct DiagnosticTarget {
+    /// The part of the server.
+    pub area: Option<DiagnosticArea>,
+    /// The client protocol.
+    pub protocol: Option<crate::Protocol>,
+    /// An address or a proper name, which is the same in every language.
+    pub name: Option<String>,
+}
+
 /// One result of the self-check.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -286,6 +320,8 @@ pub struct Diagnostic {
     pub level: DiagnosticLevel,
     /// What it concerns.
     pub subject: String,
+    /// `subject` as separate fields.
+    pub target: DiagnosticTarget,
     /// What was found.
     pub summary: String,
     /// What to do; empty if nothing.

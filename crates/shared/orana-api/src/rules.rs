@@ -6,6 +6,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
 
+/// The consumers of one application on one host. Rules are evaluated once for all of them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ConsumerName {
+    /// The application; empty if the consumers did not report one.
+    pub application: String,
+    /// The host; empty for a hypothetical consumer without one.
+    pub host: String,
+}
+
+impl ConsumerName {
+    /// Returns the application, or the host if the application is unknown.
+    pub fn label(&self) -> &str {
+        if self.application.is_empty() {
+            &self.host
+        } else {
+            &self.application
+        }
+    }
+}
+
 /// One statement of a rule.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::events::EventEntry;
 use crate::monitor::CallStatistics;
 use crate::processes::{Consumer, ServiceInstance};
-use crate::rules::RuleClause;
+use crate::rules::{ConsumerName, RuleClause};
 use crate::{Page, Protocol, Written};
 
 /// The namespace of clients that do not specify one.
@@ -149,6 +149,8 @@ pub struct BlockingRule {
     pub rule: String,
     /// The first of those consumers, as `APPLICATION@HOST`.
     pub consumers: Vec<String>,
+    /// The entries of `consumers`, with application and host as separate fields.
+    pub callers: Vec<ConsumerName>,
     /// The number of those consumers.
     pub count: usize,
     /// The data ID of its document; empty if it is registered as a URL.

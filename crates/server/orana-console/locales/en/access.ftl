@@ -137,6 +137,7 @@ access-subject-tokens = Tokens
 access-subject-certificates = Certificates
 access-subject-memory = Storage
 access-subject-cluster = Cluster
+access-subject-sessions = Sessions
 access-subject-monitor = Monitor
 message-check-task-failed = Background tasks of this member failed recently: { $reason }.
 message-hint-task-failed = They restart automatically. Please report this bug with the log of the member.

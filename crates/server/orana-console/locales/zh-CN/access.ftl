@@ -131,6 +131,7 @@ access-subject-tokens = 令牌
 access-subject-certificates = 证书
 access-subject-memory = 存储
 access-subject-cluster = 集群
+access-subject-sessions = 会话
 access-subject-monitor = 监控
 message-check-task-failed = 此节点的后台任务最近发生故障：{ $reason }。
 message-hint-task-failed = 任务会自动重启。请附上该节点的日志报告此缺陷。

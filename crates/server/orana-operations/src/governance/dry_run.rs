@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use orana::explain::{Explanation, RegistrySnapshot};
-use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers};
+use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers, UnevaluatedReason};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
 use orana_core::{InstanceAddress, ServiceUrl};
@@ -24,29 +24,16 @@ const MAX_CONSUMERS: usize = 1_000;
 /// The name of the consumer that stands in if none is registered.
 const ANY_CONSUMER: &str = "any";
 
-/// Why a dry run has not tried the calls of a consumer.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum UnevaluatedReason {
-    OldDubbo,
-    Limit,
-    Unnamed,
-}
-
-impl UnevaluatedReason {
-    fn describe(self, count: usize) -> UnevaluatedConsumers {
-        let (code, why) = match self {
-            UnevaluatedReason::OldDubbo => ("old-dubbo", "Dubbo 2.6 reads only copies of the rules of services"),
-            UnevaluatedReason::Limit => ("limit", "a dry run ends after 1,000 consumers or 3 seconds"),
-            UnevaluatedReason::Unnamed => (
-                "unnamed",
-                "a route asks for their application, which they have not named",
-            ),
-        };
-        UnevaluatedConsumers {
-            why: why.to_owned(),
-            code: code.to_owned(),
-            count,
-        }
+fn describe_unevaluated(code: UnevaluatedReason, count: usize) -> UnevaluatedConsumers {
+    let why = match code {
+        UnevaluatedReason::OldDubbo => "Dubbo 2.6 reads only copies of the rules of services",
+        UnevaluatedReason::Limit => "a dry run ends after 1,000 consumers or 3 seconds",
+        UnevaluatedReason::Unnamed => "a route asks for their application, which they have not named",
+    };
+    UnevaluatedConsumers {
+        why: why.to_owned(),
+        code,
+        count,
     }
 }
 
@@ -399,7 +386,10 @@ impl<'a> RuleComparison<'a> {
     }
 
     pub(super) fn into_effect(self) -> ChangeEffect {
-        let not_evaluated = self.not_evaluated.into_iter().map(|(why, count)| why.describe(count));
+        let not_evaluated = self
+            .not_evaluated
+            .into_iter()
+            .map(|(why, count)| describe_unevaluated(why, count));
         let (callers, shares) = self.callers.finish();
         ChangeEffect {
             services: self.services,

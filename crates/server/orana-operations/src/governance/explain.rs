@@ -6,15 +6,15 @@ use std::sync::Arc;
 use orana::explain::Explanation;
 use orana_access::{AccessDenied, Caller};
 use orana_api::explain::{
-    CallCandidate, CallExplanation, ExplainCall, GetServiceUrls, NumberSetting, RoutingStage, ServiceUrls,
-    SettingSource, TextSetting,
+    CallCandidate, CallExplanation, ExplainCall, GetServiceUrls, NumberSetting, RoutingStage, RoutingStageKind,
+    ServiceUrls, SettingSource, TextSetting,
 };
 use orana_api::message;
 use orana_catalog::Instance;
 use orana_core::InstanceAddress;
 use orana_member::unix_ms;
 
-use super::routed_service::{RoutedConsumer, RoutedService};
+use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use super::{ServiceClauses, dry_run};
 use crate::inventory::{ServiceRef, find_service};
 use crate::masking::{mask_url, sees_secrets};
@@ -39,6 +39,17 @@ fn source_of(origin: &str) -> SettingSource {
     }
 }
 
+/// The SDK identifies a stage by the name of its router.
+fn stage_kind(name: &str) -> RoutingStageKind {
+    match name {
+        "configurator" => RoutingStageKind::Configurator,
+        "usable" => RoutingStageKind::Usable,
+        "method" => RoutingStageKind::Method,
+        "tag" => RoutingStageKind::Tag,
+        _ => RoutingStageKind::Other,
+    }
+}
+
 fn not_a_dubbo_interface() -> OperationError {
     let cause = message!("no-dubbo-interface", "rules apply to Dubbo interfaces only");
     OperationError::invalid("id", cause)
@@ -55,6 +66,7 @@ struct ExplainedCall {
 fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClauses<'_>) -> CallExplanation {
     let stages = explanation.stages.into_iter().map(|stage| RoutingStage {
         clause: clauses.named_in(&stage.rule).cloned(),
+        kind: stage_kind(&stage.name),
         name: stage.name,
         rule: stage.rule,
         before: stage.before,
@@ -78,6 +90,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
         origin: setting.origin,
     });
     CallExplanation {
+        caller: describe_consumer_name(&call.consumer),
         consumer: call.consumer,
         method: call.method,
         revision: call.revision,

@@ -106,6 +106,7 @@ impl PlannedWrite {
         DescribedWrite {
             name: describe_config_id(&self.id),
             etag: etag(written.unwrap_or(self.changed)),
+            deleted: self.after.is_none(),
             diff: unified_diff(
                 &text_of(self.before.as_ref()),
                 &text_of(self.after.as_ref()),

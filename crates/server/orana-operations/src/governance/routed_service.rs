@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use orana::explain::RegistrySnapshot;
 use orana_access::ProtocolKind;
+use orana_api::rules::ConsumerName;
 use orana_catalog::{Service, Subscriber};
 use orana_core::{ServiceKey, ServiceSelector, ServiceUrl, join_host_port};
 use orana_state::InstanceAddress;
@@ -82,6 +83,15 @@ pub(crate) fn unresponsive_consumers(service: &Service, subscribers: &[Arc<Subsc
 pub(crate) fn subscriber_name(subscriber: &Subscriber) -> String {
     let application = subscriber.label.application.as_deref().unwrap_or_default();
     format!("{application}@{}", subscriber.address.ip().to_canonical())
+}
+
+/// Converts the key of an evaluated consumer, `APPLICATION@HOST` or `APPLICATION`, for a response.
+pub(crate) fn describe_consumer_name(name: &str) -> ConsumerName {
+    let (application, host) = name.rsplit_once('@').unwrap_or((name, ""));
+    ConsumerName {
+        application: application.to_owned(),
+        host: host.to_owned(),
+    }
 }
 
 impl RoutedConsumer {
@@ -187,6 +197,23 @@ impl RoutedService {
             providers: (1..=providers).map(provider).collect(),
             consumers: (1..=consumers).map(consumer).collect(),
             rule_urls: Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_consumer_is_labeled_by_its_application_or_else_its_host() {
+        for (name, label) in [
+            ("web@10.0.0.1", "web"),
+            ("@shop/web@::1", "@shop/web"),
+            ("@10.0.0.1", "10.0.0.1"),
+            ("any", "any"),
+        ] {
+            assert_eq!(describe_consumer_name(name).label(), label);
         }
     }
 }

@@ -12,7 +12,9 @@ use orana_member::unix_ms;
 use orana_state::ServiceDirectory;
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
-use crate::governance::{RuleIndex, RuleRevisions, ServiceClauses, subscriber_name, unresponsive_consumers};
+use crate::governance::{
+    RuleIndex, RuleRevisions, ServiceClauses, describe_consumer_name, subscriber_name, unresponsive_consumers,
+};
 use crate::{OperationResult, Operations};
 
 /// The time for the consumers of one service. Those that are not tried count as not blocked.
@@ -144,6 +146,7 @@ impl ServiceHealth {
         rule.count = self.consumers;
         if let Some(consumers) = self.evaluation.blocked.get(&rule.rule) {
             rule.consumers = consumers.iter().take(MAX_LISTED).cloned().collect();
+            rule.callers = rule.consumers.iter().map(|name| describe_consumer_name(name)).collect();
             let all = self.service.consumers(&self.subscribers);
             let processes = all
                 .iter()

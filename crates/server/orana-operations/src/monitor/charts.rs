@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, StatisticsSource, TopList, TopRow};
+use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, StatisticsSource, TopList};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
 use orana_catalog::{Snapshot, application_directory};
@@ -173,10 +173,7 @@ impl Operations {
             if let Some(totals) = points.values().next()
                 && words.occur_in(&name)
             {
-                rows.push(TopRow {
-                    name,
-                    calls: totals.describe(query.step),
-                });
+                rows.push(query.by.row(&name, totals.describe(query.step)));
             }
         }
         rows.sort_by_key(|row| Reverse(row.calls.calls));

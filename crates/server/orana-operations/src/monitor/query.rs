@@ -1,6 +1,6 @@
 //! A question about statistics, and the numbers of its answer. Times are minutes since 1970.
 
-use orana_api::monitor::{CallStatistics, Grouping};
+use orana_api::monitor::{CallStatistics, Grouping, TopRow};
 use serde::{Deserialize, Serialize};
 
 pub(super) fn minute_of(millis: i64) -> u32 {
@@ -68,6 +68,29 @@ impl GroupBy {
             GroupBy::Nothing => String::new(),
         }
     }
+
+    /// Builds a row of a top list from a key that [`GroupBy::name`] returned. Application names can contain spaces, so
+    /// the last space is the separator.
+    pub(super) fn row(self, name: &str, calls: CallStatistics) -> TopRow {
+        let mut row = TopRow {
+            name: name.to_owned(),
+            service: None,
+            method: None,
+            application: None,
+            calls,
+        };
+        let pair = name
+            .rsplit_once(' ')
+            .map(|(first, second)| (first.to_owned(), second.to_owned()));
+        match self {
+            GroupBy::Service => row.service = Some(name.to_owned()),
+            GroupBy::Method => (row.service, row.method) = pair.unzip(),
+            GroupBy::Application => row.application = Some(name.to_owned()),
+            GroupBy::CallerAndService => (row.application, row.service) = pair.unzip(),
+            GroupBy::Host | GroupBy::Nothing => {}
+        }
+        row
+    }
 }
 
 /// Dubbo reports only sums and maxima, so there are no percentiles. Stored by position.
@@ -100,6 +123,31 @@ impl CallTotals {
             average_ms: Some(ratio(self.elapsed_ms, self.calls)),
             slowest_ms: Some(self.slowest_ms),
             most_concurrent: Some(self.most_concurrent),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_has_the_fields_that_it_is_grouped_by() {
+        for (by, expected) in [
+            (GroupBy::Service, [Some("a.B::"), None, None]),
+            (GroupBy::Method, [Some("a.B::"), Some("find"), None]),
+            (GroupBy::Application, [None, None, Some("web shop")]),
+            (GroupBy::CallerAndService, [Some("a.B::"), None, Some("web shop")]),
+            (GroupBy::Host, [None, None, None]),
+        ] {
+            let name = by.name(["a.B::", "find", "web shop", "h:1"]);
+            let row = by.row(&name, CallStatistics::default());
+            let fields = [
+                row.service.as_deref(),
+                row.method.as_deref(),
+                row.application.as_deref(),
+            ];
+            assert_eq!(fields, expected, "{name}");
         }
     }
 }

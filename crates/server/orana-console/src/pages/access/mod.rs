@@ -90,20 +90,15 @@ fn scope(request: &PageRequest, scopes: &[String]) -> Html {
     Html::join(scopes.iter().map(ui::code), " ")
 }
 
-/// The subject of a finding is a word of the API, an address, or a protocol adapter with its address.
+/// The translated subject of a self-check result, such as a protocol with its address.
 pub(super) fn diagnostic_subject(request: &PageRequest, diagnostic: &Diagnostic) -> Html {
-    let (word, address) = diagnostic.subject.split_once(' ').unwrap_or((&diagnostic.subject, ""));
-    let label = match word {
-        "zookeeper" | "nacos" | "eureka" | "dubbo" | "http" => request.label("protocol", word).html(),
-        "users" | "tokens" | "certificates" | "memory" | "cluster" | "monitor" => {
-            request.label("access-subject", word).html()
-        }
-        _ => Html::text(word),
-    };
-    Html::join(
-        [label, Html::text(address)].into_iter().filter(|part| !part.is_empty()),
-        " ",
-    )
+    let target = &diagnostic.target;
+    let area = target.area.map(|area| request.label("access-subject", area).html());
+    let protocol = target
+        .protocol
+        .map(|protocol| request.label("protocol", protocol).html());
+    let name = target.name.as_ref().map(Html::text);
+    Html::join([area, protocol, name].into_iter().flatten(), " ")
 }
 
 async fn users(request: &PageRequest) -> PageResult {

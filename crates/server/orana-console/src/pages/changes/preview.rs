@@ -84,8 +84,7 @@ fn difference(request: &PageRequest, write: &ConfigWrite, latest: &VersionSummar
         Some(version) => request.say("changes-side-live").with("version", version),
         None => request.say("changes-before"),
     };
-    let header = write.diff.lines().next().unwrap_or_default();
-    let new_title = if header.ends_with(" +0,0 @@") {
+    let new_title = if write.deleted {
         request.say("changes-side-deleted")
     } else {
         let version = latest.version.unwrap_or_default() + 1;

@@ -137,7 +137,7 @@ async fn read_methods(request: &PageRequest, top: &ListTop) -> ApiResult<Vec<Met
     };
     let mut methods = Vec::new();
     for row in request.call_quietly(&busiest).await?.rows {
-        let Some((service, method)) = row.name.split_once(' ') else {
+        let (Some(service), Some(method)) = (row.service.as_deref(), row.method.as_deref()) else {
             continue;
         };
         let query = GetSeries {

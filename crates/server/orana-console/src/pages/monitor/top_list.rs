@@ -49,11 +49,12 @@ impl TopListTemplate<'_> {
 
     /// The name of a row, and the smaller text beside it.
     fn names(&self, row: &TopRow) -> (String, String) {
-        match (self.grouping(), row.name.split_once(' ')) {
-            (Grouping::Method, Some((service, method))) => (method.to_owned(), short_service(service)),
-            (Grouping::CallerAndService, Some((caller, service))) => (caller.to_owned(), short_service(service)),
-            (Grouping::Service, _) => (row.name.trim_end_matches(':').to_owned(), String::new()),
-            _ => (row.name.clone(), String::new()),
+        let service = row.service.as_deref().unwrap_or_default();
+        match self.grouping() {
+            Grouping::Method => (row.method.clone().unwrap_or_default(), short_service(service)),
+            Grouping::CallerAndService => (row.application.clone().unwrap_or_default(), short_service(service)),
+            Grouping::Service => (ui::service_name(service).to_owned(), String::new()),
+            Grouping::Application | Grouping::Host => (row.name.clone(), String::new()),
         }
     }
 
@@ -72,14 +73,15 @@ impl TopListTemplate<'_> {
     fn narrowing_link(&self, row: &TopRow) -> Link {
         let side = self.query.side.as_ref().map(Side::to_string).unwrap_or_default();
         let here = self.request.here().with("page", "").with("by", "").with("side", side);
-        match (self.grouping(), row.name.split_once(' ')) {
-            (Grouping::Method, Some((service, method))) => here.with("service", service).with("method", method),
-            (Grouping::CallerAndService, Some((caller, service))) => {
-                here.with("application", caller).with("service", service)
-            }
-            (Grouping::Host, _) => here.with("host", &row.name),
-            (Grouping::Application, _) => here.with("application", &row.name),
-            _ => here.with("service", &row.name),
+        let service = row.service.as_deref().unwrap_or_default();
+        let method = row.method.as_deref().unwrap_or_default();
+        let application = row.application.as_deref().unwrap_or_default();
+        match self.grouping() {
+            Grouping::Method => here.with("service", service).with("method", method),
+            Grouping::CallerAndService => here.with("application", application).with("service", service),
+            Grouping::Host => here.with("host", &row.name),
+            Grouping::Application => here.with("application", application),
+            Grouping::Service => here.with("service", service),
         }
     }
 

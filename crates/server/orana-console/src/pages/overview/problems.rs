@@ -61,6 +61,36 @@ fn concerns_service(kind: Kind) -> bool {
     )
 }
 
+/// Whether calls or writes are affected, so that the problem can become the heading of the page.
+fn has_headline(kind: Kind) -> bool {
+    match kind {
+        Kind::NoProvider
+        | Kind::OnlyDrained
+        | Kind::Blocked
+        | Kind::Degraded
+        | Kind::ErrorJump
+        | Kind::RemoteOnly
+        | Kind::Unreachable
+        | Kind::ReadOnly
+        | Kind::NoQuorum
+        | Kind::SlowDisk
+        | Kind::StorageNearLimit => true,
+        Kind::Expired
+        | Kind::SelfPreservation
+        | Kind::Invalid
+        | Kind::NoMatch
+        | Kind::Misplaced
+        | Kind::Drained
+        | Kind::Undecodable
+        | Kind::CanaryRelease
+        | Kind::CertificateExpiry
+        | Kind::NoAdministrator
+        | Kind::BackupFailed
+        | Kind::TaskFailed
+        | Kind::SiteLinkDown => false,
+    }
+}
+
 impl<'a> ProblemRow<'a> {
     /// The sentences are `problem-KIND`, `problem-cause-KIND`, `problem-verdict-KIND` and `problem-action-KIND`.
     pub(super) fn new(request: &PageRequest, problem: &'a OpenProblem) -> ProblemRow<'a> {
@@ -81,7 +111,6 @@ impl<'a> ProblemRow<'a> {
             (None, Some(cause)) => request.message(cause),
             (None, None) => say("problem-cause"),
         };
-        let has_headline = concerns_service(kind) || icon_of(kind) == "cluster";
         let page = page_of(request, problem);
         ProblemRow {
             problem,
@@ -89,7 +118,7 @@ impl<'a> ProblemRow<'a> {
             icon: icon_of(kind),
             state: say("problem"),
             cause,
-            headline: has_headline.then(|| say("problem-headline")),
+            headline: has_headline(kind).then(|| say("problem-headline")),
             action: undo_of(request, problem).unwrap_or_else(|| ProblemAction {
                 label: say("problem-action"),
                 target: page.clone(),
@@ -124,11 +153,7 @@ fn with_facts(sentence: Sentence, problem: &OpenProblem, subject: &Html) -> Sent
 /// The applications that suffer: of a blocked service only those that its rule cuts off.
 fn callers_of(problem: &OpenProblem) -> Vec<&str> {
     let mut callers: Vec<&str> = match &problem.blocked_by {
-        Some(rule) => rule
-            .consumers
-            .iter()
-            .filter_map(|name| name.split('@').next())
-            .collect(),
+        Some(rule) => rule.callers.iter().map(|caller| caller.application.as_str()).collect(),
         None => problem.called_by.iter().map(String::as_str).collect(),
     };
     callers.retain(|name| !name.is_empty());
@@ -160,4 +185,19 @@ fn undo_of(request: &PageRequest, problem: &OpenProblem) -> Option<ProblemAction
         target: review.with("next", request.here()),
         is_change: true,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::words::term_tests::assert_labeled_if;
+
+    #[test]
+    fn every_problem_has_its_texts_in_both_languages() {
+        // The overview lists drains separately.
+        assert_labeled_if(&["problem", "problem-cause", "problem-action"], |kind: Kind| {
+            kind != Kind::Drained
+        });
+        assert_labeled_if(&["problem-headline"], has_headline);
+    }
 }

@@ -2,20 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use orana_api::rules::RuleAction;
+use orana_api::rules::{ConsumerName, RuleAction};
 use orana_api::services::BlockingRule;
 
 use super::sentences::condition_text;
 use crate::html::Html;
 use crate::request::PageRequest;
 
-/// The applications of consumers that are named `APPLICATION@HOST`, or the hosts of those without one.
-fn callers(consumers: &[String]) -> String {
-    let names = consumers.iter().map(|name| match name.split_once('@') {
-        Some(("", host)) => host,
-        Some((application, _)) => application,
-        None => name.as_str(),
-    });
+/// The applications of the consumers, or the hosts of those without one.
+fn callers(consumers: &[ConsumerName]) -> String {
+    let names = consumers.iter().map(ConsumerName::label);
     Vec::from_iter(names.collect::<BTreeSet<&str>>()).join(", ")
 }
 
@@ -36,5 +32,5 @@ pub(super) fn cause(request: &PageRequest, rule: &BlockingRule) -> Html {
         _ => request.label("rules-blocks-other", author),
     };
     let sentence = sentence.with("user", rule.by.as_deref().unwrap_or_default());
-    sentence.with("callers", callers(&rule.consumers)).html()
+    sentence.with("callers", callers(&rule.callers)).html()
 }

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use orana_api::monitor::CallStatistics;
+use orana_api::rules::ConsumerName;
 use orana_api::services::{Service, ServiceKind};
 use orana_api::traffic::{CallerGroup, ServiceTraffic};
 
@@ -132,15 +133,12 @@ fn caller_node(request: &PageRequest, caller: &CallerGroup, consumers: &Link) ->
 
 fn callee_node(request: &PageRequest, callee: &Service, service: &Service) -> GraphNode {
     // A rule can block other callers only.
-    let is_blocked = |names: &[String]| {
-        let mut applications = names.iter().filter_map(|name| name.split('@').next());
-        applications.any(|name| service.provided_by.iter().any(|own| own == name))
-    };
+    let is_own = |caller: &ConsumerName| service.provided_by.contains(&caller.application);
     let is_cut_off = callee.serving == 0
         || callee
             .blocked_by
             .as_ref()
-            .is_some_and(|rule| is_blocked(&rule.consumers));
+            .is_some_and(|rule| rule.callers.iter().any(is_own));
     let is_broken = is_cut_off && state_level(callee.state) == Level::Down;
     GraphNode {
         link: Link::service(&callee.id),

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use orana_api::Message;
-use orana_api::explain::{CallExplanation, ExplainCall, RoutingStage};
+use orana_api::explain::{CallExplanation, ExplainCall, RoutingStage, RoutingStageKind};
 use orana_api::services::{Service, ServiceDetails};
 use orana_api::traffic::ServiceTraffic;
 
@@ -59,12 +59,14 @@ fn choices(mut names: Vec<String>, chosen: &str) -> Vec<CallChoice> {
 
 /// `None` for a stage that removes no provider, unless it is a route. The settings show what overrides do.
 fn step(request: &PageRequest, stage: &RoutingStage) -> Option<RoutingStep> {
-    let sentence = match (&stage.clause, stage.name.as_str()) {
-        (_, "configurator") if stage.before == stage.after => return None,
+    let sentence = match (&stage.clause, stage.kind) {
+        (_, RoutingStageKind::Configurator) if stage.before == stage.after => return None,
         (Some(clause), _) => clause_sentence(request, &clause.action),
         (None, _) if stage.before == stage.after => return None,
-        (None, name @ ("usable" | "method" | "tag")) => request.label("services-stage", name).html(),
-        (None, _) => request.say("services-stage-other").html(),
+        (None, RoutingStageKind::Usable) => request.say("services-stage-usable").html(),
+        (None, RoutingStageKind::Method) => request.say("services-stage-method").html(),
+        (None, RoutingStageKind::Tag) => request.say("services-stage-tag").html(),
+        (None, RoutingStageKind::Configurator | RoutingStageKind::Other) => request.say("services-stage-other").html(),
     };
     let mut effect = request.say("services-removes-none");
     if !stage.removed.is_empty() {
@@ -98,12 +100,9 @@ fn headline(request: &PageRequest, call: &CallExplanation) -> (Level, Html) {
         _ if call.unknown_method => (Level::Warn, request.say("services-reaches-no-method")),
         count => (Level::Ok, request.say("services-reaches").count(count)),
     };
-    let caller = match call.consumer.split_once('@') {
-        Some(("", host)) => host,
-        Some((application, _)) => application,
-        None => call.consumer.as_str(),
-    };
-    let sentence = sentence.with("caller", caller).with("method", &call.method);
+    let sentence = sentence
+        .with("caller", call.caller.label())
+        .with("method", &call.method);
     (level, sentence.number("all", call.registered + call.not_listed).html())
 }
 

@@ -81,9 +81,9 @@ pub(super) async fn calls(request: &PageRequest, service: &Service) -> ApiResult
         };
         let mut rows = Vec::new();
         for row in request.call(&query).await?.rows {
-            let name = match row.name.rsplit_once(' ') {
-                Some((_, method)) if by == Grouping::Method => ui::link(monitor.clone().with("method", method), method),
-                _ => ui::link(request.link("/applications").segment(&row.name), &row.name),
+            let name = match row.method.as_deref() {
+                Some(method) => ui::link(monitor.clone().with("method", method), method),
+                None => ui::link(request.link("/applications").segment(&row.name), &row.name),
             };
             rows.push(CallRow { name, calls: row.calls });
         }
