@@ -36,8 +36,8 @@ impl EmbeddedServer {
         let (ready, became_ready) = std::sync::mpsc::channel();
         let thread = thread::spawn(move || {
             let runtime = runtime_with_log(log.clone())?;
-            let on_ready = |line: &str| {
-                let _ = writeln!(&*log, "{line}");
+            let on_ready = |report: &orana_server::ReadyReport| {
+                let _ = writeln!(&*log, "{report}");
                 let _ = ready.send(());
             };
             let shutdown = async { drop(shutdown_requested.await) };

@@ -16,6 +16,7 @@ use clap::Args;
 use orana_api::TextList;
 use orana_api::changes::{ApplyRuleTemplate, RuleTemplateKind};
 use orana_api::client::ApiClient;
+use orana_server::ReadyReport;
 use orana_server::config::{ConfigSources, LogFormat, ServerConfig};
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
@@ -23,7 +24,6 @@ use tokio::sync::oneshot;
 use tracing::level_filters::LevelFilter;
 
 use self::environment::{Environment, STAGES};
-use super::server::ready_address;
 use crate::args::output_args::OutputArgs;
 use crate::args::server_args::foreign_client;
 use crate::discovery::registry::block_on;
@@ -78,7 +78,7 @@ impl DemoCommand {
     async fn serve(&self, data: &Path, ending: impl Future<Output = ()>) -> Result<(), CommandError> {
         let (send_ready, ready) = oneshot::channel();
         let (stop, stopped) = oneshot::channel::<()>();
-        let on_ready = |line: &str| drop(send_ready.send(DemoAddresses::new(line, data)));
+        let on_ready = |ready: &ReadyReport| drop(send_ready.send(DemoAddresses::new(ready, data)));
         let stopped = async { stopped.await.unwrap_or_default() };
         let mut server = pin!(orana_server::run(server_config(data)?, stopped, on_ready));
         let shop = async {
@@ -120,15 +120,15 @@ impl DemoCommand {
 }
 
 impl DemoAddresses {
-    fn new(ready_line: &str, data: &Path) -> Option<DemoAddresses> {
-        let http = ready_address(ready_line, "http")?;
+    fn new(ready: &ReadyReport, data: &Path) -> Option<DemoAddresses> {
+        let http = ready.address("http")?;
         Some(DemoAddresses {
             console: format!("http://{http}"),
             http,
-            nacos: ready_address(ready_line, "nacos")?,
-            eureka: ready_address(ready_line, "eureka")?,
-            zookeeper: ready_address(ready_line, "zookeeper")?,
-            monitor: ready_address(ready_line, "monitor")?,
+            nacos: ready.address("nacos")?,
+            eureka: ready.address("eureka")?,
+            zookeeper: ready.address("zookeeper")?,
+            monitor: ready.address("monitor")?,
             data: data.to_owned(),
         })
     }

@@ -3,12 +3,12 @@
 use std::env;
 use std::future::Future;
 use std::io::{self, Write};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches};
+use orana_server::ReadyReport;
 use orana_server::config::{ConfigFile, ConfigSources, KEYS, ServerConfig};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -78,9 +78,9 @@ impl ServerCommand {
                 )
             })?;
             let settings = config.clone();
-            let on_ready = |line: &str| {
-                announce_ports(line, &settings);
-                print_ready_line(line);
+            let on_ready = |ready: &ReadyReport| {
+                announce_ports(ready, &settings);
+                print_ready_line(ready);
             };
             orana_server::run(config, ending, on_ready)
                 .await
@@ -89,16 +89,9 @@ impl ServerCommand {
     }
 }
 
-/// The address of a protocol in the line `ready …`, if it is enabled.
-pub(super) fn ready_address(line: &str, protocol: &str) -> Option<SocketAddr> {
-    let mut ports = line.split(' ').filter_map(|word| word.split_once('='));
-    let (_, address) = ports.find(|(name, _)| *name == protocol)?;
-    address.parse().ok()
-}
-
-fn announce_ports(ready_line: &str, config: &ServerConfig) {
+fn announce_ports(ready: &ReadyReport, config: &ServerConfig) {
     for (protocol, mode) in [("http", config.http_tls), ("zookeeper", config.zookeeper_tls)] {
-        if let Some(address) = ready_address(ready_line, protocol)
+        if let Some(address) = ready.address(protocol)
             && let Err(error) = local_member::announce(protocol, address, mode, config)
         {
             tracing::warn!(%error, protocol, "commands on this host need `--ca` for this port");
@@ -107,8 +100,8 @@ fn announce_ports(ready_line: &str, config: &ServerConfig) {
 }
 
 /// Scripts wait for this line. It is not a log line, so it appears at every log level and in every format.
-fn print_ready_line(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
+fn print_ready_line(ready: &ReadyReport) {
+    let _ = writeln!(io::stderr(), "{ready}");
 }
 
 /// Reads the given file, or `orana.toml` if it exists.

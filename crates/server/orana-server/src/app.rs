@@ -16,6 +16,7 @@ mod member;
 mod metrics;
 mod ports;
 mod preload;
+mod ready_report;
 mod status;
 
 use std::io;
@@ -38,6 +39,8 @@ pub use self::development::has_accounts;
 use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
+use self::ready_report::NamedPort;
+pub use self::ready_report::ReadyReport;
 use crate::admission::{Admission, RpcSupervisor};
 use crate::config::{ServerConfig, TlsMode};
 use crate::http;
@@ -93,20 +96,20 @@ pub enum ServerError {
     Failed(MemberFailure),
 }
 
-/// Runs the server until `shutdown` completes or the member fails. Calls `on_ready` with the line `ready …`, which
-/// names the addresses, once the server accepts connections.
+/// Runs the server until `shutdown` completes or the member fails. Calls `on_ready` with the bound addresses
+/// once the server accepts connections.
 ///
 /// # Errors
 /// If the server cannot start, or if its Raft engine or a critical task fails.
 pub async fn run(
     config: ServerConfig,
     shutdown: impl Future<Output = ()>,
-    on_ready: impl FnOnce(&str),
+    on_ready: impl FnOnce(&ReadyReport),
 ) -> Result<(), ServerError> {
     boxed_run(config, Box::pin(shutdown), Box::new(on_ready)).await
 }
 
-type ReadyCallback<'a> = Box<dyn FnOnce(&str) + 'a>;
+type ReadyCallback<'a> = Box<dyn FnOnce(&ReadyReport) + 'a>;
 
 /// An `async fn` is compiled in the crate that polls it, together with all tasks that it spawns. Boxing the future here
 /// compiles the server once, and at this crate's optimization level instead of the caller's.
@@ -192,7 +195,10 @@ async fn run_until_shutdown(
     }
     // A member that was removed serves no clients; the log and `srvr` give the reason.
     if member.removal().is_none() {
-        on_ready(&format!("ready {addresses} in {}ms", started.elapsed().as_millis()));
+        on_ready(&ReadyReport {
+            addresses,
+            startup_time: started.elapsed(),
+        });
     }
 
     let failure = tokio::select! {
@@ -216,7 +222,7 @@ fn accept_clients(
     adapters: &Adapters,
     config: &ServerConfig,
     tasks: &Supervisor,
-) -> Result<String, ServerError> {
+) -> Result<Vec<NamedPort>, ServerError> {
     let connected = &adapters.connected;
     let client_address = config
         .client_address
@@ -228,7 +234,7 @@ fn accept_clients(
     let mut addresses = Vec::new();
     if let Some(port) = ports.zookeeper {
         let listener = port.listen()?;
-        addresses.push(format!("zookeeper={}", listener.address()));
+        addresses.push(("zookeeper", Some(listener.address())));
         let protocol = connected.zookeeper.clone();
         protocol.port.get_or_init(|| PortStatus {
             port: listener.address().port(),
@@ -239,11 +245,11 @@ fn accept_clients(
             zookeeper::serve(listener, protocol, tasks.stopping(), SHUTDOWN_TIMEOUT),
         );
     } else {
-        addresses.push("zookeeper=off".to_owned());
+        addresses.push(("zookeeper", None));
     }
     let api_address = HttpPort::address_of(http_ports, ProtocolKind::Http);
     if api_address.is_none() {
-        addresses.push("http=off".to_owned());
+        addresses.push(("http", None));
     }
     for port in http_ports {
         let is_additional = port.protocol == ProtocolKind::Http && api_address != Some(port.address);
@@ -252,13 +258,13 @@ fn accept_clients(
         } else {
             port.protocol.name()
         };
-        addresses.push(format!("{name}={}", port.address));
+        addresses.push((name, Some(port.address)));
         port.site.routes.get_or_init(|| adapters.routes(port));
     }
     if let Some(port) = ports.dubbo {
         let bound = port.bound;
         let listener = port.listen()?;
-        addresses.push(format!("dubbo={}", listener.address()));
+        addresses.push(("dubbo", Some(listener.address())));
         let registry = dubbo::DubboListener::open(listener, connected.dubbo.clone());
         let registry = registry.map_err(|source| bound.error(source))?;
         registry.spawn_tasks(tasks, SHUTDOWN_TIMEOUT);
@@ -266,7 +272,7 @@ fn accept_clients(
     if let Some(port) = ports.monitor {
         let bound = port.bound;
         let listener = port.listen()?;
-        addresses.push(format!("monitor={}", listener.address()));
+        addresses.push(("monitor", Some(listener.address())));
         let monitor = dubbo::rpc_server(&listener, config).map_err(|source| bound.error(source))?;
         let access = adapters.access.clone();
         let accepting =
@@ -304,7 +310,7 @@ fn accept_clients(
             announce_address(connected.member.clone(), port, announced),
         );
     }
-    Ok(addresses.join(" "))
+    Ok(addresses)
 }
 
 async fn shut_down(member: &MemberHandle, tasks: &Supervisor) {

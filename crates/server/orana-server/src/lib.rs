@@ -18,7 +18,7 @@ mod scheduled_backup;
 mod traffic;
 pub mod zookeeper_data;
 
-pub use app::{ServerError, has_accounts, run};
+pub use app::{ReadyReport, ServerError, has_accounts, run};
 pub use config_directory::{read_config_directory, read_flat_directory, read_import_file};
 pub use orana_access::SetupSecret;
 pub use orana_member::panic_policy::end_process_on_panic;
