@@ -32,7 +32,7 @@ impl TwoSites {
                 ..GetServiceSites::default()
             })?;
             ensure!(
-                response.reasons().any(|reason| reason.code == code),
+                response.reasons().any(|reason| reason.code.to_string() == code),
                 "no `{code}` in {response:?}"
             );
             Ok(response)
@@ -221,7 +221,10 @@ fn explain_overview_and_console_name_the_site_that_takes_the_calls() {
             ..ExplainCall::default()
         })?;
         ensure!(call.candidates[0].site.as_deref() == Some("west"), "{call:?}");
-        ensure!(call.site_reasons[0].code == "site-leaves-absent", "{call:?}");
+        ensure!(
+            call.site_reasons[0].code == orana_api::MessageCode::SiteLeavesAbsent,
+            "{call:?}"
+        );
         let listed = sites.east.admin().get(&format!("services/{}/instances", cart.id()))?;
         ensure_fields(
             &listed,

@@ -4,20 +4,20 @@ use std::io::{self, IsTerminal};
 
 use clap::Args;
 use dialoguer::Confirm;
-use orana_api::Message;
 use orana_api::changes::ChangeResult;
+use orana_api::{Message, MessageCode};
 use orana_core::escape_control;
 
 use crate::failure::{CommandError, FailureKind};
 
 /// The codes of the findings that need a confirmation.
-const RISKY_WARNINGS: &[&str] = &[
-    "unknown-method",
-    "invalid-syntax",
-    "invalid-content",
-    "ends-canary-release",
-    "adds-mask",
-    "not-utf8",
+const RISKY_WARNINGS: &[MessageCode] = &[
+    MessageCode::UnknownMethod,
+    MessageCode::InvalidSyntax,
+    MessageCode::InvalidContent,
+    MessageCode::EndsCanaryRelease,
+    MessageCode::AddsMask,
+    MessageCode::NotUtf8,
 ];
 
 /// The option `--yes`. Subcommands inherit it.
@@ -84,6 +84,6 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
 pub(crate) fn warning_risks(validation_warnings: &[Message]) -> impl Iterator<Item = String> {
     let risky = validation_warnings
         .iter()
-        .filter(|warning| RISKY_WARNINGS.contains(&&*warning.code));
+        .filter(|warning| RISKY_WARNINGS.contains(&warning.code));
     risky.map(|warning| warning.text.clone())
 }

@@ -77,11 +77,7 @@ fn check_room(values: &[(String, String)]) -> FormResult<()> {
     if values.len() < MAX_FIELDS {
         return Ok(());
     }
-    let cause = message!(
-        "too-many-fields",
-        "a form has at most {limit} fields",
-        limit = MAX_FIELDS
-    );
+    let cause = message!(TooManyFields, "a form has at most {limit} fields", limit = MAX_FIELDS);
     Err(Problem::new(ProblemCode::PayloadTooLarge, cause).into())
 }
 

@@ -88,7 +88,7 @@ impl PageResponse {
     }
 
     pub(crate) fn not_found() -> PageResult {
-        Err(Problem::new(ProblemCode::NotFound, message!("no-such-page", "there is no such page")).into())
+        Err(Problem::new(ProblemCode::NotFound, message!(NoSuchPage, "there is no such page")).into())
     }
 }
 

@@ -98,11 +98,7 @@ impl PageRequest {
     }
 
     fn unreadable(&self, name: &str) -> Box<Problem> {
-        let cause = message!(
-            "unreadable-value",
-            "`{value}` is not valid here",
-            value = self.value(name)
-        );
+        let cause = message!(UnreadableValue, "`{value}` is not valid here", value = self.value(name));
         Problem::invalid(name, cause).into()
     }
 

@@ -81,7 +81,7 @@ fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
     if name.is_empty() || name.len() > MAX_NAME_BYTES || name.starts_with('.') || !name.bytes().all(is_plain) {
         return Err(OperationError::invalid(
             "name",
-            message!("invalid-account-name", "expected at most 64 letters, digits and `._-@`"),
+            message!(InvalidAccountName, "expected at most 64 letters, digits and `._-@`"),
         ));
     }
     Ok(Account::new(kind, name))
@@ -97,18 +97,18 @@ fn set_permissions(account: &mut Account, role: Option<api::Role>, scopes: Optio
     }
     if account.role == Role::Admin && !account.scopes.is_empty() {
         let reason = message!(
-            "administrator-with-scopes",
+            AdministratorWithScopes,
             "an administrator can change its own scopes; use the role `operator`"
         );
         return Err(OperationError::invalid("scopes", reason));
     }
     if account.role == Role::Drainer && account.kind == AccountKind::User {
-        let reason = message!("drainer-is-token", "only a token can have the role `drainer`");
+        let reason = message!(DrainerIsToken, "only a token can have the role `drainer`");
         return Err(OperationError::invalid("role", reason));
     }
     if account.role == Role::Drainer && account.scopes.is_empty() {
         let reason = message!(
-            "drainer-without-scopes",
+            DrainerWithoutScopes,
             "the role `drainer` needs the name of its application as a scope, or `*` for all"
         );
         return Err(OperationError::invalid("scopes", reason));
@@ -159,7 +159,7 @@ impl Operations {
         } else if request.digest_md5.is_some_and(|wanted| wanted != user.has_digest_md5()) {
             return Err(OperationError::invalid(
                 "digest_md5",
-                message!("digest-needs-password", "a change needs the password"),
+                message!(DigestNeedsPassword, "a change needs the password"),
             ));
         }
         self.store_account(caller, AuditEvent::UserUpdated, request.reason, &user, user.save())
@@ -176,7 +176,7 @@ impl Operations {
         let wrong = || {
             OperationError::invalid(
                 "current",
-                message!("wrong-present-password", "the current password is incorrect"),
+                message!(WrongPresentPassword, "the current password is incorrect"),
             )
         };
         let proved = match self.access.authenticate(caller.origin(), credentials).await {
@@ -378,7 +378,7 @@ impl Operations {
     fn stored_account(&self, kind: AccountKind, name: &str) -> OperationResult<Account> {
         let account = self.member.read(|state| Account::read(state, kind, name));
         account.ok_or_else(|| {
-            OperationError::not_found(message!("unknown-account", "there is no account `{name}`", name = name))
+            OperationError::not_found(message!(UnknownAccount, "there is no account `{name}`", name = name))
         })
     }
 
@@ -391,7 +391,7 @@ impl Operations {
         if !PASSWORD_BYTES.contains(&password.len()) {
             return Err(OperationError::invalid(
                 "password",
-                message!("invalid-password", "expected 8 to 1024 bytes"),
+                message!(InvalidPassword, "expected 8 to 1024 bytes"),
             ));
         }
         let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
@@ -415,7 +415,7 @@ impl Operations {
         let is_last = account.kind == AccountKind::User && administrators.map(|user| user.name).eq([name.as_str()]);
         if is_last && !stays_administrator {
             return Err(OperationError::conflict(message!(
-                "last-administrator",
+                LastAdministrator,
                 "`{name}` is the last administrator; create another one first",
                 name = name
             )));
@@ -424,7 +424,7 @@ impl Operations {
         match self.commit(caller, note, record_change([write])).await? {
             Ok(_) => Ok(()),
             Err(RejectionReason::BadVersion) => Err(OperationError::conflict(message!(
-                "account-exists",
+                AccountExists,
                 "`{name}` already exists, or has just been changed",
                 name = name
             ))),

@@ -31,7 +31,7 @@ impl OperationError {
     }
 
     pub(crate) fn missing(field: &str) -> OperationError {
-        OperationError::invalid(field, message!("missing-field", "this field is required"))
+        OperationError::invalid(field, message!(MissingField, "this field is required"))
     }
 
     pub(crate) fn not_found(detail: impl Into<Message>) -> OperationError {
@@ -86,11 +86,11 @@ impl From<AccessDenied> for OperationError {
             AccessDenied::PlainText(_) | AccessDenied::Forbidden(_) => ProblemCode::Forbidden,
         };
         let mut cause = match &denial {
-            AccessDenied::Anonymous(_) => message!("login-needed", "authentication is required"),
-            AccessDenied::WrongCredentials => message!("wrong-credentials", "invalid username or password"),
-            AccessDenied::TooManyAttempts => message!("too-many-logins", "too many failed logins"),
-            AccessDenied::PlainText(_) => message!("plain-login", "a login needs TLS"),
-            AccessDenied::Forbidden(_) => message!("not-permitted", "permission denied"),
+            AccessDenied::Anonymous(_) => message!(LoginNeeded, "authentication is required"),
+            AccessDenied::WrongCredentials => message!(WrongCredentials, "invalid username or password"),
+            AccessDenied::TooManyAttempts => message!(TooManyLogins, "too many failed logins"),
+            AccessDenied::PlainText(_) => message!(PlainLogin, "a login needs TLS"),
+            AccessDenied::Forbidden(_) => message!(NotPermitted, "permission denied"),
             AccessDenied::Unavailable(_) => Message::default(),
         };
         // All protocol adapters reject with the same words.
@@ -122,10 +122,10 @@ impl From<CatalogError> for OperationError {
 /// The text of the error, with a code if a user of the console can meet it.
 fn translatable(error: &CatalogError) -> Message {
     let coded = match error {
-        CatalogError::Protected(key) => message!("config-protected", "{key}", key = key),
-        CatalogError::Replaced(key) => message!("config-replaced", "{key}", key = key),
-        CatalogError::Contested(key) => message!("config-contested", "{key}", key = key),
-        CatalogError::TooLarge(bytes) => message!("config-too-large", "{count}", count = bytes),
+        CatalogError::Protected(key) => message!(ConfigProtected, "{key}", key = key),
+        CatalogError::Replaced(key) => message!(ConfigReplaced, "{key}", key = key),
+        CatalogError::Contested(key) => message!(ConfigContested, "{key}", key = key),
+        CatalogError::TooLarge(bytes) => message!(ConfigTooLarge, "{count}", count = bytes),
         CatalogError::Unavailable(error) => cause_of(error),
         _ => Message::default(),
     };
@@ -154,12 +154,12 @@ impl From<MemberError> for OperationError {
 /// Why a member has rejected a write, in its own words and with a code.
 fn cause_of(error: &MemberError) -> Message {
     let coded = match error {
-        MemberError::NoQuorum | MemberError::NoLeader(_) => message!("no-quorum", "quorum lost"),
-        MemberError::StateFull { .. } => message!("state-full", "storage is full"),
+        MemberError::NoQuorum | MemberError::NoLeader(_) => message!(NoQuorum, "quorum lost"),
+        MemberError::StateFull { .. } => message!(StateFull, "storage is full"),
         MemberError::QuotaExceeded { namespace, .. } => {
-            message!("quota-exceeded", "{namespace}", namespace = namespace)
+            message!(QuotaExceeded, "{namespace}", namespace = namespace)
         }
-        MemberError::OutcomeUnknown(_) => message!("outcome-unknown", "the outcome is unknown"),
+        MemberError::OutcomeUnknown(_) => message!(OutcomeUnknown, "the outcome is unknown"),
         _ => Message::default(),
     };
     Message {

@@ -136,7 +136,7 @@ pub(crate) fn find_added_mask(key: &str, before: &str, after: &str) -> Option<Me
     let known: HashSet<&str> = masked_lines(before).map(|(_, line)| line).collect();
     let (number, _) = masked_lines(after).find(|(_, line)| !known.contains(line))?;
     Some(message!(
-        "adds-mask",
+        AddsMask,
         "line {line} of `{key}` has the mask that viewers see instead of a secret; clients would get the mask",
         line = number,
         key = key

@@ -102,12 +102,12 @@ impl Operations {
         };
         let members = self.member.members();
         if !members.iter().any(|(report, _)| report.member.to_string() == member) {
-            let cause = message!("unknown-member", "the cluster has no such member");
+            let cause = message!(UnknownMember, "the cluster has no such member");
             return Err(OperationError::not_found(cause));
         }
         let mut responses = self.ask_members::<MetricHistory>(&MemberQuery::History(member)).await;
         responses.pop().ok_or_else(|| {
-            let cause = message!("unresponsive-member", "this member is not responding");
+            let cause = message!(UnresponsiveMember, "this member is not responding");
             OperationError::new(ProblemCode::Unavailable, cause)
         })
     }

@@ -80,7 +80,7 @@ fn check_open_port(subject: DiagnosticTarget, protocol: ProtocolKind, protects_c
         (ProtocolKind::ZooKeeper, true) => (
             DiagnosticLevel::Danger,
             message!(
-                "check-open-tree",
+                CheckOpenTree,
                 "Every client that can connect may read and write the tree, with its instances and Dubbo's rules, \
                  mappings, metadata and `dubbo.properties`. Other configurations, and the ACLs of Dubbo's top \
                  directories, need a user."
@@ -89,7 +89,7 @@ fn check_open_port(subject: DiagnosticTarget, protocol: ProtocolKind, protects_c
         (ProtocolKind::ZooKeeper, false) => (
             DiagnosticLevel::Danger,
             message!(
-                "check-open-whole-tree",
+                CheckOpenWholeTree,
                 "Every client that can connect may read and write the whole tree, with the instances, rules and \
                  configurations of `public`."
             ),
@@ -97,7 +97,7 @@ fn check_open_port(subject: DiagnosticTarget, protocol: ProtocolKind, protects_c
         (ProtocolKind::Nacos, _) => (
             DiagnosticLevel::Danger,
             message!(
-                "check-open-nacos",
+                CheckOpenNacos,
                 "Every client that can connect may read and write the instances, rules and configurations of all \
                  namespaces."
             ),
@@ -105,21 +105,21 @@ fn check_open_port(subject: DiagnosticTarget, protocol: ProtocolKind, protects_c
         (ProtocolKind::Dubbo, _) => (
             DiagnosticLevel::Danger,
             message!(
-                "check-open-dubbo",
+                CheckOpenDubbo,
                 "Every client that can connect may read and write the providers, consumers and rules below `/dubbo`."
             ),
         ),
         (ProtocolKind::Eureka, _) => (
             DiagnosticLevel::Warning,
             message!(
-                "check-open-eureka",
+                CheckOpenEureka,
                 "Every client that can connect may read, register and remove the instances of applications."
             ),
         ),
         (ProtocolKind::Http, true) => (
             DiagnosticLevel::Warning,
             message!(
-                "check-open-api",
+                CheckOpenApi,
                 "Every client that can connect may read, register and remove instances, write mappings and metadata, \
                  and read Dubbo's rules, mappings, metadata and `dubbo.properties` in `public`. Other configurations \
                  and the audit log need a user."
@@ -128,14 +128,14 @@ fn check_open_port(subject: DiagnosticTarget, protocol: ProtocolKind, protects_c
         (ProtocolKind::Http, false) => (
             DiagnosticLevel::Warning,
             message!(
-                "check-open-whole-api",
+                CheckOpenWholeApi,
                 "Every client that can connect may read everything but accounts, register and remove instances, and \
                  write mappings and metadata."
             ),
         ),
     };
     let hint = message!(
-        "hint-close-port",
+        HintClosePort,
         "Create users with the role `client`, then remove this protocol from `anonymous`."
     );
     diagnostic(level, subject, text, Some(hint))
@@ -152,13 +152,13 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
     } else if port.anonymous.is_some() {
         let text = if has_administrator {
             message!(
-                "check-loopback-clients",
+                CheckLoopbackClients,
                 "Loopback only. Every process on this host may read, register, and write through the client \
                  protocols."
             )
         } else {
             message!(
-                "check-loopback-operators",
+                CheckLoopbackOperators,
                 "Loopback only. Every process on this host is an operator."
             )
         };
@@ -167,11 +167,11 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
         warning(
             subject,
             message!(
-                "check-dubbo-rejected",
+                CheckDubboRejected,
                 "All clients are rejected, because this protocol has no passwords."
             ),
             message!(
-                "hint-dubbo-certificates",
+                HintDubboCertificates,
                 "Require client certificates, or add `dubbo` to `anonymous`."
             ),
         )
@@ -179,17 +179,17 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
         warning(
             subject,
             message!(
-                "check-no-login-possible",
+                CheckNoLoginPossible,
                 "Clients need a user, but cannot send a password without TLS."
             ),
             message!(
-                "hint-allow-logins",
+                HintAllowLogins,
                 "Enable TLS for this port, or add it to `plain-logins` or `anonymous`."
             ),
         )
     } else {
         let text = message!(
-            "check-accounts-needed",
+            CheckAccountsNeeded,
             "Clients need an account. They read and write what its role and scopes allow."
         );
         diagnostic(DiagnosticLevel::Ok, subject, text, None)
@@ -198,63 +198,60 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
 
 /// The self-check has its own findings on the state and on the administrator.
 fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
-    let show_members = || message!("hint-show-members", "`orana cluster` shows the members.");
+    let show_members = || message!(HintShowMembers, "`orana cluster` shows the members.");
     let (text, hint) = match problem.kind {
         OpenProblemKind::Unreachable | OpenProblemKind::ReadOnly => (
-            message!(
-                "check-failing-member",
-                "This member is not responding, or cannot write."
-            ),
+            message!(CheckFailingMember, "This member is not responding, or cannot write."),
             show_members(),
         ),
         OpenProblemKind::SlowDisk => (
             message!(
-                "check-slow-disk",
+                CheckSlowDisk,
                 "The disk of this member takes {count} ms to flush.",
                 count = problem.count?
             ),
-            message!("hint-slow-disk", "Give the data directory a dedicated or faster disk."),
+            message!(HintSlowDisk, "Give the data directory a dedicated or faster disk."),
         ),
         OpenProblemKind::CertificateExpiry => (
             message!(
-                "check-certificate",
+                CheckCertificate,
                 "A certificate of this member expires within 30 days, or has expired."
             ),
             message!(
-                "hint-certificate",
+                HintCertificate,
                 "Replace its files. The member uses the new ones without a restart."
             ),
         ),
         OpenProblemKind::SiteLinkDown => (
             message!(
-                "check-site-link",
+                CheckSiteLink,
                 "The link to this site is down: {reason}.",
                 reason = problem.reason.as_ref()?
             ),
             message!(
-                "hint-site-link",
+                HintSiteLink,
                 "`orana sites` shows how long its instances stay. `orana site update` changes the link."
             ),
         ),
         OpenProblemKind::TaskFailed => (
             message!(
-                "check-task-failed",
+                CheckTaskFailed,
                 "Background tasks of this member failed recently: {reason}.",
                 reason = problem.reason.as_ref()?
             ),
             message!(
-                "hint-task-failed",
+                HintTaskFailed,
                 "They restart automatically. Please report this bug with the log of the member."
             ),
         ),
         OpenProblemKind::BackupFailed => (
             message!(
-                "check-backup-failed",
+                CheckBackupFailed,
                 "The scheduled backup of this member failed: {reason}.",
                 reason = problem.reason.as_ref()?
             ),
             message!(
-                "hint-backup-failed",
+                HintBackupFailed,
                 "Make `backup-directory` writable, or free space there."
             ),
         ),
@@ -272,11 +269,11 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
         return warning(
             subject,
             message!(
-                "check-plain-logins",
+                CheckPlainLogins,
                 "Passwords and tokens are accepted without TLS. Any host on the network path can read them."
             ),
             message!(
-                "hint-plain-logins",
+                HintPlainLogins,
                 "Enable TLS, then remove this protocol from `plain-logins`."
             ),
         );
@@ -287,7 +284,7 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
     let accounts: BTreeSet<String> = plain.map(|entry| entry.user).collect();
     if accounts.is_empty() {
         let text = message!(
-            "check-plain-logins-unused",
+            CheckPlainLoginsUnused,
             "Applications may send passwords without TLS. The audit log has no such login."
         );
         return diagnostic(DiagnosticLevel::Ok, subject, text, None);
@@ -295,12 +292,12 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
     warning(
         subject,
         message!(
-            "check-plain-logins-used",
+            CheckPlainLoginsUsed,
             "Accounts whose password has crossed the network without TLS: {count}.",
             count = accounts.len()
         ),
         message!(
-            "hint-plain-logins-used",
+            HintPlainLoginsUsed,
             "`orana audit` shows these logins. Give the applications TLS, then remove this protocol from \
              `plain-logins`."
         ),
@@ -313,11 +310,11 @@ fn check_certificate_users(policy: &AccessPolicy, users: &[Account]) -> Vec<Diag
         diagnostics.push(warning(
             area_target(DiagnosticArea::Certificates),
             message!(
-                "check-anonymous-certificates",
+                CheckAnonymousCertificates,
                 "A certificate without a user is an anonymous client, even after its user was removed."
             ),
             message!(
-                "hint-anonymous-certificates",
+                HintAnonymousCertificates,
                 "Set `anonymous = \"none\"`, so that each certificate needs a user."
             ),
         ));
@@ -331,28 +328,28 @@ fn check_secrets(state: &State) -> Vec<Diagnostic> {
     let weak = users.iter().filter(|user| user.has_digest_md5()).count();
     if weak > 0 {
         let text = message!(
-            "check-digest-md5",
+            CheckDigestMd5,
             "Users with a DIGEST-MD5 secret, which is equivalent to the password: {count}.",
             count = weak
         );
         diagnostics.push(warning(
             area_target(DiagnosticArea::Users),
             text,
-            message!("hint-digest-md5", "Protect data directories and backups."),
+            message!(HintDigestMd5, "Protect data directories and backups."),
         ));
     }
     let tokens = Account::all(state, AccountKind::Token);
     let endless = tokens.iter().filter(|token| token.expires_at.is_none()).count();
     if endless > 0 {
         let text = message!(
-            "check-endless-tokens",
+            CheckEndlessTokens,
             "Tokens that never expire: {count}.",
             count = endless
         );
         diagnostics.push(warning(
             area_target(DiagnosticArea::Tokens),
             text,
-            message!("hint-endless-tokens", "Create tokens with `--for`."),
+            message!(HintEndlessTokens, "Create tokens with `--for`."),
         ));
     }
     diagnostics
@@ -370,12 +367,12 @@ fn check_imported_sessions(state: &State) -> Option<Diagnostic> {
     Some(warning(
         area_target(DiagnosticArea::Sessions),
         message!(
-            "check-imported-sessions",
+            CheckImportedSessions,
             "Sessions from ZooKeeper, which other clients can take over: {count}.",
             count = imported
         ),
         message!(
-            "hint-imported-sessions",
+            HintImportedSessions,
             "Restart their applications when convenient. New sessions have secret passwords."
         ),
     ))
@@ -393,14 +390,14 @@ fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Diagnostic> {
     let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.protocol)).collect();
     let describe = |(client, protocol): (&String, &String)| {
         let text = message!(
-            "check-direct-writer",
+            CheckDirectWriter,
             "This {protocol} client has written rules or configurations without the API.",
             protocol = protocol
         );
         warning(
             named_target(client),
             text,
-            message!("hint-direct-writer", "`orana audit` shows its changes."),
+            message!(HintDirectWriter, "`orana audit` shows its changes."),
         )
     };
     clients.into_iter().take(MAX_LISTED_CLIENTS).map(describe).collect()
@@ -421,7 +418,7 @@ fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Diagnostic> {
         return None;
     }
     let text = message!(
-        "check-releases",
+        CheckReleases,
         "Versions in use: {versions}.",
         versions = Vec::from_iter(releases).join(", ")
     );
@@ -440,25 +437,25 @@ impl Operations {
             diagnostics.push(warning(
                 area_target(DiagnosticArea::Users),
                 message!(
-                    "check-development-mode",
+                    CheckDevelopmentMode,
                     "The server runs in development mode, without authentication."
                 ),
                 message!(
-                    "hint-development-mode",
+                    HintDevelopmentMode,
                     "Restart the server without `--dev`, or the container with `NACOS_AUTH_ENABLE=true`."
                 ),
             ));
         } else if !has_administrator {
             diagnostics.push(warning(
                 area_target(DiagnosticArea::Users),
-                message!("check-no-administrator", "There is no administrator yet."),
-                message!("hint-no-administrator", "Run `orana user setup NAME`."),
+                message!(CheckNoAdministrator, "There is no administrator yet."),
+                message!(HintNoAdministrator, "Run `orana user setup NAME`."),
             ));
         }
         let usage = self.member.state_usage();
         if usage.is_nearly_full() {
             let text = message!(
-                "check-state-full",
+                CheckStateFull,
                 "The state holds {bytes} of {limit} bytes. Beyond that, new data is rejected.",
                 bytes = usage.bytes,
                 limit = usage.max_bytes
@@ -466,17 +463,14 @@ impl Operations {
             diagnostics.push(warning(
                 area_target(DiagnosticArea::Memory),
                 text,
-                message!(
-                    "hint-state-full",
-                    "Delete data, or raise `max-state-bytes` and the memory."
-                ),
+                message!(HintStateFull, "Delete data, or raise `max-state-bytes` and the memory."),
             ));
         }
         if self.member.members().len() < 3 {
             diagnostics.push(warning(
                 area_target(DiagnosticArea::Cluster),
-                message!("check-few-members", "The loss of one host stops all writes."),
-                message!("hint-few-members", "Run three members."),
+                message!(CheckFewMembers, "The loss of one host stops all writes."),
+                message!(HintFewMembers, "Run three members."),
             ));
         }
         diagnostics.extend(self.server_problems(caller).await.iter().filter_map(check_member));
@@ -484,7 +478,7 @@ impl Operations {
             && !is_loopback(address)
         {
             let text = message!(
-                "check-open-monitor",
+                CheckOpenMonitor,
                 "The monitor service has no passwords, so its clients may report and read all statistics."
             );
             diagnostics.push(warning(
@@ -493,7 +487,7 @@ impl Operations {
                     ..area_target(DiagnosticArea::Monitor)
                 },
                 text,
-                message!("hint-open-monitor", "Restrict access to this port with a firewall."),
+                message!(HintOpenMonitor, "Restrict access to this port with a firewall."),
             ));
         }
         let snapshot = self.catalog.snapshot().await?;

@@ -31,6 +31,7 @@ pub mod instance_details;
 pub mod instances;
 mod mask;
 mod message;
+mod message_code;
 pub mod monitor;
 pub mod namespaces;
 pub mod overview;
@@ -55,5 +56,6 @@ pub use endpoint::{EncodeError, EncodedRequest, Endpoint, PathField, PathValues,
 pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
 pub use mask::{MASK, masked_lines};
 pub use message::Message;
+pub use message_code::MessageCode;
 pub use problem::{ContentError, CurrentContent, ExplainProblem, Problem, ProblemCode, ProblemHint};
 pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written, parse_term};

@@ -5,12 +5,16 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::MessageCode;
+
 /// The cause of an error, or a finding. [`message!`](crate::message!) makes one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Message {
     /// Identifies the sentence, such as `unknown-namespace`. Empty if it has no code.
-    pub code: String,
+    // New versions add codes, so the schema does not limit the values.
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub code: MessageCode,
     /// The values in the sentence, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub arguments: BTreeMap<String, String>,
@@ -18,17 +22,15 @@ pub struct Message {
     pub text: String,
 }
 
-/// Makes a [`Message`] of a code, a format string, and the named arguments of that string.
-///
-/// The console has a translation `message-CODE` for each use of this macro; a test of `orana-console` checks that.
+/// Makes a [`Message`] from a [`MessageCode`] variant, a format string, and the named arguments of that string.
 #[macro_export]
 macro_rules! message {
-    ($code:literal, $text:literal $(, $name:ident = $value:expr)* $(,)?) => {{
+    ($code:ident, $text:literal $(, $name:ident = $value:expr)* $(,)?) => {{
         let arguments = ::std::collections::BTreeMap::<String, String>::from([
             $((stringify!($name).to_owned(), $value.to_string())),*
         ]);
         $crate::Message {
-            code: $code.to_owned(),
+            code: $crate::MessageCode::$code,
             text: format!($text $(, $name = arguments[stringify!($name)])*),
             arguments,
         }
@@ -60,7 +62,7 @@ impl From<&str> for Message {
 mod tests {
     #[test]
     fn a_value_is_both_an_argument_and_a_part_of_the_text() {
-        let message = message!("example", "`{key}` has {count} lines", key = "{count}", count = 3);
+        let message = message!(Other, "`{key}` has {count} lines", key = "{count}", count = 3);
         assert_eq!(message.text, "`{count}` has 3 lines");
         assert_eq!(message.arguments["count"], "3");
     }

@@ -6,7 +6,7 @@ use std::fmt;
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 
-use crate::Message;
+use crate::{Message, MessageCode};
 
 /// The kind of a problem. Each has one status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -190,7 +190,7 @@ impl Problem {
             status: status.as_u16(),
             code: ProblemCode::of_status(status),
             detail: message.text.clone(),
-            cause: (!message.code.is_empty()).then(|| Box::new(message)),
+            cause: (message.code != MessageCode::Other).then(|| Box::new(message)),
             ..Problem::default()
         }
     }

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::{Args, ValueEnum};
-use orana_api::Endpoint;
 use orana_api::transfers::{
     CloneConfigs, ConflictPolicy, ExportConfigs, ImportConfigs, PlannedConfig, SkipReason, SkippedFile, TransferPlan,
     TransferStatus,
 };
+use orana_api::{Endpoint, MessageCode};
 use orana_server::{read_config_directory, read_flat_directory, read_import_file};
 use orana_wire::nacos::archive;
 
@@ -359,7 +359,7 @@ impl PlanArgs {
             .change
             .validation_warnings
             .iter()
-            .filter(|warning| warning.code == "not-utf8")
+            .filter(|warning| warning.code == MessageCode::NotUtf8)
         {
             print::note(format_args!("warning: {warning}"));
         }

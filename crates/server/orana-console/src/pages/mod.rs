@@ -54,7 +54,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
     if !is_known && named_namespace(request).is_some() && request.session.role.is_some() {
         let namespace = &request.namespace;
         let cause = message!(
-            "unknown-namespace",
+            UnknownNamespace,
             "there is no namespace `{namespace}`",
             namespace = namespace
         );

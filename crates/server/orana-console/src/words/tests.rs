@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use orana_api::MessageCode;
+
+use super::term_tests::{assert_labeled_if, variant_names};
 use super::*;
 
 fn ids(language: Language) -> BTreeSet<&'static str> {
@@ -55,11 +58,20 @@ fn both_languages_have_the_same_messages() {
 }
 
 #[test]
-fn each_sentence_of_a_page_and_each_message_of_the_api_is_translated() {
+fn message_codes_and_their_translations_match() {
+    assert_labeled_if(&["message"], |code: MessageCode| code != MessageCode::Other);
+    let codes = variant_names::<MessageCode>();
+    for id in ids(Language::English) {
+        if let Some(code) = id.strip_prefix("message-") {
+            assert!(codes.contains(&code), "`{id}` has no `MessageCode`");
+        }
+    }
+}
+
+#[test]
+fn each_sentence_of_a_page_is_translated() {
     let console = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut needed = first_arguments(&sources(console), ".say(");
-    let codes = first_arguments(&sources(&console.join("..")), "message!(");
-    needed.extend(codes.iter().map(|code| format!("message-{code}")));
     needed.retain(|id| !Language::English.knows(id));
     assert!(needed.is_empty(), "`locales/` lacks {needed:?}");
 }

@@ -34,12 +34,12 @@ fn find_client<'t>(table: &'t ClientTable, name: &str) -> OperationResult<&'t Kn
     match at_address.collect::<Vec<_>>()[..] {
         [client] => Ok(client),
         [] => Err(OperationError::not_found(message!(
-            "unknown-client",
+            UnknownClient,
             "there is no client `{name}`; it may have disconnected",
             name = crate::shorten(&name)
         ))),
         ref several => Err(OperationError::conflict(message!(
-            "several-clients",
+            SeveralClients,
             "{count} clients have the address `{name}`; specify one by its id",
             count = several.len(),
             name = name

@@ -55,26 +55,26 @@ impl DrainRejection {
     pub(super) fn explain(&self, address: &str) -> Message {
         match self {
             DrainRejection::NoInstance => message!(
-                "drain-no-instance",
+                DrainNoInstance,
                 "no instance is registered at `{address}`; check the address, or use `force` to drain it in advance",
                 address = address
             ),
             DrainRejection::BeyondScopes => message!(
-                "drain-beyond-scopes",
+                DrainBeyondScopes,
                 "an account with scopes can drain only its own instances, as `HOST:PORT`"
             ),
             DrainRejection::OutlivesProcess => message!(
-                "drain-outlives-process",
+                DrainOutlivesProcess,
                 "the drains of the role `drainer` must end when the process exits; add `--until-exit`, or \
                  `until_exit=true` in the API"
             ),
             DrainRejection::LastInstance(services) if address == drain::WHOLE_SITE => message!(
-                "drain-site-last-instance",
+                DrainSiteLastInstance,
                 "no other site can take over {services}; start them at a site that this one follows, or use `--force`",
                 services = services.join(", ")
             ),
             DrainRejection::LastInstance(services) => message!(
-                "drain-last-instance",
+                DrainLastInstance,
                 "`{address}` is the last instance of {services} that consumers can call; start or enable another one, \
                  or use `--force`",
                 address = address,

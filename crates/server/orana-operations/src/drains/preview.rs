@@ -37,11 +37,7 @@ impl Operations {
     ) -> OperationResult<DrainPreview> {
         let TextList(addresses) = TextList::split(&request.addresses);
         if !(1..=MAX_ADDRESSES).contains(&addresses.len()) {
-            let cause = message!(
-                "drain-addresses",
-                "select 1 to {limit} addresses",
-                limit = MAX_ADDRESSES
-            );
+            let cause = message!(DrainAddresses, "select 1 to {limit} addresses", limit = MAX_ADDRESSES);
             return Err(OperationError::invalid("addresses", cause));
         }
         let mut targets = Vec::new();

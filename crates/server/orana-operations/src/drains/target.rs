@@ -113,7 +113,7 @@ impl DrainTarget {
             [] => Err(not_drained(&id)),
             [only] if self.namespace.is_none() => Ok(only.clone()),
             _ => Err(OperationError::not_found(message!(
-                "other-drains",
+                OtherDrains,
                 "there is no drain `{id}`; the drains of this address are: {others}",
                 id = id,
                 others = ids.join(", ")
@@ -124,9 +124,9 @@ impl DrainTarget {
 
 pub(super) fn not_drained(id: &str) -> OperationError {
     if id == drain::WHOLE_SITE {
-        return OperationError::not_found(message!("site-not-drained", "this site is not drained"));
+        return OperationError::not_found(message!(SiteNotDrained, "this site is not drained"));
     }
-    OperationError::not_found(message!("not-drained", "`{address}` is not drained", address = id))
+    OperationError::not_found(message!(NotDrained, "`{address}` is not drained", address = id))
 }
 
 #[cfg(test)]

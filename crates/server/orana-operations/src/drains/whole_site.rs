@@ -44,14 +44,14 @@ impl Operations {
         match self.catalog.site() {
             Some(own) if own == name => Ok(()),
             Some(own) => Err(OperationError::conflict(message!(
-                "drain-other-site",
+                DrainOtherSite,
                 "this server belongs to the site `{own}`; to drain `{name}`, name a server of that site with \
                  `--context` or `--server`",
                 own = own,
                 name = shorten(&name)
             ))),
             None => Err(OperationError::conflict(message!(
-                "drain-unnamed-site",
+                DrainUnnamedSite,
                 "this server belongs to no site; start its members with `--site NAME`"
             ))),
         }

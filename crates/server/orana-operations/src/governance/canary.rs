@@ -48,7 +48,7 @@ pub(super) fn open_release(config: &Config) -> Option<&CanaryRelease> {
 pub(super) fn require_release(config: &Config) -> OperationResult<&CanaryRelease> {
     open_release(config).ok_or_else(|| {
         OperationError::not_found(message!(
-            "canary-not-open",
+            CanaryNotOpen,
             "`{data_id}` has no canary release",
             data_id = config.id.display_data_id()
         ))
@@ -127,7 +127,7 @@ impl PlannedChange {
             let is_lost = write.audience.as_ref().is_some_and(is_canary) && write.audience != self.promoted;
             if is_lost && ended.insert(&write.id) {
                 self.warnings.push(message!(
-                    "ends-canary-release",
+                    EndsCanaryRelease,
                     "this ends the canary release of `{data_id}`, and an undo does not restore it",
                     data_id = write.id.display_data_id()
                 ));
@@ -137,7 +137,7 @@ impl PlannedChange {
             let ends_release = self.promoted.is_some() || ended.contains(&write.id);
             if !ends_release && open_release(&Config::read(state, &write.id)?).is_some() {
                 self.warnings.push(message!(
-                    "canary-release-stays",
+                    CanaryReleaseStays,
                     "the canary release of `{data_id}` continues, so its clients do not receive this change",
                     data_id = write.id.display_data_id()
                 ));
@@ -164,11 +164,7 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     }
     let socket = named.parse::<SocketAddr>().ok();
     let Some(host) = socket.map(|socket| socket.ip()).or(named.parse::<IpAddr>().ok()) else {
-        let cause = message!(
-            "canary-not-an-address",
-            "`{address}` is not an IP address",
-            address = named
-        );
+        let cause = message!(CanaryNotAnAddress, "`{address}` is not an IP address", address = named);
         return Err(OperationError::invalid("addresses", cause));
     };
     let host = host.to_canonical();
@@ -203,13 +199,13 @@ fn requested_audience(request: &StartCanaryRelease, listeners: &[ConfigListener]
             }
             _ => Err(OperationError::invalid(
                 "label",
-                message!("canary-not-a-label", "expected a label such as `zone=canary`"),
+                message!(CanaryNotALabel, "expected a label such as `zone=canary`"),
             )),
         },
         _ => Err(OperationError::invalid(
             "addresses",
             message!(
-                "canary-no-audience",
+                CanaryNoAudience,
                 "expected either 1 to {count} IP addresses or a label",
                 count = MAX_ADDRESSES
             ),
@@ -241,7 +237,7 @@ fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Opt
     };
     (!unmatched.is_empty()).then(|| {
         message!(
-            "canary-unmatched",
+            CanaryUnmatched,
             "no listening Nacos client matches `{selector}`",
             selector = unmatched
         )

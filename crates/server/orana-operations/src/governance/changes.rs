@@ -38,7 +38,7 @@ fn parse_change_id(text: &str) -> OperationResult<Zxid> {
         Ok(revision @ 0..) => Ok(Zxid(revision)),
         _ => Err(OperationError::invalid(
             "id",
-            message!("invalid-change-id", "expected a change ID"),
+            message!(InvalidChangeId, "expected a change ID"),
         )),
     }
 }
@@ -54,7 +54,7 @@ fn provided_interfaces(
     services.retain(|service| service.involves(name));
     if services.is_empty() {
         return Err(OperationError::not_found(message!(
-            "rule-template-unknown-application",
+            RuleTemplateUnknownApplication,
             "no process of the application `{name}` is registered in the namespace `{namespace}`",
             name = name,
             namespace = namespace
@@ -67,7 +67,7 @@ fn provided_interfaces(
     });
     if services.is_empty() {
         let reason = message!(
-            "rule-template-only-consumer",
+            RuleTemplateOnlyConsumer,
             "`{name}` provides no Dubbo interface; specify the `service` that it calls, or use a drain",
             name = name
         );
@@ -99,7 +99,7 @@ impl RuleTemplateScope {
             _ => {
                 return Err(OperationError::invalid(
                     "service",
-                    message!("rule-template-no-scope", "specify either `service` or `application`"),
+                    message!(RuleTemplateNoScope, "specify either `service` or `application`"),
                 ));
             }
         };
@@ -111,7 +111,7 @@ impl RuleTemplateScope {
                 return Err(OperationError::invalid(
                     "service",
                     message!(
-                        "rule-template-no-interface",
+                        RuleTemplateNoInterface,
                         "rule templates apply to Dubbo interfaces; a drain works for all services"
                     ),
                 ));
@@ -246,7 +246,7 @@ impl Operations {
             }
         }
         Err(OperationError::conflict(message!(
-            "rules-contested",
+            RulesContested,
             "other clients keep changing these rules; try again"
         )))
     }

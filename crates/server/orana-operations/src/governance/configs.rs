@@ -83,7 +83,7 @@ fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
 
 fn missing(id: &ConfigId) -> OperationError {
     OperationError::not_found(message!(
-        "unknown-config",
+        UnknownConfig,
         "there is no configuration `{data_id}` in the group `{group}` of the namespace `{namespace}`",
         data_id = id.display_data_id(),
         group = id.group,
@@ -131,7 +131,7 @@ impl Operations {
         let mut validation_warnings = match config.version() {
             Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
             None => vec![message!(
-                "config-only-canary",
+                ConfigOnlyCanary,
                 "only the clients of a canary release get this configuration"
             )],
         };
@@ -233,7 +233,7 @@ impl Operations {
     ) -> OperationResult<ChangeResult> {
         if !(1..=MAX_DELETIONS).contains(&request.configs.len()) {
             let cause = message!(
-                "configs-not-selected",
+                ConfigsNotSelected,
                 "expected 1 to {count} configurations",
                 count = MAX_DELETIONS
             );

@@ -78,7 +78,7 @@ fn check_room(state: &State, name: &str) -> OperationResult<()> {
         .count();
     if others.len() >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
         return Err(OperationError::conflict(message!(
-            "too-many-drafts",
+            TooManyDrafts,
             "you have {own} of {all} drafts; publish or discard some",
             own = own,
             all = others.len()
@@ -136,7 +136,7 @@ impl Operations {
             return Err(OperationError::invalid(
                 "content",
                 message!(
-                    "draft-too-large",
+                    DraftTooLarge,
                     "a draft is limited to {count} bytes",
                     count = MAX_DRAFT_BYTES
                 ),

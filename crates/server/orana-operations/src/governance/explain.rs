@@ -51,7 +51,7 @@ fn stage_kind(name: &str) -> RoutingStageKind {
 }
 
 fn not_a_dubbo_interface() -> OperationError {
-    let cause = message!("no-dubbo-interface", "rules apply to Dubbo interfaces only");
+    let cause = message!(NoDubboInterface, "rules apply to Dubbo interfaces only");
     OperationError::invalid("id", cause)
 }
 

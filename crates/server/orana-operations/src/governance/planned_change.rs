@@ -167,7 +167,7 @@ impl PlannedChange {
             return Err(OperationError::new(
                 ProblemCode::PayloadTooLarge,
                 message!(
-                    "change-too-large",
+                    ChangeTooLarge,
                     "the change includes too many configurations; split it into smaller changes"
                 ),
             ));
@@ -186,7 +186,7 @@ impl PlannedChange {
             }
             if write.id.is_rule() && legacy_rules::has_too_many_copies(&version.content.display()) {
                 self.warnings.push(message!(
-                    "rule-not-for-dubbo-2-6",
+                    RuleNotForDubbo26,
                     "Dubbo 2.6 does not get this rule, because it lists too many addresses"
                 ));
             }
@@ -268,7 +268,7 @@ impl Operations {
         for rule in &rules {
             if rule.removes_weights() {
                 change.warnings.push(message!(
-                    "rule-weights-return",
+                    RuleWeightsReturn,
                     "providers return to their own weights, which the registry does not know while a rule sets others"
                 ));
             }
@@ -302,13 +302,13 @@ impl Operations {
             .all(|rule| content_size(rule.after.as_ref()) < content_size(rule.before.as_ref()));
         if !comparison.has_effect && !only_removes {
             change.warnings.push(message!(
-                "change-without-effect",
+                ChangeWithoutEffect,
                 "the providers, weights, timeouts and retries of all registered consumers stay the same"
             ));
         }
         if comparison.ignores_weights && options.sets_weights {
             change.warnings.push(message!(
-                "change-weights-ignored",
+                ChangeWeightsIgnored,
                 "some consumers use `consistenthash`, which ignores weights"
             ));
         }

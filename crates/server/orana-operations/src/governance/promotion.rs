@@ -24,7 +24,7 @@ fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Call
         && !Precondition::Matches(known).holds(Some(&etag(release.changed)))
     {
         let cause = message!(
-            "canary-changed",
+            CanaryChanged,
             "the canary release of `{data_id}` has changed; review it again",
             data_id = data_id
         );
@@ -40,7 +40,7 @@ fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Call
         Precondition::Matches(known).check(&write, caller)?;
     } else if config.changed > release.stored.created {
         return Err(OperationError::conflict(message!(
-            "canary-outdated",
+            CanaryOutdated,
             "`{data_id}` was published again during its canary release; merge both, or send `If-Match` to overwrite it",
             data_id = data_id
         )));

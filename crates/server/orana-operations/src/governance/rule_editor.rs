@@ -37,7 +37,7 @@ impl fmt::Display for EditRejection {
 impl EditRejection {
     pub(super) fn into_error(self, key: &str) -> OperationError {
         OperationError::conflict(message!(
-            "rule-layout",
+            RuleLayout,
             "cannot change `{key}`, because {reason}; edit its content instead",
             key = key,
             reason = self

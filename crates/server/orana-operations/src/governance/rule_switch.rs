@@ -32,7 +32,7 @@ impl Operations {
         let (_, kind) = rule_subject_of(key);
         let Some(present) = config.version().filter(|_| ROUTING_KINDS.contains(&kind)) else {
             let cause = message!(
-                "unknown-rule",
+                UnknownRule,
                 "there is no rule `{key}` that can be enabled or disabled",
                 key = key
             );

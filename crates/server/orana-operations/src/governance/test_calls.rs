@@ -112,12 +112,12 @@ impl Operations {
         let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
         let arguments = json::to_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
         let arguments = arguments.map_err(|error| {
-            OperationError::invalid("arguments", message!("arguments-syntax", "{error}", error = error))
+            OperationError::invalid("arguments", message!(ArgumentsSyntax, "{error}", error = error))
         })?;
         let Some(arguments) = arguments.as_list().map(|list| list.items.clone()) else {
             return Err(OperationError::invalid(
                 "arguments",
-                message!("arguments-no-array", "expected a JSON array"),
+                message!(ArgumentsNoArray, "expected a JSON array"),
             ));
         };
         let is_wanted = |provider: &&Instance| match &request.address {
@@ -126,7 +126,7 @@ impl Operations {
         };
         let (Some(key), Some(provider)) = (service.id.key(), service.providers().find(is_wanted)) else {
             return Err(OperationError::not_found(message!(
-                "no-provider-to-call",
+                NoProviderToCall,
                 "`{service}` has no such Dubbo provider",
                 service = service.id
             )));

@@ -18,7 +18,7 @@ use crate::{OperationError, OperationResult};
 struct ChangedAgain;
 
 pub(super) fn unknown_change(id: impl std::fmt::Display) -> OperationError {
-    OperationError::not_found(message!("unknown-change", "there is no change {id}", id = id))
+    OperationError::not_found(message!(UnknownChange, "there is no change {id}", id = id))
 }
 
 pub(super) fn find_change(state: &State, id: Zxid) -> OperationResult<AuditEntry> {
@@ -74,7 +74,7 @@ pub(crate) fn plan_undo(
     };
     if recorded.is_empty() || recorded.len() < entry.configs.len() {
         return Err(OperationError::conflict(message!(
-            "undo-without-versions",
+            UndoWithoutVersions,
             "this change did not write any content, or its versions are no longer kept"
         )));
     }
@@ -88,12 +88,12 @@ pub(crate) fn plan_undo(
         let Ok(after) = reverse(made, present.version()) else {
             if is_undone(state, &recorded)? {
                 return Err(OperationError::conflict(message!(
-                    "undo-already-undone",
+                    UndoAlreadyUndone,
                     "this change is already undone"
                 )));
             }
             return Err(OperationError::conflict(message!(
-                "undo-changed-again",
+                UndoChangedAgain,
                 "`{data_id}` was changed again; undo the later changes first, or edit the content",
                 data_id = made.id.display_data_id()
             )));

@@ -53,7 +53,7 @@ pub(super) fn find(state: &State, services: &[Arc<Service>], rule: &PlannedWrite
     let available = Vec::from_iter(known.iter().take(MAX_LISTED).map(String::as_str)).join(", ");
     let warning = |method: &String| {
         message!(
-            "unknown-method",
+            UnknownMethod,
             "no provider has a method `{method}`; available: {available}",
             method = method,
             available = available

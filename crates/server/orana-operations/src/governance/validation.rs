@@ -84,7 +84,7 @@ pub(super) fn syntax_of<'a>(key: &'a str, format: &'a str) -> &'a str {
 fn warn(syntax: &str, checked: Result<(), ContentError>) -> Vec<Message> {
     let warning = |error: ContentError| {
         message!(
-            "invalid-syntax",
+            InvalidSyntax,
             "line {line} is not valid {syntax}: {reason}",
             line = error.line,
             syntax = syntax,
@@ -105,7 +105,7 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
         (_, "json") => Ok(warn("JSON", syntax::check_json(text))),
         (_, "properties") => Ok(warn("Properties", syntax::check_properties(text))),
         (_, "yaml" | "xml" | "toml") if text.len() > syntax::MAX_CHECKED_BYTES => Ok(vec![message!(
-            "syntax-not-checked",
+            SyntaxNotChecked,
             "the content is too large for syntax validation"
         )]),
         (_, "yaml") => Ok(warn("YAML", syntax::check_yaml(text))),
@@ -115,7 +115,7 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
     };
     checked.map_err(|error| {
         let cause = message!(
-            "invalid-content",
+            InvalidContent,
             "`{key}` line {line}: {reason}",
             key = key,
             line = error.line,
@@ -140,7 +140,7 @@ pub(super) fn check_encoding(id: &ConfigId, before: Option<&Version>, after: Opt
     let is_utf8 = |version: Option<&Version>| version.is_none_or(|version| version.content.as_utf8().is_some());
     (is_utf8(before) && !is_utf8(after)).then(|| {
         message!(
-            "not-utf8",
+            NotUtf8,
             "`{key}` is not valid UTF-8, so Nacos clients see it as missing; convert it if they need it",
             key = id.display_data_id()
         )

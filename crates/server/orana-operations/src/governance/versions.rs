@@ -57,7 +57,7 @@ pub(super) fn editable_text<'v>(id: &ConfigId, version: Option<&'v Version>) -> 
     let content = version.map_or(Some(""), |version| version.content.as_utf8());
     content.ok_or_else(|| {
         OperationError::conflict(message!(
-            "rule-not-utf8",
+            RuleNotUtf8,
             "cannot change `{data_id}` automatically, because it is not valid UTF-8; use `orana rule edit`",
             data_id = id.display_data_id()
         ))
@@ -150,7 +150,7 @@ fn find_version<'h>(
 ) -> OperationResult<Option<&'h HistoryEntry>> {
     match history.iter().find(|entry| entry.number == number) {
         None if number > 0 => Err(OperationError::not_found(message!(
-            "unknown-version",
+            UnknownVersion,
             "version {number} of `{data_id}` is not kept",
             number = number,
             data_id = id.display_data_id()
@@ -265,7 +265,7 @@ impl Operations {
         let entry = find_version(&history, &id, request.number)?;
         let Some(version) = entry.and_then(|entry| entry.version.clone()) else {
             let cause = message!(
-                "version-without-text",
+                VersionWithoutText,
                 "version {number} has no content",
                 number = request.number
             );

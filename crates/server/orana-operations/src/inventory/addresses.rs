@@ -18,7 +18,7 @@ use crate::{OperationError, OperationResult, Operations};
 /// `HOST` or `HOST:PORT`. The port of a host alone is 0.
 pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<InstanceAddress<'static>> {
     text.trim().parse().map_err(|_| {
-        let cause = message!("invalid-address", "expected `HOST` or `HOST:PORT`");
+        let cause = message!(InvalidAddress, "expected `HOST` or `HOST:PORT`");
         OperationError::invalid(field, cause)
     })
 }

@@ -277,7 +277,7 @@ impl Operations {
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
             return Err(OperationError::not_found(message!(
-                "no-such-application",
+                NoSuchApplication,
                 "no process of the application `{name}` is registered",
                 name = name
             )));

@@ -50,7 +50,7 @@ pub(super) fn provider_at<'s>(service: &'s Service, address: &InstanceAddress<'_
     let provider = service.providers().find(|provider| provider.address == *address);
     provider.ok_or_else(|| {
         OperationError::not_found(message!(
-            "no-such-instance",
+            NoSuchInstance,
             "`{address}` does not provide `{service}`",
             address = address,
             service = service.id
@@ -64,7 +64,7 @@ pub(super) fn reject_remote(provider: &Instance) -> OperationResult<()> {
         return Ok(());
     };
     Err(OperationError::conflict(message!(
-        "remote-instance",
+        RemoteInstance,
         "`{address}` is registered at the site `{site}`; change it there, or drain its address here",
         address = provider.address,
         site = site
@@ -109,7 +109,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
     let weight = request.weight.map(|weight| weight * weight_unit);
     if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
         let cause = message!(
-            "invalid-weight",
+            InvalidWeight,
             "expected a number from 0 to {limit}",
             limit = MAX_WEIGHT / weight_unit
         );
@@ -124,7 +124,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
                 || path.len() > MAX_CHECK_PATH_BYTES
                 || !path.bytes().all(|byte| byte.is_ascii_graphic())
             {
-                let cause = message!("invalid-check-path", "expected a path such as `/health`");
+                let cause = message!(InvalidCheckPath, "expected a path such as `/health`");
                 return Err(OperationError::invalid("check", cause));
             }
             Some(CheckMethod::Http {
@@ -142,7 +142,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
     };
     for (key, value) in request.metadata.clone().unwrap_or_default() {
         if key.is_empty() {
-            let cause = message!("empty-metadata-key", "a metadata key cannot be empty");
+            let cause = message!(EmptyMetadataKey, "a metadata key cannot be empty");
             return Err(OperationError::invalid("metadata", cause));
         }
         match value {
@@ -231,7 +231,7 @@ impl Operations {
         if !COMPARED_INSTANCES.contains(&addresses.len()) {
             return Err(OperationError::invalid(
                 "addresses",
-                message!("compared-instances", "select 2 to 8 instances"),
+                message!(ComparedInstances, "select 2 to 8 instances"),
             ));
         }
         let mut sides = Vec::new();
@@ -258,7 +258,7 @@ impl Operations {
         let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();
         if sets_parameters && service.id.key().is_some() {
             return Err(OperationError::conflict(message!(
-                "dubbo-parameters",
+                DubboParameters,
                 "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
                  `orana rule set weight`, or write a rule",
             )));

@@ -144,7 +144,7 @@ pub(crate) fn find_service(
         [service] => service.clone(),
         [one, other, ..] => {
             return Err(OperationError::not_found(message!(
-                "ambiguous-service",
+                AmbiguousService,
                 "`{id}` matches several services, such as `{one}` and `{other}`; use one of these ids",
                 id = id,
                 one = one.id,
@@ -158,12 +158,12 @@ pub(crate) fn find_service(
             let in_scope = visible_services(snapshot, caller, wanted.namespace);
             let cause = match nearest_service(&in_scope, id) {
                 Some(nearest) => message!(
-                    "misspelt-service",
+                    MisspeltService,
                     "there is no service `{id}`; did you mean `{nearest}`?",
                     id = id,
                     nearest = nearest
                 ),
-                None => message!("unknown-service", "there is no service `{id}`", id = id),
+                None => message!(UnknownService, "there is no service `{id}`", id = id),
             };
             return Err(OperationError::not_found(cause));
         }

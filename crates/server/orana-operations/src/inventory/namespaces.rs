@@ -23,7 +23,7 @@ const MAX_ID_BYTES: usize = 128;
 
 fn unknown_namespace(id: &str) -> OperationError {
     OperationError::not_found(message!(
-        "unknown-namespace",
+        UnknownNamespace,
         "there is no namespace `{namespace}`",
         namespace = shorten(&id)
     ))
@@ -36,7 +36,7 @@ pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
         return Ok(());
     }
     let reason = message!(
-        "namespace-id",
+        NamespaceId,
         "a namespace ID can contain up to {limit} letters, digits, hyphens and underscores",
         limit = MAX_ID_BYTES
     );
@@ -51,7 +51,7 @@ pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -
     ] {
         if text.chars().count() > limit || text.contains(char::is_control) {
             let reason = message!(
-                "namespace-label",
+                NamespaceLabel,
                 "expected one line of at most {limit} characters",
                 limit = limit
             );
@@ -63,7 +63,7 @@ pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -
     let is_taken = |other: &Namespace| other.id != id && (other.id == name || name_of(other) == name);
     if present_name != Some(name) && all.iter().any(is_taken) {
         return Err(OperationError::conflict(message!(
-            "namespace-name-taken",
+            NamespaceNameTaken,
             "another namespace is called `{name}`",
             name = name
         )));
@@ -198,7 +198,7 @@ impl Operations {
         match self.catalog.create_namespace(caller, &id, &label).await {
             Ok(()) => self.find_namespace(caller, &id).await,
             Err(CatalogError::Conflict(_)) => Err(OperationError::conflict(message!(
-                "namespace-exists",
+                NamespaceExists,
                 "the namespace `{namespace}` already exists",
                 namespace = id
             ))),
@@ -237,14 +237,14 @@ impl Operations {
         let namespace = self.find_namespace(caller, &request.id).await?;
         if namespace.id == DEFAULT_NAMESPACE {
             return Err(OperationError::conflict(message!(
-                "namespace-default",
+                NamespaceDefault,
                 "`{namespace}` is the namespace of all clients that do not specify one, so it cannot be deleted",
                 namespace = namespace.name
             )));
         }
         if namespace.services > 0 || namespace.configs > 0 {
             return Err(OperationError::conflict(message!(
-                "namespace-not-empty",
+                NamespaceNotEmpty,
                 "only an empty namespace can be deleted, and `{namespace}` is in use (services: {services}, \
                  configurations: {configs})",
                 namespace = namespace.name,
@@ -256,7 +256,7 @@ impl Operations {
         let drains = self.member.read(|state| count_drains(state, &namespace.id));
         if drains > 0 {
             return Err(OperationError::conflict(message!(
-                "namespace-has-drains",
+                NamespaceHasDrains,
                 "end the drains of `{namespace}` before you delete it (drains: {drains})",
                 namespace = namespace.name,
                 drains = drains

@@ -34,7 +34,7 @@ fn check_name(field: &str, name: &str, signs: &str, max_bytes: usize) -> Operati
         return Ok(());
     }
     let cause = message!(
-        "invalid-instance-name",
+        InvalidInstanceName,
         "expected 1 to {limit} letters, digits or characters from `{signs}`",
         limit = max_bytes,
         signs = signs
@@ -70,7 +70,7 @@ fn service_for(
     });
     if id.key().is_some() || existing.is_some_and(|service| service.kind != ServiceKind::Plain) {
         return Err(OperationError::conflict(message!(
-            "dubbo-registers-itself",
+            DubboRegistersItself,
             "`{service}` is a Dubbo service, whose providers register themselves",
             service = id
         )));
@@ -79,7 +79,7 @@ fn service_for(
     let is_local = |service: &Service| provider_at(service, address).is_ok_and(|provider| !provider.is_remote());
     if existing.is_some_and(|service| may_read_details(service, caller) && is_local(service)) {
         return Err(OperationError::conflict(message!(
-            "instance-exists",
+            InstanceExists,
             "`{address}` is already an instance of `{service}`",
             address = address,
             service = id
@@ -112,7 +112,7 @@ impl Operations {
     ) -> OperationResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
         if address.port == 0 {
-            let cause = message!("address-without-port", "expected `HOST:PORT`");
+            let cause = message!(AddressWithoutPort, "expected `HOST:PORT`");
             return Err(OperationError::invalid("address", cause));
         }
         let cluster = request.cluster.as_deref().unwrap_or(DEFAULT_CLUSTER);
@@ -168,7 +168,7 @@ impl Operations {
         let keys: Vec<RegistrationKey> = persistent.filter_map(|one| one.key(owner.directory())).collect();
         if keys.is_empty() {
             return Err(OperationError::conflict(message!(
-                "instance-not-removable",
+                InstanceNotRemovable,
                 "only its own client can remove `{address}`; drain or disable it instead",
                 address = address
             )));

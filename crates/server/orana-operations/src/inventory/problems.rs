@@ -167,27 +167,23 @@ fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
         Health::Up | Health::Starting(_) | Health::Disabled(_) | Health::Drained => return None,
         Health::Suspect | Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => {
             message!(
-                "fault-missed-heartbeats",
+                FaultMissedHeartbeats,
                 "{address} has stopped sending heartbeats",
                 address = address
             )
         }
         Health::Disconnected | Health::Hidden => {
             message!(
-                "fault-disconnected",
+                FaultDisconnected,
                 "{address} has lost its connection to the registry",
                 address = address
             )
         }
         Health::Unhealthy(UnhealthyCause::Reported) => {
-            message!("fault-reported", "{address} reports that it is down", address = address)
+            message!(FaultReported, "{address} reports that it is down", address = address)
         }
         Health::Unhealthy(UnhealthyCause::FailedCheck(_)) => {
-            message!(
-                "fault-check",
-                "{address} is failing its health check",
-                address = address
-            )
+            message!(FaultCheck, "{address} is failing its health check", address = address)
         }
     })
 }

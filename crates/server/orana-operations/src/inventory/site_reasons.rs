@@ -38,25 +38,25 @@ impl LocalAbsence {
 
     fn describe(self, count: usize) -> Message {
         match self {
-            LocalAbsence::Drained => message!("site-drained", "drained local instances: {count}", count = count),
+            LocalAbsence::Drained => message!(SiteDrained, "drained local instances: {count}", count = count),
             LocalAbsence::Disabled => message!(
-                "site-disabled",
+                SiteDisabled,
                 "local instances that are disabled: {count}",
                 count = count
             ),
-            LocalAbsence::Unhealthy => message!("site-unhealthy", "unhealthy local instances: {count}", count = count),
+            LocalAbsence::Unhealthy => message!(SiteUnhealthy, "unhealthy local instances: {count}", count = count),
             LocalAbsence::Starting => message!(
-                "site-starting",
+                SiteStarting,
                 "local instances that are not ready yet: {count}",
                 count = count
             ),
             LocalAbsence::MissedHeartbeats => message!(
-                "site-missed-heartbeats",
+                SiteMissedHeartbeats,
                 "local instances whose client is disconnected or missing heartbeats: {count}",
                 count = count
             ),
             LocalAbsence::WithoutWeight => message!(
-                "site-without-weight",
+                SiteWithoutWeight,
                 "local instances with the weight 0: {count}",
                 count = count
             ),
@@ -106,7 +106,7 @@ pub(super) fn explain_detour(interface: &str, applications: &[SiteSelection]) ->
         return None;
     }
     Some(message!(
-        "site-leaves-by-mapping",
+        SiteLeavesByMapping,
         "calls to `{service}` can go to {sites}, because consumers with application discovery also call \
          `{applications}`",
         service = interface,
@@ -126,35 +126,35 @@ fn decision(selection: &SiteSelection, wants_remote: bool) -> Message {
     let shown = site_names(selection, |remote| remote.shown > 0);
     match selection.policy {
         SitePolicy::Local => message!(
-            "site-stays-by-policy",
+            SiteStaysByPolicy,
             "calls to `{service}` stay at this site, because its policy is `local`; instances at other sites: {count}",
             service = service,
             count = selection.sites.iter().map(|remote| remote.instances).sum::<usize>()
         ),
         _ if !wants_remote => message!(
-            "site-stays-served",
+            SiteStaysServed,
             "calls to `{service}` stay at this site, because a local instance is serving",
             service = service
         ),
         _ if shown.is_empty() => message!(
-            "site-stays-alone",
+            SiteStaysAlone,
             "calls to `{service}` cannot leave this site, because its list has no instance of another site",
             service = service
         ),
         SitePolicy::Both => message!(
-            "site-leaves-by-policy",
+            SiteLeavesByPolicy,
             "calls to `{service}` can go to {sites}, because its policy is `both`",
             service = service,
             sites = shown
         ),
         SitePolicy::Fallback if selection.local_instances == 0 => message!(
-            "site-leaves-absent",
+            SiteLeavesAbsent,
             "calls to `{service}` go to {sites}, because it has no instance at this site",
             service = service,
             sites = shown
         ),
         SitePolicy::Fallback => message!(
-            "site-leaves-unserved",
+            SiteLeavesUnserved,
             "calls to `{service}` go to {sites}, because no local instance is serving",
             service = service,
             sites = shown
@@ -167,35 +167,35 @@ fn note(service: &str, remote: &RemoteInstances) -> Option<Message> {
     let site = &remote.site;
     Some(match remote.link {
         _ if remote.is_excluded => message!(
-            "site-excluded",
+            SiteExcluded,
             "the link to {site} is limited to other namespaces or services",
             site = site
         ),
         LinkState::Following if remote.shown > 0 => return None,
         LinkState::Following if remote.instances == 0 => message!(
-            "site-has-none",
+            SiteHasNone,
             "{site} has no instance of `{service}`",
             site = site,
             service = service
         ),
         LinkState::Following => message!(
-            "site-has-no-usable",
+            SiteHasNoUsable,
             "the instances of {site} are not serving, or have the address of a local instance",
             site = site
         ),
         LinkState::NoResponse if remote.instances == 0 => message!(
-            "site-no-response",
+            SiteNoResponse,
             "{site} is not responding, so this site does not know whether it has instances",
             site = site
         ),
         LinkState::NoResponse => message!(
-            "site-no-response-with-copies",
+            SiteNoResponseWithCopies,
             "{site} is not responding; the list of its instances is {count} s old",
             site = site,
             count = remote.age_ms.unwrap_or_default() / 1000
         ),
         LinkState::Connecting | LinkState::Rejected | LinkState::Unknown => message!(
-            "site-not-followed",
+            SiteNotFollowed,
             "the link to {site} is in the state `{state}`, so its instances may be old or missing; see `orana sites`",
             site = site,
             state = remote.link
@@ -267,7 +267,10 @@ mod tests {
                 ..SiteSelection::default()
             };
             let reasons = explain_selection(&selection, absences);
-            let codes: Vec<_> = reasons.iter().map(|reason| &reason.code["site-".len()..]).collect();
+            let codes: Vec<_> = reasons
+                .iter()
+                .map(|reason| reason.code.to_string().replacen("site-", "", 1))
+                .collect();
             assert_eq!(codes.join(" "), expected);
         }
         assert_eq!(explain_selection(&SiteSelection::default(), vec![Drained]), []);

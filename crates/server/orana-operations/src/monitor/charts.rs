@@ -38,7 +38,7 @@ fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<Serie
         return Err(OperationError::invalid(
             "host",
             message!(
-                "statistics-of-hosts",
+                StatisticsOfHosts,
                 "the statistics of hosts are not divided by service or method"
             ),
         ));
@@ -51,7 +51,7 @@ fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<Serie
     if from >= to || to - from > MAX_SPAN_MINUTES {
         return Err(OperationError::invalid(
             "from",
-            message!("statistics-period", "expected a time before `to`, by at most 31 days"),
+            message!(StatisticsPeriod, "expected a time before `to`, by at most 31 days"),
         ));
     }
     let resolution = store::resolution(minute_of(now).saturating_sub(from));

@@ -45,7 +45,7 @@ fn requested_path(path: Option<&str>) -> OperationResult<String> {
         path => path,
     };
     if !path::is_valid(path) {
-        let reason = message!("invalid-node-path", "expected a path such as `/dubbo/config`");
+        let reason = message!(InvalidNodePath, "expected a path such as `/dubbo/config`");
         return Err(OperationError::invalid("path", reason));
     }
     Ok(path.to_owned())
@@ -58,12 +58,12 @@ fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationRes
     let shown_path = || shorten(&shown);
     let path = permissions::stored_path(state, shown, caller).filter(|path| permissions::is_visible(caller, path));
     let Some((node, path)) = path.and_then(|path| Some((state.node(&path)?, path))) else {
-        let cause = message!("unknown-node", "there is no node `{path}`", path = shown_path());
+        let cause = message!(UnknownNode, "there is no node `{path}`", path = shown_path());
         return Err(OperationError::not_found(cause));
     };
     if !permissions::is_readable(caller, node) {
         let cause = message!(
-            "protected-node",
+            ProtectedNode,
             "the ACL of `{path}` denies you read access; ask an administrator",
             path = shown_path()
         );

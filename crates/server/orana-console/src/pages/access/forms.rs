@@ -44,10 +44,7 @@ fn check_role(request: &PageRequest) -> ApiResult<()> {
     if may_manage_accounts(request) {
         return Ok(());
     }
-    let cause = message!(
-        "administrator-needed",
-        "only an administrator can manage users and tokens"
-    );
+    let cause = message!(AdministratorNeeded, "only an administrator can manage users and tokens");
     Err(Problem::new(ProblemCode::Forbidden, cause).into())
 }
 

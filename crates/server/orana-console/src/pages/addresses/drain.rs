@@ -77,7 +77,7 @@ async fn start(request: &PageRequest, addresses: &[String], preview: &DrainPrevi
     // The server would reject only the last of the addresses, after it has drained the others.
     if addresses.len() > 1 && !force && takes_last_provider(preview) {
         let cause = message!(
-            "last-instance-unconfirmed",
+            LastInstanceUnconfirmed,
             "consumers would have no provider; confirm the warning to continue"
         );
         return Err(Problem::new(ProblemCode::LastInstance, cause).into());

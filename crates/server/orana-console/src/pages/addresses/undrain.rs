@@ -35,11 +35,7 @@ async fn find_drains(request: &PageRequest, addresses: &[String]) -> ApiResult<V
         return Ok(vec![request.call_quietly(&query).await?.drain]);
     }
     if !(1..=MAX_ADDRESSES).contains(&addresses.len()) {
-        let cause = message!(
-            "drain-addresses",
-            "select 1 to {limit} addresses",
-            limit = MAX_ADDRESSES
-        );
+        let cause = message!(DrainAddresses, "select 1 to {limit} addresses", limit = MAX_ADDRESSES);
         return Err(Problem::invalid("address", cause).into());
     }
     let mut drains = Vec::new();

@@ -4,7 +4,7 @@ use askama::Template;
 use axum::http::StatusCode;
 use orana_api::changes::{ChangeResult, ConfigWrite};
 use orana_api::configs::{ConfigListener, ConfigName, ListListeners, VersionSummary};
-use orana_api::{Endpoint, Message, Problem};
+use orana_api::{Endpoint, Message, MessageCode, Problem};
 
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review};
@@ -158,10 +158,10 @@ impl Preview {
     /// A text with an error in its syntax needs a tick.
     pub(in crate::pages) fn add_warnings(&mut self, request: &PageRequest, validation_warnings: &[Message]) {
         for warning in validation_warnings {
-            let is_error = matches!(&*warning.code, "invalid-syntax" | "invalid-content");
+            let is_error = warning.code.is_content_error();
             if is_error {
                 self.warning = Some(request.say("changes-accept-invalid"));
-            } else if warning.code == "not-utf8" {
+            } else if warning.code == MessageCode::NotUtf8 {
                 self.warning
                     .get_or_insert_with(|| request.say("changes-accept-not-utf8"));
             }

@@ -154,7 +154,7 @@ async fn show_missing(config: &OpenConfig<'_>) -> PageResult {
         return editor::show(config).await;
     }
     let cause = message!(
-        "unknown-config",
+        UnknownConfig,
         "there is no configuration `{data_id}` in the group `{group}`",
         data_id = config.name.data_id,
         group = config.name.group

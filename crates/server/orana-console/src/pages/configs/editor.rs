@@ -4,7 +4,7 @@ use askama::Template;
 use orana_api::configs::{
     ConfigAttributes, ConfigName, DeleteDraft, GetDraft, GetVersion, ListConfigs, PutConfig, PutDraft,
 };
-use orana_api::{Message, Problem, ProblemCode, message};
+use orana_api::{Message, MessageCode, Problem, ProblemCode, message};
 
 use super::content::{self, MAX_COLORED_BYTES};
 use super::line_endings::restore_line_endings;
@@ -68,7 +68,7 @@ enum EditorPart<'a> {
 pub(super) fn editable_text(utf8: Option<&str>) -> ApiResult<&str> {
     utf8.filter(|content| !content.contains('\0')).ok_or_else(|| {
         let cause = message!(
-            "content-read-only",
+            ContentReadOnly,
             "this content is not UTF-8 text, so a browser would corrupt it; use `orana config edit`"
         );
         Problem::new(ProblemCode::Conflict, cause).into()
@@ -166,7 +166,7 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
         },
     };
     // That is no fault of the text. The review says it.
-    validation_warnings.retain(|warning| warning.code != "ends-canary-release");
+    validation_warnings.retain(|warning| warning.code != MessageCode::EndsCanaryRelease);
     content::syntax_status(request, syntax, &validation_warnings)
 }
 
@@ -307,14 +307,14 @@ async fn open_new(request: &PageRequest) -> PageResult {
     };
     for (field, value) in [("data_id", &name.data_id), ("group", &name.group)] {
         if matches!(value.as_str(), "" | "." | "..") || value.contains('/') {
-            let cause = message!("config-name-invalid", "a name must not be empty or contain a slash");
+            let cause = message!(ConfigNameInvalid, "a name must not be empty or contain a slash");
             return Err(Problem::invalid(field, cause).into());
         }
     }
     let config = OpenConfig::read(request, name).await?;
     if config.stored.is_some() {
         let cause = message!(
-            "config-exists",
+            ConfigExists,
             "`{data_id}` already exists in this group",
             data_id = config.name.data_id
         );

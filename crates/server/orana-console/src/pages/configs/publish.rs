@@ -2,7 +2,7 @@
 
 use askama::Template;
 use orana_api::configs::{PromoteCanaryRelease, PutConfig};
-use orana_api::{Problem, ProblemCode, TextList, message};
+use orana_api::{MessageCode, Problem, ProblemCode, TextList, message};
 
 use super::content::is_checked;
 use super::editor::{ATTRIBUTE_FIELDS, Edit};
@@ -161,11 +161,11 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         // Nothing is lost, which a check of its own says.
         change
             .validation_warnings
-            .retain(|warning| warning.code != "ends-canary-release");
+            .retain(|warning| warning.code != MessageCode::EndsCanaryRelease);
     }
     let has_warnings = tried.as_ref().is_ok_and(|change| {
-        let mut codes = change.validation_warnings.iter().map(|warning| &warning.code);
-        codes.any(|code| code.contains("syntax") || code == "invalid-content")
+        let mut codes = change.validation_warnings.iter().map(|warning| warning.code);
+        codes.any(|code| code.is_content_error() || code == MessageCode::SyntaxNotChecked)
     });
     let mut preview = Preview::of(request, tried).await?;
     if is_merged {
@@ -271,7 +271,7 @@ pub(super) async fn review_canary(config: &OpenConfig<'_>) -> PageResult {
         // The stored content is used, because a form does not preserve line endings.
         let Some(mut edit) = Edit::of_canary_release(config).filter(|_| is_unchanged) else {
             let cause = message!(
-                "canary-changed",
+                CanaryChanged,
                 "the canary release of `{data_id}` has changed; review it again",
                 data_id = config.name.data_id
             );

@@ -66,7 +66,7 @@ fn is_last(details: &InstanceDetails) -> bool {
 fn check_consent(request: &PageRequest, details: &InstanceDetails) -> ApiResult<()> {
     if is_last(details) && !request.flag("force") {
         let cause = message!(
-            "last-instance-unconfirmed",
+            LastInstanceUnconfirmed,
             "consumers would have no provider; confirm the warning to continue"
         );
         return Err(Problem::new(ProblemCode::LastInstance, cause).into());

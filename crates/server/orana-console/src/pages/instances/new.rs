@@ -26,7 +26,7 @@ struct NewTemplate<'a> {
 async fn add(request: &PageRequest, service: Option<&str>, metadata: &MetadataForm<'_>) -> ApiResult<InstanceDetails> {
     let id = service.unwrap_or(request.value("service").trim());
     if id.is_empty() {
-        return Err(Problem::invalid("service", message!("missing-field", "this field is required")).into());
+        return Err(Problem::invalid("service", message!(MissingField, "this field is required")).into());
     }
     let pairs = metadata.changes().into_iter();
     let instance = AddInstance {

@@ -93,7 +93,7 @@ fn parse_attachments(text: &str) -> Option<BTreeMap<String, String>> {
 
 async fn call(request: &PageRequest, service: &str) -> ApiResult<CallOutcome> {
     let Some(attachments) = parse_attachments(request.value("attachments")) else {
-        let cause = message!("invalid-attachments", "expected one `KEY=VALUE` on each line");
+        let cause = message!(InvalidAttachments, "expected one `KEY=VALUE` on each line");
         return Err(Problem::invalid("attachments", cause).into());
     };
     let call = CallMethod {

@@ -235,7 +235,7 @@ async fn first_service(request: &PageRequest) -> ApiResult<String> {
     provided.sort_by_key(|id| !id.contains(':'));
     provided.into_iter().next().ok_or_else(|| {
         let cause = message!(
-            "rule-template-only-consumer",
+            RuleTemplateOnlyConsumer,
             "`{name}` provides no Dubbo interface",
             name = query.name
         );

@@ -1,6 +1,7 @@
 //! What a change of rules does: before and after for each caller, and its findings.
 
 use askama::Template;
+use orana_api::MessageCode;
 use orana_api::changes::{ChangeEffect, ChangeResult};
 use orana_api::rules::{CallSettings, CallerEffect};
 
@@ -46,7 +47,7 @@ fn names_unknown_method(result: &ChangeResult) -> bool {
     result
         .validation_warnings
         .iter()
-        .any(|warning| warning.code == "unknown-method")
+        .any(|warning| warning.code == MessageCode::UnknownMethod)
 }
 
 /// Whether the change has no warning that needs a tick, or the user has given it.

@@ -3,7 +3,7 @@
 use askama::Template;
 use orana_api::changes::{ApplyRuleTemplate, ChangeResult, RuleTemplateKind};
 use orana_api::services::{ListServices, Service, ServiceKind};
-use orana_api::{MAX_PAGE_SIZE, TextList};
+use orana_api::{MAX_PAGE_SIZE, MessageCode, TextList};
 
 use super::choices::{self, Choice, ServiceChoices};
 use super::effect::{is_accepted, outcome};
@@ -26,7 +26,11 @@ const KINDS: [RuleTemplateKind; 9] = [
     RuleTemplateKind::Disable,
 ];
 /// The messages that only say that the form is not complete yet.
-const INCOMPLETE: [&str; 3] = ["missing-field", "rule-template-no-selection", "rule-template-no-hosts"];
+const INCOMPLETE: [MessageCode; 3] = [
+    MessageCode::MissingField,
+    MessageCode::RuleTemplateNoSelection,
+    MessageCode::RuleTemplateNoHosts,
+];
 
 #[derive(Template)]
 #[template(path = "rules/rule_template.html")]
@@ -244,7 +248,7 @@ pub(super) async fn review(request: &PageRequest) -> PageResult {
         Ok(tried) => effect = outcome(request, &tried),
         Err(problem) if is_confirmed => review.problem = Some(problem),
         Err(problem) => {
-            let code = problem.cause.as_ref().map_or("", |cause| cause.code.as_str());
+            let code = problem.cause.as_ref().map_or(MessageCode::Other, |cause| cause.code);
             if !INCOMPLETE.contains(&code) {
                 effect = request.problem_notice(&problem);
             }

@@ -168,7 +168,7 @@ impl Operations {
         let removals: Vec<RecordWrite> = named.map(FollowerRecord::removal).collect();
         if removals.is_empty() {
             return Err(OperationError::not_found(message!(
-                "no-follower",
+                NoFollower,
                 "no site `{name}` follows this one",
                 name = shorten(&request.name)
             )));

@@ -119,7 +119,7 @@ impl<'a> DocumentEditor<'a> {
         let has_other_key = edit.kind == RuleKind::Override && !document.says("key", &inner_key);
         if !edit.added.is_empty() && (document.is_disabled() || has_other_key) {
             return Err(OperationError::conflict(message!(
-                "rule-ignored",
+                RuleIgnored,
                 "cannot change `{key}`, because it is disabled, or its `key` is not `{inner_key}`; edit its content \
                  instead",
                 key = key,

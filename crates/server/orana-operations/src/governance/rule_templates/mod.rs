@@ -133,7 +133,7 @@ impl RuleTemplatePlanner<'_> {
                 return Err(OperationError::invalid(
                     "addresses",
                     message!(
-                        "rule-template-unknown-address",
+                        RuleTemplateUnknownAddress,
                         "no provider is registered at `{address}`",
                         address = text
                     ),
@@ -144,7 +144,7 @@ impl RuleTemplatePlanner<'_> {
             let Some((key, value)) = condition.split_once('=') else {
                 return Err(OperationError::invalid(
                     "where",
-                    message!("rule-template-bad-condition", "expected `PARAMETER=VALUE`"),
+                    message!(RuleTemplateBadCondition, "expected `PARAMETER=VALUE`"),
                 ));
             };
             selected.extend(self.addresses_where(|provider| provider.url.parameter(key.trim()) == Some(value.trim())));
@@ -153,7 +153,7 @@ impl RuleTemplatePlanner<'_> {
             return Err(OperationError::invalid(
                 "addresses",
                 message!(
-                    "rule-template-no-selection",
+                    RuleTemplateNoSelection,
                     "select registered instances with `addresses` or `where`"
                 ),
             ));
@@ -186,13 +186,13 @@ impl RuleTemplatePlanner<'_> {
             return Err(OperationError::invalid(
                 "addresses",
                 message!(
-                    "rule-template-all-selected",
+                    RuleTemplateAllSelected,
                     "all instances are selected, so none is left for the other calls"
                 ),
             ));
         }
         self.warnings.push(message!(
-            "rule-template-share-is-fixed",
+            RuleTemplateShareIsFixed,
             "the traffic split applies to the current instances; set it again after instances are added or removed"
         ));
         let [chosen_weight, other_weight] = share_weights(percent, chosen.len(), others.len());
@@ -209,7 +209,7 @@ impl RuleTemplatePlanner<'_> {
     ) -> OperationResult<()> {
         if self.providers.iter().any(|provider| provider.is_warming_up) {
             self.warnings.push(message!(
-                "rule-template-warming-up",
+                RuleTemplateWarmingUp,
                 "some instances are warming up, so their weights are still lower"
             ));
         }
@@ -251,7 +251,7 @@ impl RuleTemplatePlanner<'_> {
             Some(_) => {
                 return Err(OperationError::invalid(
                     "method",
-                    message!("rule-template-bad-method", "expected the name of a method"),
+                    message!(RuleTemplateBadMethod, "expected the name of a method"),
                 ));
             }
         };
@@ -275,7 +275,7 @@ impl RuleTemplatePlanner<'_> {
             }
             if self.addresses_where(|_| true).is_subset(&addresses) {
                 self.warnings.push(message!(
-                    "rule-template-last-disabled",
+                    RuleTemplateLastDisabled,
                     "running consumers keep the last provider although it is disabled; use a drain instead"
                 ));
             }
@@ -297,7 +297,7 @@ impl RuleTemplatePlanner<'_> {
             if added.is_empty() {
                 return Err(OperationError::invalid(
                     "allow",
-                    message!("rule-template-no-hosts", "specify hosts in `allow` or `deny`"),
+                    message!(RuleTemplateNoHosts, "specify hosts in `allow` or `deny`"),
                 ));
             }
         }
@@ -336,7 +336,7 @@ impl RuleTemplatePlanner<'_> {
         // `NetUtils.matchIpRange` takes such an address for IPv6.
         if selected.iter().any(|address| address.starts_with("127.")) {
             self.warnings.push(message!(
-                "rule-template-loopback-tag",
+                RuleTemplateLoopbackTag,
                 "Dubbo Java cannot match loopback addresses in a tag rule"
             ));
         }
@@ -368,10 +368,7 @@ fn barring_condition(field: &str, operator: &str, hosts: &[String]) -> Operation
     {
         return Err(OperationError::invalid(
             field,
-            message!(
-                "rule-template-bad-hosts",
-                "expected hosts such as `10.0.0.7` or `10.0.1.*`"
-            ),
+            message!(RuleTemplateBadHosts, "expected hosts such as `10.0.0.7` or `10.0.1.*`"),
         ));
     }
     Ok((!hosts.is_empty()).then(|| quote(&format!("host {operator} {hosts} =>"))))

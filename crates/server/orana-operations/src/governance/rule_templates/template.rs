@@ -83,7 +83,7 @@ fn reject_unused_fields(request: &ApplyRuleTemplate) -> OperationResult<()> {
     for (field, is_set, is_used) in fields {
         if is_set && !is_used {
             let reason = message!(
-                "rule-template-unused-field",
+                RuleTemplateUnusedField,
                 "the template `{template}` does not use `{field}`; remove it, or choose another template",
                 template = kind,
                 field = field
@@ -112,7 +112,7 @@ fn number_to_set(
         Some(number) if !range.contains(&number) => Err(OperationError::invalid(
             field,
             message!(
-                "rule-template-range",
+                RuleTemplateRange,
                 "expected a whole number from {min} to {max}",
                 min = range.start(),
                 max = range.end()

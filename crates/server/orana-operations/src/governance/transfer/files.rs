@@ -25,12 +25,12 @@ impl From<ArchiveError> for OperationError {
         let reason = match error {
             ArchiveError::TooLarge => return too_large(),
             ArchiveError::Unreadable(reason) => message!(
-                "archive-unreadable",
+                ArchiveUnreadable,
                 "this is neither a readable ZIP file nor a SQL dump with the table `config_info`: {reason}",
                 reason = reason
             ),
             ArchiveError::Metadata(reason) => message!(
-                "archive-metadata",
+                ArchiveMetadata,
                 "the file `.metadata.yml` is invalid: {reason}",
                 reason = reason
             ),
@@ -116,7 +116,7 @@ pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationRes
     }
     if input.configs.is_empty() {
         let reason = message!(
-            "archive-empty",
+            ArchiveEmpty,
             "no configuration was found; each must be a text file `GROUP/DATA_ID`, with no parent folder above the groups"
         );
         return Err(OperationError::invalid("archive", reason));

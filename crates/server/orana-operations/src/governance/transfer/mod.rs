@@ -48,7 +48,7 @@ struct TransferRequest {
 
 fn too_large() -> OperationError {
     let cause = message!(
-        "transfer-too-large",
+        TransferTooLarge,
         "a transfer is limited to {count} configurations and 10 MiB of content; transfer one group at a time",
         count = MAX_CONFIGS
     );
@@ -69,7 +69,7 @@ fn clone_target(
         }
     };
     if target == *source {
-        let reason = message!("clone-onto-itself", "choose another namespace or another group");
+        let reason = message!(CloneOntoItself, "choose another namespace or another group");
         return Err(OperationError::invalid("to", reason));
     }
     Ok(target)
@@ -192,7 +192,7 @@ impl Operations {
         let conflicts = conflicts.count();
         if terms.policy == ConflictPolicy::Abort && conflicts > 0 && !order.options.dry_run {
             return Err(OperationError::conflict(message!(
-                "transfer-aborted",
+                TransferAborted,
                 "nothing was written, because some configurations exist with different content ({count}); choose to \
                  skip or to overwrite them",
                 count = conflicts

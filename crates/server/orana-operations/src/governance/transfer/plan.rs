@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFile, TransferStatus};
-use orana_api::{ProblemCode, message};
+use orana_api::{MessageCode, ProblemCode, message};
 use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
     Snapshot, Version, check_permissions,
@@ -138,7 +138,7 @@ fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
         Ok(validation_warnings) => {
             let invalid = validation_warnings
                 .iter()
-                .find(|warning| warning.code == "invalid-syntax")?;
+                .find(|warning| warning.code == MessageCode::InvalidSyntax)?;
             invalid.arguments.get("line")?.parse().ok()
         }
         Err(error) => Some(error.into_problem().errors.first().map_or(1, |error| error.line)),
@@ -154,7 +154,7 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
         return Ok(());
     }
     let cause = message!(
-        "transfer-outdated",
+        TransferOutdated,
         "`{data_id}` was changed after the plan was made; load the plan again",
         data_id = incoming.id.display_data_id()
     );
@@ -193,7 +193,7 @@ pub(super) fn plan_transfer(
         check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Write)?;
         if !seen.insert(id.clone()) {
             return Err(OperationError::conflict(message!(
-                "transfer-duplicate",
+                TransferDuplicate,
                 "several configurations would get the name `{data_id}` in the group `{group}`",
                 data_id = id.display_data_id(),
                 group = id.group

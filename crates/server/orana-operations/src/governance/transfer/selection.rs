@@ -79,7 +79,7 @@ impl Selection {
             let config = Config::read(&snapshot.state, &id)?;
             let Some(stored) = config.current else {
                 return Err(OperationError::not_found(message!(
-                    "transfer-missing",
+                    TransferMissing,
                     "there is no configuration `{data_id}` in the group `{group}`",
                     data_id = id.display_data_id(),
                     group = id.group
@@ -97,7 +97,7 @@ impl Selection {
         }
         if selection.configs.is_empty() && selection.skipped.is_empty() {
             return Err(OperationError::not_found(message!(
-                "transfer-nothing-selected",
+                TransferNothingSelected,
                 "`{scope}` has no configurations",
                 scope = shorten(&group.unwrap_or(namespace))
             )));

@@ -51,7 +51,7 @@ impl DumpError {
 impl From<DumpError> for OperationError {
     fn from(error: DumpError) -> OperationError {
         let reason = message!(
-            "dump-malformed",
+            DumpMalformed,
             "line {line} of the SQL dump: {reason}",
             line = error.line,
             reason = error.reason
@@ -104,7 +104,7 @@ pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<Tra
     }
     if input.configs.is_empty() {
         let reason = message!(
-            "dump-empty",
+            DumpEmpty,
             "the SQL dump has no configs to import; it needs `INSERT INTO config_info` statements in MySQL syntax"
         );
         return Err(OperationError::invalid("archive", reason));
@@ -114,7 +114,7 @@ pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<Tra
 
 fn too_large() -> OperationError {
     let cause = message!(
-        "dump-too-large",
+        DumpTooLarge,
         "a SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content; split it with \
          `mysqldump --where`"
     );
@@ -141,7 +141,7 @@ fn select_namespace(tables: &mut NacosTables, target: &str) -> OperationResult<(
         tables.configs.retain(|key, _| namespace_of(key) == target);
     } else if namespaces.len() > 1 {
         let reason = message!(
-            "dump-other-namespaces",
+            DumpOtherNamespaces,
             "the SQL dump has no configs in `{namespace}`; import the whole dump, or one of {namespaces}",
             namespace = shorten(&target),
             namespaces = shorten(&Vec::from_iter(namespaces).join(", "))

@@ -189,7 +189,7 @@ impl SentFields<'_> {
             return Err(ApiError::field(unknown, format_args!("unknown field{hint}")));
         }
         if let Some(missing) = self.table.required.iter().find(|name| !self.has(name)) {
-            let cause = message!("missing-field", "this field is required");
+            let cause = message!(MissingField, "this field is required");
             return Err(OperationError::from(Problem::invalid(missing, cause)).into());
         }
         Ok(Value::Object(self.values))

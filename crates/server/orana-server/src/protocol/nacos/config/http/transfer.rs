@@ -8,8 +8,8 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use orana_api::ProblemCode;
 use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan, TransferStatus};
+use orana_api::{MessageCode, ProblemCode};
 use orana_catalog::{ConfigId, StoredVersion};
 use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
@@ -76,11 +76,11 @@ impl From<OperationError> for TransferRejection {
     fn from(error: OperationError) -> TransferRejection {
         let status = error.code().status();
         let problem = error.into_problem();
-        let code = match problem.cause.as_ref().map_or("", |cause| &cause.code) {
-            "unknown-namespace" => UNKNOWN_NAMESPACE,
-            "archive-metadata" => WRONG_METADATA,
-            "archive-unreadable" => UNREADABLE_FILE,
-            "archive-empty" => EMPTY_FILE,
+        let code = match problem.cause.as_ref().map_or(MessageCode::Other, |cause| cause.code) {
+            MessageCode::UnknownNamespace => UNKNOWN_NAMESPACE,
+            MessageCode::ArchiveMetadata => WRONG_METADATA,
+            MessageCode::ArchiveUnreadable => UNREADABLE_FILE,
+            MessageCode::ArchiveEmpty => EMPTY_FILE,
             _ => i64::from(status.as_u16()),
         };
         TransferRejection {
@@ -190,7 +190,7 @@ async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> R
     // A Nacos response has no place for a warning, and such content would hide a working config from its clients.
     let plan = operations.import_configs(&request.caller, import.clone()).await?;
     let warnings = plan.change.validation_warnings;
-    if let Some(warning) = warnings.iter().find(|warning| warning.code == "not-utf8") {
+    if let Some(warning) = warnings.iter().find(|warning| warning.code == MessageCode::NotUtf8) {
         return Err(ConfigError::Invalid(format!("nothing was imported: {warning}")).into());
     }
     import.dry_run = false;
