@@ -165,8 +165,8 @@ mod tests {
             ("/services/shop/lock", "public/services/shop"),
             ("/dubbo/a.B/providers/%9d%b", "public/dubbo/a.B/providers"),
             ("/dubbo/mapping/a.B$C", "public/dubbo/a.B%24C/providers"),
-            ("\0/nacos-configs/dev/mapping/a.B", "dev/dubbo/a.B/providers"),
-            ("\0/nacos-services/dev/west@@shop", "dev/west/shop"),
+            ("\0/configs/dev/mapping/a.B", "dev/dubbo/a.B/providers"),
+            ("\0/service-settings/dev/west@@shop", "dev/west/shop"),
             ("/kafka/brokers/ids/1", ""),
         ] {
             let feed = ChangeFeed::default();

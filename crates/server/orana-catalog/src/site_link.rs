@@ -3,7 +3,7 @@
 //! ```text
 //!  site-links / NAME     what the administrator has set, as JSON
 //!  site-leases / NAME    the id of the lease that owns the copies
-//!  site-silences / NAME  the time of the last answer, while the other site does not answer
+//!  site-outages / NAME   the time of the last answer, while the other site does not answer
 //! ```
 
 use std::time::Duration;

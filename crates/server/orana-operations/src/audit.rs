@@ -12,7 +12,7 @@ use orana_member::unix_ms;
 use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
 
-use crate::governance::{ChangedLines, describe_config_id};
+use crate::governance::ChangedLines;
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
 
@@ -86,7 +86,7 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         } else {
             AuditResult::Done
         },
-        configs: configs_of(entry).map(|id| describe_config_id(&id)).collect(),
+        configs: configs_of(entry).map(|id| id.to_name()).collect(),
         clauses: lines.as_ref().ok().and_then(|lines| lines.clauses.clone()),
         created: lines.as_ref().is_ok_and(|lines| lines.creates),
         changed_values: lines.as_ref().map(ChangedLines::values).unwrap_or_default(),

@@ -175,7 +175,7 @@ fn a_corrupt_record_is_an_error_and_no_missing_configuration() {
         Some(b"[".to_vec()),
     )));
     let error = Config::read(&fixture.state, &id).expect_err("an error");
-    assert_eq!(error.name, "nacos-configs/dev/G/k");
+    assert_eq!(error.name, "configs/dev/G/k");
 }
 
 #[test]

@@ -25,8 +25,8 @@ use orana_state::audit::AuditNote;
 
 use super::configs::next_version;
 use super::planned_change::PlannedChange;
+use super::validation;
 use super::versions::{describe_current, etag, text_of};
-use super::{describe_config_id, validation};
 use crate::audit::unless_empty;
 use crate::inventory::describe_protocol_kind;
 use crate::masking::{find_added_mask, sees_secrets};
@@ -67,7 +67,7 @@ pub(crate) fn open_canary_releases(state: &State, caller: &Caller, namespace: Op
     // The list of configurations reports a record that cannot be read.
     let configs = visible.filter_map(|id| Config::read(state, id).ok());
     configs
-        .filter_map(|config| Some((describe_config_id(&config.id), open_since(&config)?)))
+        .filter_map(|config| Some((config.id.to_name(), open_since(&config)?)))
         .collect()
 }
 

@@ -17,7 +17,7 @@ use orana_core::audit::AuditEvent;
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
-use super::{canary, describe_config_id, validation};
+use super::{canary, validation};
 use crate::masking::sees_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -147,7 +147,7 @@ impl Operations {
         let addresses = canary.as_ref().map(|canary| canary.addresses.clone());
         Ok(api::Config {
             summary: ConfigSummary {
-                name: describe_config_id(&id),
+                name: id.to_name(),
                 current,
                 canary_since: canary::open_since(&config),
             },

@@ -43,4 +43,3 @@ pub(crate) use clause_origins::ServiceClauses;
 pub(crate) use routed_service::{describe_consumer_name, subscriber_name, unresponsive_consumers};
 pub(crate) use rule_index::{RuleIndex, RuleRevisions, governs, rule_subject_of};
 pub use transfer::ConfigPreload;
-pub(crate) use versions::describe_config_id;

@@ -17,7 +17,7 @@ use orana_state::{Area, RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
 use super::versions::{content_size, etag, text_of, unified_diff};
-use super::{clauses, describe_config_id, governs, legacy_rules, unknown_methods, validation};
+use super::{clauses, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::Timer;
 use crate::inventory::visible_services;
 use crate::masking::{find_added_mask, sees_secrets};
@@ -104,7 +104,7 @@ impl PlannedWrite {
     /// `written` is the command that has applied it.
     pub(super) fn describe(&self, written: Option<Zxid>, caller: &Caller) -> DescribedWrite {
         DescribedWrite {
-            name: describe_config_id(&self.id),
+            name: self.id.to_name(),
             etag: etag(written.unwrap_or(self.changed)),
             deleted: self.after.is_none(),
             diff: unified_diff(

@@ -12,7 +12,7 @@ use super::clause_origins::add_authors;
 use super::routed_service::rule_subject;
 use super::rule_value::RuleValue;
 use super::versions::summarize_config;
-use super::{RuleIndex, clauses, describe_config_id, governs, rule_subject_of, validation};
+use super::{RuleIndex, clauses, governs, rule_subject_of, validation};
 use crate::inventory::{ServiceRef, find_service, visible_services};
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
@@ -102,7 +102,7 @@ pub(crate) fn summarize_rules(
             let (subject, kind) = rule_subject_of(&key);
             rows.push(RuleSummary {
                 config: ConfigSummary {
-                    name: describe_config_id(&id),
+                    name: id.to_name(),
                     current: VersionSummary::default(),
                     canary_since: None,
                 },

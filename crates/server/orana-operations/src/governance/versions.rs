@@ -6,8 +6,8 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{
-    CanaryEvent, CanaryEventKind, ConfigAttributes, ConfigName, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions,
-    GetVersion, ListVersions, RestoreVersion, VersionDiff, VersionList, VersionReversal, VersionSummary,
+    CanaryEvent, CanaryEventKind, ConfigAttributes, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion,
+    ListVersions, RestoreVersion, VersionDiff, VersionList, VersionReversal, VersionSummary,
 };
 use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{
@@ -26,10 +26,6 @@ use crate::{OperationError, OperationResult, Operations};
 
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";
-
-pub(crate) fn describe_config_id(id: &ConfigId) -> ConfigName {
-    id.to_name()
-}
 
 pub(super) fn etag(changed: Zxid) -> String {
     format!("\"{}\"", changed.0)
@@ -136,7 +132,7 @@ pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) ->
         current.attributes = ConfigAttributes::default();
     }
     ConfigSummary {
-        name: describe_config_id(id),
+        name: id.to_name(),
         current,
         canary_since,
     }

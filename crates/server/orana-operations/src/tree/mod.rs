@@ -9,13 +9,12 @@ use orana_api::tree::{
     ChildNode, GetNode, ListNodes, Node, NodeAclEntry, NodeEncoding, NodeList, NodeStat, NodeWatchers,
 };
 use orana_api::{ProblemCode, message};
-use orana_catalog::{ClientScope, Snapshot, read_tree_node, tree_data};
+use orana_catalog::{ClientScope, ConfigId, Snapshot, read_tree_node, tree_data};
 use orana_core::percent;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
 
 use crate::clients::{ClientTable, KnownClient};
-use crate::governance::describe_config_id;
 use crate::masking::sees_secrets;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations, shorten};
@@ -211,7 +210,7 @@ impl<'s> OpenNode<'s> {
             unresponsive_members: table.unresponsive_members,
             service,
             instance: instance.flatten(),
-            config: config.as_ref().map(describe_config_id),
+            config: config.as_ref().map(ConfigId::to_name),
         }
     }
 }

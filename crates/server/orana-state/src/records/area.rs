@@ -42,25 +42,25 @@ areas! {
     /// Operator overrides and health checks, by namespace, directory and instance.
     InstanceSettings = "instance-settings",
     /// Service settings, by namespace and `GROUP@@NAME`.
-    ServiceSettings = "nacos-services",
+    ServiceSettings = "service-settings",
     /// The remote client that configured health checks, by service.
     RemoteChecks = "remote-checks",
     /// Display names and descriptions, by namespace.
     Namespaces = "namespaces",
     /// Configs that are not znodes, by namespace, group and data ID. Each record holds the content.
-    Configs = "nacos-configs",
+    Configs = "configs",
     /// Attributes and data keys of configs and canary releases, by the path of their content.
     ConfigAttributes = "config-attributes",
     /// Config versions, by path and version number.
     ConfigHistory = "history",
     /// Canary releases, by namespace, group, data ID and audience.
-    CanaryReleases = "nacos-config-releases",
+    CanaryReleases = "canary-releases",
     /// Unpublished config content, by config and author.
     Drafts = "drafts",
     /// Deadlines of the changes that are undone automatically. The change itself creates the record.
     Reverts = "reverts",
     /// Expiry times of recent `Idempotency-Key`s. The change itself creates the record.
-    IdempotencyKeys = "requests",
+    IdempotencyKeys = "idempotency-keys",
     /// Drains, by [name](crate::drain::name).
     Drains = "drains",
     /// One record that each new drain changes, so that two drains cannot take the last two instances together.
@@ -68,13 +68,13 @@ areas! {
     /// Users and tokens, by kind and name.
     Accounts = "accounts",
     /// Sessions closed by a logout, each with the time at which its record may be removed.
-    ClosedSessions = "ended-sessions",
+    ClosedSessions = "closed-sessions",
     /// Links to other sites, by site.
     SiteLinks = "site-links",
     /// The lease that owns the copied instances, by site.
     SiteLeases = "site-leases",
     /// The time of the last response, by unresponsive site.
-    SiteOutages = "site-silences",
+    SiteOutages = "site-outages",
     /// The sites that link to this one, by `SITE@ACCOUNT`.
     SiteFollowers = "site-followers",
     /// Instances copied from other sites, by namespace and directory.
@@ -90,13 +90,13 @@ areas! {
     /// Audit entries for changes by operators.
     AuditChanges = "audit",
     /// Audit entries for writes by clients.
-    AuditClientWrites = "client-writes",
+    AuditClientWrites = "audit-client-writes",
     /// Audit entries for rejected requests.
-    AuditRejections = "refusals",
+    AuditRejections = "audit-rejections",
     /// Audit entries for administrative actions.
     AuditAdministration = "audit-administration",
     /// Audit entries for ACL changes.
-    AuditAcls = "audit-access-lists",
+    AuditAcls = "audit-acls",
     /// Audit entries for logins and password changes.
     AuditLogins = "audit-logins",
     /// Audit entries for failed logins.

@@ -15,22 +15,22 @@ use crate::tree::change::TreeChange;
 
 /// What clients store besides the text. Stored as JSON; absent attributes are empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(default)]
 pub struct ConfigAttributes {
     /// For example `yaml`.
-    #[serde(rename = "type", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub format: String,
     /// The application that owns it.
-    #[serde(rename = "appName", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub application: String,
     /// Separated by commas.
-    #[serde(rename = "configTags", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub tags: String,
     /// Any text.
-    #[serde(rename = "desc", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub description: String,
     /// Only stored, for Nacos clients.
-    #[serde(rename = "use", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub usage: String,
     /// Only stored, for Nacos clients.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -70,7 +70,7 @@ pub struct AttributePatch {
 #[serde(default)]
 pub struct AttributeRecord {
     /// The key that decrypts the content; empty for plain text.
-    #[serde(rename = "encryptedDataKey", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub data_key: String,
     /// What describes the config.
     #[serde(flatten)]

@@ -127,7 +127,7 @@ fn the_nodes_of_the_server_and_impossible_values_are_rejected() {
         whole_stat(state, "/zookeeper/config", 1),
         whole_stat(state, "/a", -1),
         counter("\0/accounts/users/root", 1),
-        counter("\0/nacos-configs/dev/G/key", 1),
+        counter("\0/configs/dev/G/key", 1),
         counter("", 1),
     ];
     for stat in rejected {

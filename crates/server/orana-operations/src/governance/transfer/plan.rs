@@ -17,8 +17,8 @@ use super::selection::skipped;
 use super::too_large;
 use crate::governance::configs::next_version;
 use crate::governance::planned_change::PlannedWrite;
+use crate::governance::validation;
 use crate::governance::versions::{content_size, text_of, unified_diff};
-use crate::governance::{describe_config_id, validation};
 use crate::masking::{mask_content, sees_secrets};
 use crate::{OperationError, OperationResult};
 
@@ -214,7 +214,7 @@ pub(super) fn plan_transfer(
         }
         let status = status_of(present.version(), &version, caller.role() > Some(Role::Viewer));
         let mut row = PlannedConfig {
-            name: describe_config_id(&id),
+            name: id.to_name(),
             status,
             written: false,
             lines: version.content.display().lines().count(),
