@@ -17,7 +17,7 @@ const EXAMPLES: &str = "crates/sdk/orana/examples";
 const QUOTED_FOLDERS: [&str; 4] = [EXAMPLES, "crates/sdk/orana/tests", "examples", "tests/scenarios"];
 
 /// The list of the pages whose blocks are doc tests.
-const DOC_TESTS: &str = include_str!("../../../src/guide_pages.rs");
+const DOC_TESTS: &str = include_str!("../../../src/manual/guide_pages.rs");
 
 /// The files below a folder of the repository whose names end with `.EXTENSION`.
 fn files(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
