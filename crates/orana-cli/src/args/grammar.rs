@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::DateTime;
 use orana_api::changes::CallTimeout;
 use orana_api::{InvalidTime, PointInTime, TimeSpan};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 
 /// In the year 2001.
 const EARLIEST_TIME_MS: i64 = 1_000_000_000_000;
@@ -40,7 +40,7 @@ pub(crate) fn parse_time(text: &str) -> Result<PointInTime, &'static str> {
 }
 
 /// Reads `HOST` or `HOST:PORT`. An IPv6 address needs brackets only before a port.
-pub(crate) fn read_address(text: &str) -> Result<InstanceAddress<'static>, &'static str> {
+pub(crate) fn read_address(text: &str) -> Result<Address<'static>, &'static str> {
     text.parse().map_err(|_| ADDRESS_FORMS)
 }
 

@@ -3,7 +3,7 @@
 
 use std::str::FromStr;
 
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_tls::TlsClientFiles;
 
 use crate::args::grammar::read_address;
@@ -18,7 +18,7 @@ pub(crate) struct ServerAddress {
     /// What the scheme says; `None` without one.
     pub(crate) is_encrypted: Option<bool>,
     /// It has a port.
-    pub(crate) address: InstanceAddress<'static>,
+    pub(crate) address: Address<'static>,
     /// The path of the server behind a proxy, such as `/orana`, or nothing.
     pub(crate) prefix: String,
 }

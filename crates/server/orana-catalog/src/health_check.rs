@@ -320,7 +320,7 @@ mod tests {
         let instance = |client: &str, port: u16, due: Instant| {
             let target = CheckTarget {
                 directory: ServiceDirectory::new("public", &format!("/services/{client}")),
-                instance: InstanceKey::of_address(&orana_state::InstanceAddress::parse(&format!("h:{port}"))),
+                instance: InstanceKey::of_address(&orana_state::Address::parse(&format!("h:{port}"))),
             };
             let checked = CheckedInstance {
                 check: HealthCheck {

@@ -9,7 +9,7 @@ use orana_core::registry::{is_reserved_protocol, tree};
 use orana_core::{Category, ServiceUrl};
 use orana_state::setting::InstanceSetting;
 use orana_state::site::{SITE_KEY, SiteCopy};
-use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, ServiceDirectory, path};
+use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, ServiceDirectory, path};
 
 use crate::instance::{check_metadata_size, omit_url_metadata};
 use crate::{DEFAULT_CLUSTER, EntryRole, Instance, Listing, Registration, ServiceId, health};
@@ -24,7 +24,7 @@ const CONFIG_DIRECTORIES: [&str; 3] = ["config", "mapping", "metadata"];
 /// A registration that other sites may copy. It shares its name and data with the state.
 #[derive(Clone, Debug)]
 pub struct OfferedEntry {
-    address: InstanceAddress<'static>,
+    address: Address<'static>,
     registration: Registration,
     setting: Option<Arc<InstanceSetting>>,
 }

@@ -39,7 +39,7 @@ pub use records::system::RecordWrite;
 pub use records::{audit, config_attributes, history, system};
 pub use registry::classify::{EntryClass, is_instance_node, is_registration_node};
 pub use registry::instance::{
-    EntryVersion, InstanceAddress, InstanceRef, StoredEntry, address_of_record, is_service_directory,
+    Address, EntryVersion, InstanceRef, StoredEntry, address_of_record, is_service_directory,
 };
 pub use registry::instance_change::{ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
 pub use registry::instance_record::{InstanceRecord, kind_of_metadata};

@@ -1,7 +1,7 @@
 //! The normalized address of an instance or a host.
 //!
 //! Clients spell one address in many ways: Java writes `[2001:db8:0:0:0:0:0:1%eth0]` where Go writes `2001:db8::1`.
-//! Everything that compares addresses uses [`InstanceAddress`]. Text that must keep a client's spelling goes through
+//! Everything that compares addresses uses [`Address`]. Text that must keep a client's spelling goes through
 //! [`split_host_port`] and [`join_host_port`] instead. Host names are never resolved.
 
 use std::borrow::Cow;
@@ -15,7 +15,7 @@ const MAX_HOST_NAME_BYTES: usize = 255;
 /// A host and a port, or a whole host. All spellings of an address are equal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
-pub struct InstanceAddress<'a> {
+pub struct Address<'a> {
     /// A lowercase host name, an IPv4 address, or an IPv6 address in the form of RFC 5952, without brackets.
     ///
     /// An IPv4-mapped address becomes IPv4. A zone ID is dropped, because it names a network interface of the host
@@ -30,7 +30,7 @@ pub struct InstanceAddress<'a> {
 #[error("expected HOST or HOST:PORT, such as 10.0.0.9, shop-1:20880 or [::1]:20880")]
 pub struct InvalidAddress;
 
-impl<'a> InstanceAddress<'a> {
+impl<'a> Address<'a> {
     /// Normalizes `host`, which can be any text. An IPv4 address or a lowercase name needs no allocation.
     pub fn new(host: impl Into<Cow<'a, str>>, port: u16) -> Self {
         let mut host: Cow<'a, str> = host.into();
@@ -51,23 +51,23 @@ impl<'a> InstanceAddress<'a> {
     }
 
     /// Copies the host if it is borrowed.
-    pub fn into_owned(self) -> InstanceAddress<'static> {
-        InstanceAddress {
+    pub fn into_owned(self) -> Address<'static> {
+        Address {
             host: Cow::Owned(self.host.into_owned()),
             port: self.port,
         }
     }
 
     /// Another port of the same host.
-    pub fn with_port(&self, port: u16) -> InstanceAddress<'_> {
-        InstanceAddress {
+    pub fn with_port(&self, port: u16) -> Address<'_> {
+        Address {
             host: Cow::Borrowed(&*self.host),
             port,
         }
     }
 
     /// Whether `other` is this address, or an address of this host.
-    pub fn covers(&self, other: &InstanceAddress<'_>) -> bool {
+    pub fn covers(&self, other: &Address<'_>) -> bool {
         self.host == other.host && (self.port == 0 || self.port == other.port)
     }
 
@@ -82,7 +82,7 @@ impl<'a> InstanceAddress<'a> {
     }
 }
 
-impl FromStr for InstanceAddress<'static> {
+impl FromStr for Address<'static> {
     type Err = InvalidAddress;
 
     fn from_str(text: &str) -> Result<Self, InvalidAddress> {
@@ -99,7 +99,7 @@ impl FromStr for InstanceAddress<'static> {
     }
 }
 
-impl fmt::Display for InstanceAddress<'_> {
+impl fmt::Display for Address<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.port {
             0 => f.write_str(&self.host),
@@ -180,12 +180,12 @@ mod tests {
     }
 
     fn assert_normalized(spelling: &str, port: u16, expected_host: &str) {
-        let address = InstanceAddress::new(spelling, port).into_owned();
+        let address = Address::new(spelling, port).into_owned();
         assert_eq!(address.host, expected_host, "{spelling}");
-        assert_eq!(InstanceAddress::parse(spelling), address.with_port(0));
+        assert_eq!(Address::parse(spelling), address.with_port(0));
         for text in [join_host_port(spelling, port), address.to_string()] {
-            assert_eq!(InstanceAddress::parse(&text), address);
-            assert_eq!(text.parse::<InstanceAddress<'static>>(), Ok(address.clone()));
+            assert_eq!(Address::parse(&text), address);
+            assert_eq!(text.parse::<Address<'static>>(), Ok(address.clone()));
         }
     }
 
@@ -218,15 +218,15 @@ mod tests {
 
         #[test]
         fn normalizing_any_text_twice_changes_nothing(text in r"[\[\]:%.01aFé]{0,12}") {
-            let once = InstanceAddress::new(text.as_str(), 1);
-            assert_eq!(InstanceAddress::new(&*once.host, 1), once);
+            let once = Address::new(text.as_str(), 1);
+            assert_eq!(Address::new(&*once.host, 1), once);
         }
     }
 
     #[test]
     fn common_addresses_are_not_copied() {
         for text in ["10.0.0.1:80", "10.0.0.1", "shop-1.example:80"] {
-            let address = InstanceAddress::parse(text);
+            let address = Address::parse(text);
             assert!(matches!(address.host, Cow::Borrowed(_)), "{text}");
             assert!(matches!(address.url_host(), Cow::Borrowed(_)), "{text}");
         }
@@ -247,7 +247,7 @@ mod tests {
             "[[::1]]",
             "fe80::1%eth0:80",
         ] {
-            assert_eq!(text.parse::<InstanceAddress<'static>>(), Err(InvalidAddress), "{text}");
+            assert_eq!(text.parse::<Address<'static>>(), Err(InvalidAddress), "{text}");
         }
     }
 }

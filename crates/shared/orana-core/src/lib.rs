@@ -26,7 +26,7 @@ pub mod rule;
 mod secret_name;
 mod url;
 
-pub use address::{InstanceAddress, InvalidAddress, join_host_port, split_host_port};
+pub use address::{Address, InvalidAddress, join_host_port, split_host_port};
 pub use attachments::Attachments;
 pub use backoff::{Backoff, jitter};
 pub use callback::{CallbackArgument, CallbackListener, WeakCallbackListener};

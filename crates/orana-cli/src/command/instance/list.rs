@@ -8,7 +8,7 @@ use orana_api::instances::ListedInstance;
 use orana_api::processes::{self, Process};
 use orana_api::services::{Service, ServiceKind};
 use orana_api::{MAX_PAGE_SIZE, Protocol};
-use orana_core::{Category, InstanceAddress};
+use orana_core::{Address, Category};
 use serde::Serialize;
 
 use super::{InstanceArgs, suspects};
@@ -145,7 +145,7 @@ fn read_instances<'a>(
     let entries = instances.into_iter().map(|instance| {
         let registration = registrations
             .iter()
-            .find(|one| InstanceAddress::parse(&one.address) == InstanceAddress::parse(&instance.process.address));
+            .find(|one| Address::parse(&one.address) == Address::parse(&instance.process.address));
         let details = InstanceDetails {
             id: registration.map(|one| one.id.clone()),
             expires_in_ms: registration.and_then(|one| one.expires_in_ms),

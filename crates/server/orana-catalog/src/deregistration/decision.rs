@@ -1,6 +1,6 @@
 //! Decides what a client's deregistration removes. It is the only such decision for Nacos, Eureka and `/v1`.
 
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 
 use super::history::{ClientFingerprint, Withdrawn};
@@ -35,7 +35,7 @@ pub struct Holder {
     pub(super) key: Option<RegistrationKey>,
     /// `None` if the registration is persistent.
     pub(super) lease: Option<LeaseId>,
-    pub(super) address: InstanceAddress<'static>,
+    pub(super) address: Address<'static>,
     pub(super) is_consumer: bool,
 }
 
@@ -48,7 +48,7 @@ pub enum NotOwner {
     )]
     Leased {
         /// The instance.
-        address: InstanceAddress<'static>,
+        address: Address<'static>,
         /// The protocol that registered it.
         protocol: &'static str,
     },
@@ -58,7 +58,7 @@ pub enum NotOwner {
     )]
     Persistent {
         /// The instance.
-        address: InstanceAddress<'static>,
+        address: Address<'static>,
         /// The protocol that registered it.
         protocol: &'static str,
     },
@@ -174,7 +174,7 @@ mod tests {
                 client: lease.filter(|_| has_client),
             }),
             lease,
-            address: InstanceAddress::parse("h:1"),
+            address: Address::parse("h:1"),
             is_consumer: name == "consumer",
         }
     }

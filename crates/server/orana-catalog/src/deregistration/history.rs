@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
 use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
@@ -58,7 +58,7 @@ impl WithdrawalId {
     pub(super) fn new(
         namespace: &str,
         directory: &str,
-        address: &InstanceAddress<'_>,
+        address: &Address<'_>,
         client: Option<ClientFingerprint>,
     ) -> WithdrawalId {
         let client = client.map_or([0; 4], |client| client.0);

@@ -7,7 +7,7 @@ mod history;
 use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_core::registry::tree;
-use orana_core::{Category, InstanceAddress, ServiceKey};
+use orana_core::{Address, Category, ServiceKey};
 use orana_member::unix_ms;
 use orana_state::{LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record};
 
@@ -39,7 +39,7 @@ pub enum DeregistrationTarget<'r> {
     /// By its address, as in Nacos.
     At {
         /// The host and port.
-        address: InstanceAddress<'r>,
+        address: Address<'r>,
         /// The version and group of a Dubbo interface; `None` for an application.
         interface: Option<&'r ServiceKey>,
     },
@@ -68,7 +68,7 @@ impl Deregistration<'_> {
         holders.iter().any(|holder| self.requester.owns(holder))
     }
 
-    fn withdrawal_id(&self, address: &InstanceAddress<'_>) -> WithdrawalId {
+    fn withdrawal_id(&self, address: &Address<'_>) -> WithdrawalId {
         let directory = self.directory;
         WithdrawalId::new(
             &directory.namespace,
@@ -125,7 +125,7 @@ impl Deregistration<'_> {
             DeregistrationTarget::Id(id) => {
                 // Within the requester's protocol, another ID at the same address is another instance.
                 let is_foreign = registration.protocol != Some(self.requester.protocol());
-                registration.id() == *id || (is_foreign && instance.address == InstanceAddress::parse(id))
+                registration.id() == *id || (is_foreign && instance.address == Address::parse(id))
             }
         }
     }

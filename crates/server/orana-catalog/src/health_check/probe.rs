@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -35,7 +35,7 @@ pub(super) enum CheckResult {
 }
 
 /// Names a check for operators.
-pub(super) fn describe(check: &HealthCheck, address: &InstanceAddress<'_>) -> String {
+pub(super) fn describe(check: &HealthCheck, address: &Address<'_>) -> String {
     let port = check.port.unwrap_or(address.port);
     match &check.method {
         CheckMethod::Http { path, .. } => format!("HTTP GET /{} at port {port}", path.trim_start_matches('/')),
@@ -44,7 +44,7 @@ pub(super) fn describe(check: &HealthCheck, address: &InstanceAddress<'_>) -> St
 }
 
 /// Follows no redirect, so the only connection is the one to the instance.
-pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reach: &AllowedTargets) -> CheckResult {
+pub(super) async fn run(check: &HealthCheck, address: &Address<'_>, reach: &AllowedTargets) -> CheckResult {
     let target = address.with_port(check.port.unwrap_or(address.port));
     let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach)).await {
         Ok(Ok(stream)) => stream,
@@ -65,7 +65,7 @@ pub(super) async fn run(check: &HealthCheck, address: &InstanceAddress<'_>, reac
     }
 }
 
-async fn connect(target: &InstanceAddress<'_>, reach: &AllowedTargets) -> Result<TcpStream, CheckResult> {
+async fn connect(target: &Address<'_>, reach: &AllowedTargets) -> Result<TcpStream, CheckResult> {
     let mut addresses = resolve(target).await?;
     addresses.retain(|address| reach.includes(address.ip()));
     if addresses.is_empty() {
@@ -79,7 +79,7 @@ async fn connect(target: &InstanceAddress<'_>, reach: &AllowedTargets) -> Result
         })
 }
 
-async fn resolve(target: &InstanceAddress<'_>) -> Result<Vec<SocketAddr>, CheckResult> {
+async fn resolve(target: &Address<'_>) -> Result<Vec<SocketAddr>, CheckResult> {
     if let Ok(address) = target.host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, target.port)]);
     }
@@ -96,7 +96,7 @@ async fn resolve(target: &InstanceAddress<'_>) -> Result<Vec<SocketAddr>, CheckR
 }
 
 /// `None` if the path is invalid. Invalid headers are left out.
-fn request(target: &InstanceAddress<'_>, path: &str, headers: &[(String, String)]) -> Option<Request<String>> {
+fn request(target: &Address<'_>, path: &str, headers: &[(String, String)]) -> Option<Request<String>> {
     let request = Request::get(format!("/{}", path.trim_start_matches('/')))
         .header(header::HOST, target.to_string())
         .header(header::USER_AGENT, "Orana")
@@ -132,7 +132,7 @@ mod tests {
     async fn an_instance_is_checked_over_tcp_and_http() {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
-        let address = InstanceAddress::parse(&address);
+        let address = Address::parse(&address);
         let server = tokio::spawn(async move {
             drop(listener.accept().await);
             for status in ["200 OK", "404 No", "503 Busy"] {
@@ -184,7 +184,7 @@ mod tests {
             "2130706433",
             "127.1",
         ] {
-            let address = InstanceAddress::new(host, 1);
+            let address = Address::new(host, 1);
             let result = run(&check, &address, &AllowedTargets::Networks([].into())).await;
             assert_eq!(result, CheckResult::OutOfReach, "{host}");
         }
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn path_and_headers_cannot_add_another_request() {
-        let target = InstanceAddress::parse("h:1");
+        let target = Address::parse("h:1");
         assert!(request(&target, "/a\r\nb", &[]).is_none());
         let headers = [("bad\r\nname", "1"), ("X-A", "1")].map(|(name, value)| (name.to_owned(), value.to_owned()));
         let request = request(&target, "/a", &headers).expect("a request");

@@ -12,7 +12,7 @@ use orana_core::{Category, ServiceKey};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::{
-    ClientProtocol, EntryVersion, InstanceAddress, InstanceRef, Permission, ServiceDirectory, State, drain,
+    Address, ClientProtocol, EntryVersion, InstanceRef, Permission, ServiceDirectory, State, drain,
     is_service_directory,
 };
 use smallvec::SmallVec;
@@ -81,7 +81,7 @@ pub struct IgnoredEntry {
 /// The registrations with an equal identity are one instance.
 #[derive(PartialEq, Eq, Hash)]
 struct InstanceIdentity {
-    address: InstanceAddress<'static>,
+    address: Address<'static>,
     /// Consumers have no port, so their application and process id tell them apart.
     process: Option<(Arc<str>, u32)>,
 }

@@ -15,7 +15,7 @@ use orana_core::ServiceUrl;
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::site::SITE_KEY;
 use orana_state::status::{InstanceFacts, Liveness, OperatorOverrides, ServingStatus, serving_status};
-use orana_state::{ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord};
+use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord};
 use smallvec::SmallVec;
 
 pub use health::{DisabledCause, Health, StartPhase, UnhealthyCause, health};
@@ -37,7 +37,7 @@ pub const NACOS_WEIGHT_UNIT: f64 = 100.0;
 #[derive(Clone, Debug)]
 pub struct Instance {
     /// Host and port. A consumer has port 0.
-    pub address: InstanceAddress<'static>,
+    pub address: Address<'static>,
     /// One for each client; never empty.
     pub registrations: SmallVec<[Registration; 1]>,
     /// What operators and health checks have laid over all registrations.
@@ -48,7 +48,7 @@ pub struct Instance {
 
 impl Instance {
     /// An instance is neither silent nor a suspect while one of its healthy registrations is renewed.
-    pub(crate) fn new(address: InstanceAddress<'static>, mut registrations: SmallVec<[Registration; 1]>) -> Instance {
+    pub(crate) fn new(address: Address<'static>, mut registrations: SmallVec<[Registration; 1]>) -> Instance {
         let lives = registrations
             .iter()
             .any(|registration| registration.liveness == Liveness::Alive && registration.reported.is_healthy);

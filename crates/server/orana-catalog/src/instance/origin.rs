@@ -1,7 +1,7 @@
 //! How the client of a remote instance has registered it at its own site. Weights, kinds and payloads depend on
 //! that, so a copy says it in [`InstanceRecord::details`](orana_state::InstanceRecord::details).
 
-use orana_state::{ClientProtocol, InstanceAddress, InstanceKind};
+use orana_state::{Address, ClientProtocol, InstanceKind};
 use orana_wire::discovery::PayloadKind;
 
 use super::Registration;
@@ -25,7 +25,7 @@ pub(super) fn origin_of(details: Option<&str>) -> Option<ClientProtocol> {
 
 impl Registration {
     /// The details that another site needs in its copy of this registration, whose instance is at `address`.
-    pub fn details_for_other_sites(&self, address: &InstanceAddress<'_>) -> Option<String> {
+    pub fn details_for_other_sites(&self, address: &Address<'_>) -> Option<String> {
         match self.protocol {
             Some(ClientProtocol::Nacos) => Some(NACOS.to_owned()),
             Some(ClientProtocol::Http) => Some(HTTP.to_owned()),

@@ -8,7 +8,7 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::status::{InstanceFacts, Liveness};
 use orana_state::{
-    ClientProtocol, EntryVersion, InstanceAddress, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
+    Address, ClientProtocol, EntryVersion, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
     ServiceDirectory, StoredEntry,
 };
 use orana_wire::discovery::ServiceInstance;
@@ -86,10 +86,7 @@ pub(crate) struct ProcessFacts {
 
 impl Registration {
     /// Returns the address and the registration, or the reason why the entry is no instance.
-    pub(crate) fn parse(
-        directory: &str,
-        entry: &InstanceRef<'_>,
-    ) -> Result<(InstanceAddress<'static>, Registration), String> {
+    pub(crate) fn parse(directory: &str, entry: &InstanceRef<'_>) -> Result<(Address<'static>, Registration), String> {
         let stored = match entry.protocol {
             Some(_) => {
                 let record = InstanceRecord::decode(entry.data);
@@ -112,7 +109,7 @@ impl Registration {
             if let Some(start) = record.metadata.get("timestamp").and_then(|start| start.parse().ok()) {
                 registration.started_at = start;
             }
-            return Ok((InstanceAddress::new(record.host, record.port), registration));
+            return Ok((Address::new(record.host, record.port), registration));
         };
         let url =
             ServiceUrl::from_node_name(&entry.name).map_err(|error| format!("its name is not a valid URL: {error}"))?;
@@ -129,7 +126,7 @@ impl Registration {
         let mut registration = Registration::new(entry, InstanceKind::DubboProvider, facts, stored.as_ref());
         registration.started_at = url.number_or("timestamp", entry.registered_at);
         registration.process_id = url.number_or("pid", 0);
-        let address = InstanceAddress::new(host, url.port().unwrap_or(0));
+        let address = Address::new(host, url.port().unwrap_or(0));
         Ok((address.into_owned(), registration))
     }
 
@@ -208,7 +205,7 @@ impl Registration {
     }
 
     /// All that its client has said, without the setting of the instance at `address`.
-    pub fn record(&self, address: &InstanceAddress<'_>) -> InstanceRecord {
+    pub fn record(&self, address: &Address<'_>) -> InstanceRecord {
         let data = self.entry.data();
         let record = match self.protocol {
             Some(_) => decode_record(&self.id(), data),

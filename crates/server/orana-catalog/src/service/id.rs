@@ -18,7 +18,7 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::InstanceKey;
-use orana_state::{InstanceAddress, ServiceDirectory, path};
+use orana_state::{Address, ServiceDirectory, path};
 use orana_wire::nacos::ServiceName;
 
 /// The group of services and configurations without a group.
@@ -140,7 +140,7 @@ impl ServiceId {
     }
 
     /// Identifies its instance at `address`.
-    pub fn instance_key(&self, address: &InstanceAddress<'_>) -> InstanceKey {
+    pub fn instance_key(&self, address: &Address<'_>) -> InstanceKey {
         match &self.key {
             Some(key) => InstanceKey::of_provider(
                 address,

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use ahash::RandomState;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceSelector};
-use orana_state::{InstanceAddress, ServiceDirectory, State};
+use orana_state::{Address, ServiceDirectory, State};
 
 use super::consumers::{ConsumerGroup, any_interface_directory, distinct_processes, is_redundant};
 use super::{
@@ -136,7 +136,7 @@ impl Snapshot {
     /// The providers in their own directories that a drain of `address` covers, in the order of the services.
     pub fn instances_at<'s>(
         &'s self,
-        address: &'s InstanceAddress<'_>,
+        address: &'s Address<'_>,
     ) -> impl Iterator<Item = (&'s Arc<Service>, &'s Instance)> {
         self.services.iter().flat_map(move |service| {
             let covered = service

@@ -5,7 +5,7 @@ use orana_api::configs::ConfigName;
 use orana_api::overview::{Search, SearchHit, SearchHitKind as Kind};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::ServiceState;
-use orana_core::InstanceAddress;
+use orana_core::Address;
 
 use super::services;
 use crate::html::Html;
@@ -102,7 +102,7 @@ async fn find(request: &PageRequest) -> ApiResult<Vec<SearchHit>> {
 
 /// The address that was typed in full, or the only hit of the present namespace.
 fn obvious_hit<'h>(hits: &'h [SearchHit], typed: &str, namespace: &str) -> Option<&'h SearchHit> {
-    let normalized = InstanceAddress::parse(typed).to_string();
+    let normalized = Address::parse(typed).to_string();
     if let Some(address) = hits
         .iter()
         .find(|hit| hit.kind == Kind::Address && hit.id == normalized)

@@ -13,7 +13,7 @@ use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
 use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, Snapshot};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{ClientProtocol, InstanceAddress, LeaseId};
+use orana_state::{Address, ClientProtocol, LeaseId};
 
 use super::subjects::{ResolvedSubject, SubjectResolver, service_use};
 use crate::inventory::{describe_protocol_kind, may_read_details};
@@ -256,13 +256,13 @@ impl KnownClient {
         format!("{}-{}", self.key.protocol, self.address())
     }
 
-    fn address(&self) -> InstanceAddress<'_> {
-        InstanceAddress::new(&self.key.host, self.key.port)
+    fn address(&self) -> Address<'_> {
+        Address::new(&self.key.host, self.key.port)
     }
 
     /// `address` is a host, with or without a port.
     pub(super) fn is_at(&self, address: &str) -> bool {
-        InstanceAddress::parse(address).covers(&self.address())
+        Address::parse(address).covers(&self.address())
     }
 
     pub(crate) fn holds(&self, lease: LeaseId) -> bool {

@@ -32,7 +32,7 @@ use orana_core::audit::{AuditEvent, DrainId};
 use orana_member::unix_ms;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainScope;
-use orana_state::{Area, InstanceAddress, RecordWrite, RejectionReason, State, Zxid, drain};
+use orana_state::{Address, Area, RecordWrite, RejectionReason, State, Zxid, drain};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::record_change;
@@ -65,7 +65,7 @@ pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWri
         // Without a scope, the state reads all directories.
         return record_change(records);
     }
-    let address = InstanceAddress::parse(address);
+    let address = Address::parse(address);
     let directories = snapshot
         .instances_at(&address)
         .map(|(service, _)| service.id.directory().clone());
@@ -218,12 +218,12 @@ impl Operations {
         &self,
         caller: &Caller,
         snapshot: &Snapshot,
-        address: &InstanceAddress<'_>,
+        address: &Address<'_>,
         namespace: Option<&str>,
     ) -> OperationResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
         for drain in DrainRecord::all(&snapshot.state).drains {
-            let drained = InstanceAddress::parse(&drain.address);
+            let drained = Address::parse(&drain.address);
             let is_related = if drain.is_whole_site() {
                 snapshot
                     .instances_at(address)

@@ -9,7 +9,7 @@ use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 use orana_catalog::{Instance, LinkRecord, Snapshot, Subscriber, SubscriberReport};
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
-use orana_state::{InstanceAddress, Zxid};
+use orana_state::{Address, Zxid};
 
 use super::DrainRecord;
 use super::forecast::proven_providers;
@@ -283,7 +283,7 @@ impl Operations {
             return Ok(None);
         }
         let snapshot = self.catalog.snapshot().await?;
-        let address = InstanceAddress::parse(&drain.address);
+        let address = Address::parse(&drain.address);
         let registrations = snapshot
             .instances_at(&address)
             .filter(|(service, _)| drain.holds_in(&service.id.namespace))

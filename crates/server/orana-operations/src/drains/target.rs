@@ -5,7 +5,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::message;
 use orana_catalog::{Instance, Service, Snapshot};
-use orana_state::{Area, InstanceAddress, State, drain};
+use orana_state::{Address, Area, State, drain};
 
 use super::DrainRecord;
 use crate::inventory::parse_address;
@@ -17,7 +17,7 @@ const MAX_NAMESPACE_BYTES: usize = 128;
 #[derive(Clone)]
 pub(super) struct DrainTarget {
     /// Its host is [`drain::WHOLE_SITE`] for the whole site.
-    pub(super) address: InstanceAddress<'static>,
+    pub(super) address: Address<'static>,
     /// `None` for all.
     pub(super) namespace: Option<String>,
 }
@@ -49,7 +49,7 @@ impl DrainTarget {
     /// All instances that were registered at this site, in all namespaces.
     pub(super) fn whole_site() -> DrainTarget {
         DrainTarget {
-            address: InstanceAddress::parse(drain::WHOLE_SITE),
+            address: Address::parse(drain::WHOLE_SITE),
             namespace: None,
         }
     }

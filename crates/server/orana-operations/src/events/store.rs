@@ -14,7 +14,7 @@ use orana_core::registry::tree;
 use orana_core::{LogThrottle, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
-use orana_state::{ChangeOrigin, InstanceAddress, InstanceChange, InstanceEvent, InstanceObserver};
+use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
 use serde::{Deserialize, Serialize};
 
 const FILES: usize = 32;
@@ -175,7 +175,7 @@ impl EventLog {
         let subjects: Vec<_> = query
             .subjects
             .iter()
-            .map(|text| (InstanceAddress::parse(text), [text.into(), percent::encode(text)]))
+            .map(|text| (Address::parse(text), [text.into(), percent::encode(text)]))
             .collect();
         let matches = |entry: &StoredEvent<&str>| {
             let has_subject = || {
@@ -234,9 +234,9 @@ pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)>
 }
 
 impl<T: AsRef<str>> StoredEvent<T> {
-    pub(super) fn address(&self) -> InstanceAddress<'_> {
+    pub(super) fn address(&self) -> Address<'_> {
         let host: &str = self.host.as_ref();
-        InstanceAddress::new(host, self.port)
+        Address::new(host, self.port)
     }
 
     fn to_owned(&self) -> StoredEvent<String> {
@@ -305,7 +305,7 @@ mod tests {
                 at: 1,
                 namespace: "public",
                 directory: "/services/shop",
-                address: InstanceAddress::parse("h:1"),
+                address: Address::parse("h:1"),
                 event: InstanceEvent::Registered,
                 origin,
                 identities: &[],
@@ -334,7 +334,7 @@ mod tests {
         let open = || EventLog::new(directory.path().join("journal"), 32_000);
         let event_log = open();
         for number in 1..=5_000 {
-            let address = InstanceAddress::new("h", number);
+            let address = Address::new("h", number);
             let (zxid, at, event) = (Zxid(number.into()), number.into(), InstanceEvent::Expired);
             event_log.instance_changed(&InstanceChange {
                 zxid,

@@ -8,7 +8,7 @@ use orana::explain::{Explanation, RegistrySnapshot};
 use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers, UnevaluatedReason};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
-use orana_core::{InstanceAddress, ServiceUrl};
+use orana_core::{Address, ServiceUrl};
 
 use super::caller_effects::{CallerEffects, settings_of};
 use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subject};
@@ -162,7 +162,7 @@ pub(super) fn distinct_consumers<'a>(
 
 /// The providers that overrides take from one consumer, each with its override.
 fn disabled_providers(registry: &RegistrySnapshot<'_>, explanation: &Explanation) -> BTreeMap<String, String> {
-    let normalized = |address: &str| InstanceAddress::parse(address).to_string();
+    let normalized = |address: &str| Address::parse(address).to_string();
     let mut disabled = BTreeMap::new();
     // Such a provider would not be listed if its own client had disabled it.
     for url in registry.providers.iter().filter(|url| url.flag_or("disabled", false)) {

@@ -11,7 +11,7 @@ use orana_api::explain::{
 };
 use orana_api::message;
 use orana_catalog::Instance;
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_member::unix_ms;
 
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
@@ -74,7 +74,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
         removed: stage.removed.iter().map(ToString::to_string).collect(),
     });
     let candidates = explanation.candidates.iter().map(|candidate| CallCandidate {
-        address: InstanceAddress::parse(&candidate.address).to_string(),
+        address: Address::parse(&candidate.address).to_string(),
         site: None,
         weight: candidate.weight,
         probability: candidate.probability,

@@ -9,7 +9,7 @@ use orana_access::ProtocolKind;
 use orana_api::rules::ConsumerName;
 use orana_catalog::{Service, Subscriber};
 use orana_core::{ServiceKey, ServiceSelector, ServiceUrl, join_host_port};
-use orana_state::InstanceAddress;
+use orana_state::Address;
 
 use super::rule_value::RuleValue;
 
@@ -25,7 +25,7 @@ pub(crate) struct RoutedService {
 }
 
 pub(crate) struct RoutedProvider {
-    pub(crate) address: InstanceAddress<'static>,
+    pub(crate) address: Address<'static>,
     pub(crate) url: ServiceUrl,
     /// Whether consumers have it in their lists.
     pub(crate) is_listed: bool,
@@ -180,7 +180,7 @@ impl RoutedService {
     pub(crate) fn example(providers: u8, consumers: u8) -> RoutedService {
         let url = |text: String| ServiceUrl::parse(&text).unwrap();
         let provider = |number| RoutedProvider {
-            address: InstanceAddress::parse(&format!("10.0.0.{number}:20880")).into_owned(),
+            address: Address::parse(&format!("10.0.0.{number}:20880")).into_owned(),
             url: url(format!(
                 "dubbo://10.0.0.{number}:20880/a.B?application=shop&interface=a.B&methods=find,reserve&region=r{number}&side=provider"
             )),

@@ -1,6 +1,6 @@
 //! Finds the weights that the consumers of a Dubbo service use, and the share of the calls that each provider gets.
 
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -34,7 +34,7 @@ pub(crate) async fn routed_shares(
         let candidates = explain(&registry, &consumer, &method).await?.candidates;
         let total: f64 = candidates.iter().map(|candidate| f64::from(candidate.weight)).sum();
         for candidate in &candidates {
-            let address = InstanceAddress::parse(&candidate.address);
+            let address = Address::parse(&candidate.address);
             let known = shares.entry(address.to_string()).or_default();
             known.weight = known.weight.max(candidate.weight);
             known.full_weight = known.full_weight.max(candidate.full_weight);

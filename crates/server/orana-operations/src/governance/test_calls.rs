@@ -11,7 +11,7 @@ use orana_api::test_calls::{CallMethod, CallOutcome};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Config, ConfigId, Instance, Service};
 use orana_core::audit::AuditEvent;
-use orana_core::{InstanceAddress, ServiceKey, percent};
+use orana_core::{Address, ServiceKey, percent};
 use orana_member::unix_ms;
 use orana_state::State;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -121,7 +121,7 @@ impl Operations {
             ));
         };
         let is_wanted = |provider: &&Instance| match &request.address {
-            Some(address) => provider.address == InstanceAddress::parse(address),
+            Some(address) => provider.address == Address::parse(address),
             None => provider.health(unix_ms()).is_listed(),
         };
         let (Some(key), Some(provider)) = (service.id.key(), service.providers().find(is_wanted)) else {

@@ -8,7 +8,7 @@ use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service};
 use orana_member::unix_ms;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 
 use super::processes::describe_process;
 use super::{may_read_details, visible_services};
@@ -16,7 +16,7 @@ use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
 /// `HOST` or `HOST:PORT`. The port of a host alone is 0.
-pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<InstanceAddress<'static>> {
+pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<Address<'static>> {
     text.trim().parse().map_err(|_| {
         let cause = message!(InvalidAddress, "expected `HOST` or `HOST:PORT`");
         OperationError::invalid(field, cause)
@@ -26,7 +26,7 @@ pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<Instance
 /// The registered providers and consumers of a service at an address.
 pub(super) fn registrations_at<'s>(
     service: &'s Service,
-    address: &InstanceAddress<'_>,
+    address: &Address<'_>,
 ) -> impl Iterator<Item = (Side, &'s Instance)> {
     let providers = service.instances.iter().map(|instance| (Side::Provider, instance));
     let consumers = service
@@ -40,7 +40,7 @@ pub(super) fn registrations_at<'s>(
 
 /// Whether a provider or consumer of the service is at an address, also one that has registered only its
 /// application.
-pub(crate) fn runs_at(service: &Service, address: &InstanceAddress<'_>) -> bool {
+pub(crate) fn runs_at(service: &Service, address: &Address<'_>) -> bool {
     let mut processes = service.providers().chain(service.registered_consumers.iter());
     processes.any(|instance| address.covers(&instance.address))
 }

@@ -13,7 +13,7 @@ use orana_api::services::{
 use orana_api::{Side, TextList, message};
 use orana_catalog::{Instance, Service, ServiceId, SettingChange};
 use orana_member::unix_ms;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
 
 use super::processes::{describe_consumer, describe_process, parameters};
@@ -46,7 +46,7 @@ fn describe(
     }
 }
 
-pub(super) fn provider_at<'s>(service: &'s Service, address: &InstanceAddress<'_>) -> OperationResult<&'s Instance> {
+pub(super) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> OperationResult<&'s Instance> {
     let provider = service.providers().find(|provider| provider.address == *address);
     provider.ok_or_else(|| {
         OperationError::not_found(message!(
@@ -236,7 +236,7 @@ impl Operations {
         }
         let mut sides = Vec::new();
         for address in &addresses {
-            let provider = provider_at(&service, &InstanceAddress::parse(address))?;
+            let provider = provider_at(&service, &Address::parse(address))?;
             sides.push(parameters(&service, provider, sees_secrets(caller)));
         }
         Ok(compare(addresses, &sides))

@@ -14,9 +14,7 @@ use orana_catalog::{
 };
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{
-    ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid,
-};
+use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
 
 use super::instances::{owner_of, provider_at, reject_remote, setting_change};
 use super::{ServiceRef, find_service, may_read_details, parse_address};
@@ -47,7 +45,7 @@ fn service_for(
     snapshot: &Snapshot,
     caller: &Caller,
     request: &AddInstance,
-    address: &InstanceAddress<'_>,
+    address: &Address<'_>,
 ) -> OperationResult<ServiceId> {
     let id = if request.id.contains('@') {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();

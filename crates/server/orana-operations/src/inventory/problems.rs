@@ -238,7 +238,7 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         is_expiry && is_local_provider && entry.at >= sources.now - RECENT_MS
     };
     for entry in sources.departures.iter().filter(is_recent_expiry) {
-        let host = orana_state::InstanceAddress::parse(&entry.address).host.into_owned();
+        let host = orana_state::Address::parse(&entry.address).host.into_owned();
         by_host.entry(host).or_default().push(entry);
     }
     let describe = |(host, entries): (&String, &Vec<&EventEntry>)| {

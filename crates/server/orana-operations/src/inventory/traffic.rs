@@ -11,7 +11,7 @@ use orana_api::traffic::{
     CallerGroup, GetTraffic, InstanceShare, ParameterValue, ParameterValues, ServiceTraffic, WeightCause,
 };
 use orana_catalog::{Instance, Service, ServiceKind};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_member::unix_ms;
 
 use super::processes::{describe_consumer, parameters};
@@ -197,7 +197,7 @@ impl Operations {
             let clauses = ServiceClauses::read(&book, &namespace, &routed);
             traffic.url_rules = clauses.of_urls();
             for address in clauses.weighted_addresses() {
-                weighted.insert(InstanceAddress::parse(&address).to_string());
+                weighted.insert(Address::parse(&address).to_string());
             }
         }
         let by_service = CallRates::read(self, GroupBy::Service).await;

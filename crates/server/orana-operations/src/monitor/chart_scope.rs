@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use orana_catalog::{ConfigId, Service};
 use orana_state::audit::AuditEntry;
-use orana_state::{InstanceAddress, drain};
+use orana_state::{Address, drain};
 
 use super::SeriesQuery;
 use crate::audit::configs_of;
@@ -19,7 +19,7 @@ pub(super) struct ChartScope {
 
 impl ChartScope {
     pub(super) fn new(query: &SeriesQuery, mut services: Vec<Arc<Service>>) -> ChartScope {
-        let host = query.host.as_deref().map(InstanceAddress::parse);
+        let host = query.host.as_deref().map(Address::parse);
         services.retain(|service| {
             query.service.as_ref().is_none_or(|id| service.id.short_name() == *id)
                 && query.application.as_ref().is_none_or(|name| service.involves(name))
@@ -45,8 +45,8 @@ impl ChartScope {
             if address == drain::WHOLE_SITE {
                 return true;
             }
-            let drained = InstanceAddress::parse(address);
-            return match query.host.as_deref().map(InstanceAddress::parse) {
+            let drained = Address::parse(address);
+            return match query.host.as_deref().map(Address::parse) {
                 Some(host) => host.covers(&drained) || drained.covers(&host),
                 None => self.services.iter().any(|service| runs_at(service, &drained)),
             };

@@ -9,7 +9,7 @@ use orana_api::ProblemCode;
 use orana_api::client::{HttpClient, HttpSettings, excerpt};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_core::percent;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 use serde::Deserialize;
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery};
@@ -79,7 +79,7 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
     let host = query
         .host
         .as_deref()
-        .map(|address| format!(r"\[?\Q{}\E\]?:\d+", InstanceAddress::parse(address).host));
+        .map(|address| format!(r"\[?\Q{}\E\]?:\d+", Address::parse(address).host));
     let service = ["interface", "version", "group"]
         .into_iter()
         .zip(query.service.iter().flat_map(|id| id.split(':')));
@@ -158,7 +158,7 @@ async fn read_column(
             &["interface", "version", "group"].map(label).join(":"),
             label("method"),
             label("application_name"),
-            &InstanceAddress::parse(label("instance")).host,
+            &Address::parse(label("instance")).host,
         ]);
         for (seconds, value) in &series.values {
             let mut totals = CallTotals::default();

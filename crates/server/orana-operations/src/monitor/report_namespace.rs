@@ -9,7 +9,7 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{Catalog, Service};
 use orana_core::ServiceUrl;
 use orana_member::panic_policy::Mutex;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 
 /// A provider reports a minute after its first call, so the index need not be new.
 const MAX_AGE: Duration = Duration::from_secs(2);
@@ -49,7 +49,7 @@ impl ReportNamespaces {
         let provider = report
             .parameter("provider")
             .map_or_else(|| report.address().to_string(), str::to_owned);
-        let provider = InstanceAddress::parse(&provider);
+        let provider = Address::parse(&provider);
         let mut candidates = Vec::new();
         for service in index.services.get(&name.join(":")).into_iter().flatten() {
             let has_provider = service.providers().any(|instance| instance.address == provider);

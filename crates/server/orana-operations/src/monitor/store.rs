@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use orana_core::ServiceUrl;
 use orana_member::panic_policy::Mutex;
 use orana_member::unix_ms;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -104,7 +104,7 @@ impl SeriesKey {
             && query
                 .host
                 .as_ref()
-                .is_none_or(|host| InstanceAddress::parse(host).covers(&InstanceAddress::parse(&self.host)))
+                .is_none_or(|host| Address::parse(host).covers(&Address::parse(&self.host)))
     }
 }
 

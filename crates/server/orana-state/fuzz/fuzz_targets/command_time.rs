@@ -13,7 +13,7 @@ use orana_state::audit::AuditedChange;
 use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
 use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{
-    AclEntry, Area, ClientProtocol, Command, CommandAction, InstanceAddress, InstanceKind, InstanceRecord, LeaseId,
+    AclEntry, Area, ClientProtocol, Command, CommandAction, Address, InstanceKind, InstanceRecord, LeaseId,
     NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State, WriteOp,
     Zxid,
 };
@@ -206,7 +206,7 @@ impl Step {
             }
             Step::Setting(directory) => CommandAction::SetInstance(Box::new(SettingWrite {
                 directory: directory.service(),
-                instance: InstanceKey::of_address(&InstanceAddress::parse("h:1")),
+                instance: InstanceKey::of_address(&Address::parse("h:1")),
                 setting: InstanceSetting {
                     metadata: [("zone".to_owned(), "a".to_owned())].into(),
                     ..InstanceSetting::default()

@@ -17,7 +17,7 @@ use orana_core::{Category, percent};
 use serde::{Deserialize, Serialize};
 
 use crate::path;
-use crate::registry::instance::InstanceAddress;
+use crate::registry::instance::Address;
 use crate::registry::instance_record::InstanceRecord;
 use crate::registry::registration::{InstanceKind, RegistrationKey};
 use crate::registry::status::{InstanceFacts, UrlRestriction};
@@ -160,7 +160,7 @@ pub(crate) fn instance_address<'a>(
     name: &'a str,
     data: &'a [u8],
     is_ephemeral: bool,
-) -> Option<InstanceAddress<'a>> {
+) -> Option<Address<'a>> {
     match registered_address(directory, name, data) {
         None if !is_ephemeral && tree::is_application_directory(directory) => static_address(data),
         registered => registered,
@@ -168,7 +168,7 @@ pub(crate) fn instance_address<'a>(
 }
 
 /// Clients call such an instance whatever its name and ID are, so operators must be able to see and drain it.
-fn static_address(data: &[u8]) -> Option<InstanceAddress<'static>> {
+fn static_address(data: &[u8]) -> Option<Address<'static>> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct StaticInstance {
@@ -180,14 +180,11 @@ fn static_address(data: &[u8]) -> Option<InstanceAddress<'static>> {
         return None;
     }
     let instance: StaticInstance = serde_json::from_slice(data).ok()?;
-    Some(InstanceAddress::new(
-        instance.address,
-        instance.port.or(instance.ssl_port)?,
-    ))
+    Some(Address::new(instance.address, instance.port.or(instance.ssl_port)?))
 }
 
 /// The address that a znode registers, or `None` if the node is not a registration.
-fn registered_address<'a>(directory: &str, name: &'a str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
+fn registered_address<'a>(directory: &str, name: &'a str, data: &'a [u8]) -> Option<Address<'a>> {
     if tree::category_of_directory(directory).is_none() {
         return curator_address(directory, name, data);
     }
@@ -196,7 +193,7 @@ fn registered_address<'a>(directory: &str, name: &'a str, data: &'a [u8]) -> Opt
 }
 
 /// Reads the URL without decoding it, and usually only its beginning, because this runs for every write.
-fn dubbo_address<'a>(interface: &str, url: &'a str) -> Option<InstanceAddress<'a>> {
+fn dubbo_address<'a>(interface: &str, url: &'a str) -> Option<Address<'a>> {
     let (scheme, rest) = url.split_at(url.bytes().position(|byte| byte == b'%')?);
     let rest = rest.strip_prefix("%3A%2F%2F")?;
     let (address, path_and_query) = split_address(rest)?;
@@ -209,7 +206,7 @@ fn is_scheme(text: &str) -> bool {
 }
 
 /// Splits an encoded `[USER@]HOST[:PORT]` from the path or query that follows it.
-fn split_address(text: &str) -> Option<(InstanceAddress<'_>, &str)> {
+fn split_address(text: &str) -> Option<(Address<'_>, &str)> {
     let (mut start, mut colon, mut end) = (0, None, text.len());
     for (at, escape) in text.as_bytes().windows(3).enumerate() {
         match escape {
@@ -226,7 +223,7 @@ fn split_address(text: &str) -> Option<(InstanceAddress<'_>, &str)> {
     let (host_end, port) = port.unwrap_or((end, 0));
     let host = text.get(start..host_end)?;
     let host = percent::decode(host).ok()?;
-    Some((InstanceAddress::new(host, port), text.get(end..)?))
+    Some((Address::new(host, port), text.get(end..)?))
 }
 
 /// Dubbo names the directory after the `interface` parameter, or after the path if the URL has no such parameter.
@@ -244,7 +241,7 @@ fn names_interface(path_and_query: &str, interface: &str) -> bool {
         .any(|pair| pair.strip_prefix("interface%3D") == Some(interface))
 }
 
-fn curator_address<'a>(directory: &str, node: &str, data: &'a [u8]) -> Option<InstanceAddress<'a>> {
+fn curator_address<'a>(directory: &str, node: &str, data: &'a [u8]) -> Option<Address<'a>> {
     if !data.starts_with(b"{") {
         return None;
     }
@@ -257,7 +254,7 @@ fn curator_address<'a>(directory: &str, node: &str, data: &'a [u8]) -> Option<In
     if fields.registration_time.is_none() && !has_instance_class(data) {
         return None;
     }
-    Some(InstanceAddress::new(
+    Some(Address::new(
         fields.address,
         fields.port.or(fields.ssl_port).unwrap_or(0),
     ))
@@ -311,12 +308,8 @@ mod tests {
             ("consumer://[::1]/a.B", "::1"),
         ] {
             let name = percent::encode(url);
-            assert_eq!(
-                dubbo_address("a.B", &name),
-                Some(InstanceAddress::parse(address)),
-                "{url}"
-            );
-            assert_eq!(InstanceAddress::parse(address).to_string(), address);
+            assert_eq!(dubbo_address("a.B", &name), Some(Address::parse(address)), "{url}");
+            assert_eq!(Address::parse(address).to_string(), address);
         }
         assert_eq!(dubbo_address("a.B", "lock-0000000001"), None);
     }

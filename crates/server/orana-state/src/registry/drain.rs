@@ -15,7 +15,7 @@ use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
 use crate::records::system::{RecordRef, RecordWrite};
-use crate::registry::instance::{InstanceAddress, InstanceRef, has_two_levels};
+use crate::registry::instance::{Address, InstanceRef, has_two_levels};
 use crate::registry::registration::ClientProtocol;
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
@@ -96,7 +96,7 @@ impl State {
     pub fn drain_of_entry(
         &self,
         namespace: &str,
-        address: &InstanceAddress<'_>,
+        address: &Address<'_>,
         protocol: Option<ClientProtocol>,
     ) -> Option<RecordRef<'_>> {
         let area = self
@@ -141,7 +141,7 @@ impl State {
     fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
         let (target, namespace) = split_name(target);
         let is_whole_site = target == WHOLE_SITE;
-        let target = InstanceAddress::parse(target);
+        let target = Address::parse(target);
         let is_newer = |directory: &ServiceDirectory| {
             let in_tree = self.tree.find(&directory.path).map(|slot| {
                 // The instances of an application have their addresses in their data.

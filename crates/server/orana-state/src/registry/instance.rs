@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+pub use orana_core::Address;
 use orana_core::Category;
-pub use orana_core::InstanceAddress;
 use orana_core::registry::tree;
 
 use crate::id::{LeaseId, Zxid};
@@ -80,7 +80,7 @@ pub(crate) fn address_of_node<'a>(
     name: &'a str,
     data: &'a [u8],
     is_ephemeral: bool,
-) -> Option<InstanceAddress<'a>> {
+) -> Option<Address<'a>> {
     let lists_instances = match tree::category_of_directory(directory) {
         Some(category) => matches!(category, Category::Providers | Category::Consumers),
         None => has_two_levels(directory),
@@ -92,8 +92,8 @@ pub(crate) fn address_of_node<'a>(
 }
 
 /// The address in an encoded [`InstanceRecord`], without decoding the other fields; `None` if the record is corrupted.
-pub fn address_of_record(record: &[u8]) -> Option<InstanceAddress<'_>> {
-    InstanceRecord::decode_address(record).map(|(host, port)| InstanceAddress::new(host, port))
+pub fn address_of_record(record: &[u8]) -> Option<Address<'_>> {
+    InstanceRecord::decode_address(record).map(|(host, port)| Address::new(host, port))
 }
 
 /// Whether the path has the form `/GROUP/APPLICATION`.
@@ -103,7 +103,7 @@ pub(crate) fn has_two_levels(directory: &str) -> bool {
 
 impl InstanceRef<'_> {
     /// The address; `None` for another node in the `directory` of a service, such as a lock.
-    pub fn address(&self, directory: &str) -> Option<InstanceAddress<'_>> {
+    pub fn address(&self, directory: &str) -> Option<Address<'_>> {
         match self.protocol {
             Some(_) => address_of_record(self.data),
             None => address_of_node(directory, &self.name, self.data, self.lease.is_some()),

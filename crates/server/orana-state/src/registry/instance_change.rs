@@ -9,7 +9,7 @@ use crate::id::Zxid;
 use crate::outcome::CommandEffect;
 use crate::path;
 use crate::registry::drain;
-use crate::registry::instance::{InstanceAddress, address_of_node, address_of_record};
+use crate::registry::instance::{Address, address_of_node, address_of_record};
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName, directory_of_change};
 use crate::state::State;
 use crate::tree::acl::ClientIdentity;
@@ -68,7 +68,7 @@ pub struct InstanceChange<'a> {
     /// The directory of the service.
     pub directory: &'a str,
     /// The address of the instance.
-    pub address: InstanceAddress<'a>,
+    pub address: Address<'a>,
     /// The reason.
     pub event: InstanceEvent,
     /// Where it comes from.
@@ -97,7 +97,7 @@ impl State {
         changes: &[TreeChange],
         observers: &[Arc<dyn InstanceObserver>],
     ) {
-        let report = |namespace: &str, directory: &str, address: InstanceAddress<'_>, event, origin| {
+        let report = |namespace: &str, directory: &str, address: Address<'_>, event, origin| {
             let change = InstanceChange {
                 zxid: self.zxid,
                 at: self.at,
@@ -168,7 +168,7 @@ impl State {
 }
 
 /// Namespace, directory and address of a changed instance.
-pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, InstanceAddress<'_>)> {
+pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, Address<'_>)> {
     // Ordinary nodes need no parsing.
     change.entry.kind()?;
     let (parent, name) = path::split(&change.path)?;

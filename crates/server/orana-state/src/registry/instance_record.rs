@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::{InstanceAddress, join_host_port};
+use orana_core::{Address, join_host_port};
 use serde::{Deserialize, Serialize};
 
 use crate::registry::registration::InstanceKind;
@@ -157,8 +157,8 @@ impl InstanceRecord {
     }
 
     /// The address that identifies the instance.
-    pub fn normalized_address(&self) -> InstanceAddress<'_> {
-        InstanceAddress::new(&self.host, self.port)
+    pub fn normalized_address(&self) -> Address<'_> {
+        Address::new(&self.host, self.port)
     }
 
     /// Rewrites the host for clients of another protocol. Spring and Curator insert it into a URL unchanged, so an

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::Zxid;
 use crate::records::area::Area;
 use crate::records::audit::AuditNote;
-use crate::registry::instance::InstanceAddress;
+use crate::registry::instance::Address;
 use crate::registry::instance_record::InstanceRecord;
 use crate::registry::registration::ClientProtocol;
 use crate::registry::status::OperatorOverrides;
@@ -142,17 +142,17 @@ pub struct StoredSetting {
 
 impl InstanceKey {
     /// The instance of an application.
-    pub fn of_address(address: &InstanceAddress<'_>) -> InstanceKey {
+    pub fn of_address(address: &Address<'_>) -> InstanceKey {
         InstanceKey(address.to_string())
     }
 
     /// The provider of one version and group of an interface. Both can be empty.
-    pub fn of_provider(address: &InstanceAddress<'_>, version: &str, group: &str) -> InstanceKey {
+    pub fn of_provider(address: &Address<'_>, version: &str, group: &str) -> InstanceKey {
         InstanceKey(format!("{address} {version}:{group}"))
     }
 
     /// The instance of an entry of `directory` with this name and address.
-    pub fn of_entry(directory: &str, name: &str, address: &InstanceAddress<'_>) -> InstanceKey {
+    pub fn of_entry(directory: &str, name: &str, address: &Address<'_>) -> InstanceKey {
         if tree::category_of_directory(directory).is_none() {
             return InstanceKey::of_address(address);
         }
@@ -166,8 +166,8 @@ impl InstanceKey {
     }
 
     /// The address of the instance.
-    pub fn address(&self) -> InstanceAddress<'_> {
-        InstanceAddress::parse(self.0.split(' ').next().unwrap_or_default())
+    pub fn address(&self) -> Address<'_> {
+        Address::parse(self.0.split(' ').next().unwrap_or_default())
     }
 }
 
@@ -274,7 +274,7 @@ impl State {
         namespace: &str,
         directory: &str,
         name: &str,
-        address: &InstanceAddress<'_>,
+        address: &Address<'_>,
     ) -> Option<InstanceSetting> {
         let settings = self.settings_directory(namespace, directory)?;
         let instance = InstanceKey::of_entry(directory, name, address);

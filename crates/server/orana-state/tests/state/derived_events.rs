@@ -10,9 +10,9 @@ use orana_state::setting::{CheckOutcome, InstanceKey, InstanceSetting, OverrideS
 use orana_state::site::{CopyWrite, SiteCopy, SitePolicy};
 use orana_state::status::ServingStatus;
 use orana_state::{
-    AclEntry, Area, ChangeKind, ClientProtocol, Command, CommandAction, InstanceAddress, InstanceKind, InstanceRecord,
-    LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory,
-    State, WriteOp, Zxid, drain, path,
+    AclEntry, Address, Area, ChangeKind, ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId,
+    LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State,
+    WriteOp, Zxid, drain, path,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -157,7 +157,7 @@ impl Entry {
         }
         let directory = self.directory();
         let address = format!("{}:1", self.host);
-        let instance = InstanceKey::of_entry(&directory.path, &self.name(), &InstanceAddress::parse(&address));
+        let instance = InstanceKey::of_entry(&directory.path, &self.name(), &Address::parse(&address));
         SettingWrite {
             expected: state
                 .setting(&directory, &instance)

@@ -392,7 +392,7 @@ fn setting_commands() -> Vec<Command> {
         };
         CommandAction::SetInstance(Box::new(SettingWrite {
             directory: directory.clone(),
-            instance: InstanceKey::of_address(&orana_state::InstanceAddress::parse("h:1")),
+            instance: InstanceKey::of_address(&orana_state::Address::parse("h:1")),
             setting,
             expected: Zxid(3),
             note: Some(audit_note()),

@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use orana_core::registry::EMPTY_PROTOCOL;
-use orana_core::{Category, InstanceAddress, ServiceUrl, UrlPool};
+use orana_core::{Address, Category, ServiceUrl, UrlPool};
 use serde::Serialize;
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess};
 
@@ -77,8 +77,8 @@ impl Instance {
     }
 
     /// The normalized address, which identifies the instance within its service.
-    pub fn address(&self) -> InstanceAddress<'_> {
-        InstanceAddress::new(&self.ip, self.port)
+    pub fn address(&self) -> Address<'_> {
+        Address::new(&self.ip, self.port)
     }
 
     /// Converts a URL. With `dynamic=false` the instance outlives its connection.

@@ -11,7 +11,7 @@ use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
 use orana_api::events::{EventEntry, EventList, ListEvents};
 use orana_api::processes::InstanceState;
 use orana_api::site_drains::WHOLE_SITE;
-use orana_core::InstanceAddress;
+use orana_core::Address;
 pub(super) use progress::drain_cards;
 
 use super::{events, instances};
@@ -102,7 +102,7 @@ impl AddressTemplate<'_> {
     }
 
     fn host(&self) -> String {
-        InstanceAddress::parse(&self.found.address).host.into_owned()
+        Address::parse(&self.found.address).host.into_owned()
     }
 
     /// `None` if this is the page of a host.

@@ -6,7 +6,7 @@ use orana_api::clients::{
     Client, ClientDetails, ClientKind, ClientList, ClientUse, GetClient, ListClients, UseKind, UseState,
 };
 use orana_api::configs::ConfigName;
-use orana_core::InstanceAddress;
+use orana_core::Address;
 
 use crate::html::Html;
 use crate::link::Link;
@@ -91,7 +91,7 @@ async fn show(request: &PageRequest, id: &str) -> PageResult {
 
 /// Host and port of a client.
 pub(super) fn address(client: &Client) -> String {
-    InstanceAddress::new(&client.host, client.port.unwrap_or(0)).to_string()
+    Address::new(&client.host, client.port.unwrap_or(0)).to_string()
 }
 
 pub(super) fn link(request: &PageRequest, client: &Client) -> Link {

@@ -6,7 +6,7 @@ use orana_api::Protocol;
 use orana_api::instance_details::{InstanceDetails, StateCause};
 use orana_api::services::HealthCheck;
 use orana_api::traffic::{InstanceShare, WeightCause};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -125,7 +125,7 @@ fn registration(request: &PageRequest, details: &InstanceDetails) -> Figure {
     } else if details.persistent {
         (request.say("instances-persistent-via"), request.say("instances-stays"))
     } else {
-        let address = InstanceAddress::parse(&process.address);
+        let address = Address::parse(&process.address);
         let clients = request.link("/clients").with("q", &*address.host);
         (
             request.say("instances-ephemeral-via"),

@@ -8,7 +8,7 @@ use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare};
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 
 use super::facts::{self, Figure};
 use super::{level, link_of, read, service_link};
@@ -234,7 +234,7 @@ impl InstanceTemplate<'_> {
     fn introduction(&self) -> Sentence {
         let request = self.request;
         let process = &self.details.process;
-        let address = InstanceAddress::parse(&process.address);
+        let address = Address::parse(&process.address);
         let host = &*address.host;
         let sentence = if self.is_dubbo() && !process.application.is_empty() {
             let application = request.link("/applications").segment(&process.application);

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use orana_api::rules::{RuleAction, RuleChange, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
 use orana_api::traffic::ServiceTraffic;
-use orana_core::InstanceAddress;
+use orana_core::Address;
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -114,7 +114,7 @@ pub(super) struct SharedCalls<'a> {
 
 /// A rule spells an address as its provider does, while the API reports the normalized form.
 fn is_same_address(one: &str, other: &str) -> bool {
-    InstanceAddress::parse(one) == InstanceAddress::parse(other)
+    Address::parse(one) == Address::parse(other)
 }
 
 fn has_address(addresses: &[String], wanted: &str) -> bool {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::changes::{ApplyRuleTemplate, LoadBalancer};
 use orana_api::{Message, message};
-use orana_state::InstanceAddress;
+use orana_state::Address;
 
 use super::routed_service::{RoutedProvider, RoutedService, RuleSource};
 use super::rule_value::RuleValue;
@@ -122,7 +122,7 @@ impl RuleTemplatePlanner<'_> {
             .iter()
             .chain(items(&self.request.addresses))
         {
-            let wanted = InstanceAddress::parse(text);
+            let wanted = Address::parse(text);
             let found = self.addresses_where(|provider| wanted.covers(&provider.address));
             if !found.is_empty() {
                 selected.extend(found);

@@ -6,14 +6,14 @@ use std::collections::HashMap;
 use ahash::RandomState;
 use orana_api::monitor::PrometheusTargetList;
 use orana_catalog::DEFAULT_CLUSTER;
-use orana_state::InstanceAddress;
+use orana_state::Address;
 
 use super::labels::LabelSet;
 use super::{ReadableServices, ServiceEntry, better_state, group_by_labels};
 
 /// One target for each address. `service` is a name in any group.
 pub(super) fn list_targets(readable: &ReadableServices, service: Option<&str>) -> PrometheusTargetList {
-    let mut by_address: HashMap<&InstanceAddress<'_>, ServiceEntry<'_>, RandomState> = HashMap::default();
+    let mut by_address: HashMap<&Address<'_>, ServiceEntry<'_>, RandomState> = HashMap::default();
     for entry in readable.entries() {
         let is_wanted = service.is_none_or(|name| *entry.service.id.name == *name);
         if !is_wanted || entry.state.is_none() || entry.instance.address.port == 0 {

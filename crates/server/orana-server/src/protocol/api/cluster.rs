@@ -10,7 +10,7 @@ use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, JoinCommand, MemberAddition, MemberDisk, PromoteMember,
     RemoveMember, ReplaceMember, TransferLeadership,
 };
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
@@ -91,7 +91,7 @@ async fn add_member(member: &MemberHandle, _: &Caller, request: AddMember) -> Re
     let at_address = report
         .members
         .iter()
-        .filter(|one| InstanceAddress::parse(&one.addresses.peer) == InstanceAddress::parse(&address));
+        .filter(|one| Address::parse(&one.addresses.peer) == Address::parse(&address));
     // A member with a wiped disk shares the address with its lost predecessor for a moment.
     match at_address.max_by_key(|one| one.role == MemberRole::Learner) {
         Some(one) if one.role == MemberRole::Learner => wait_for_vote(member, one.member).await?,
@@ -139,7 +139,7 @@ fn joining_command(report: &ClusterReport, address: &str, (host, port): (&str, u
     let members = report.members.iter();
     let known = members.filter(|one| !one.addresses.peer.is_empty() && one.is_reachable != Some(false));
     let known = &known.max_by_key(|one| report.leader == Some(one.member))?.addresses;
-    let listening = match InstanceAddress::new(host, port).ip() {
+    let listening = match Address::new(host, port).ip() {
         Some(ip) if ip.is_loopback() => format!("--peer {address}"),
         _ if host == "localhost" => format!("--peer 127.0.0.1:{port}"),
         Some(IpAddr::V6(_)) => format!("--peer [::]:{port} --certificates DIRECTORY"),

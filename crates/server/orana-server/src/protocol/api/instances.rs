@@ -14,7 +14,7 @@ use orana_api::instances::{HttpMemberList, InstanceRequest, RegisteredInstance};
 use orana_catalog::{
     Catalog, CatalogError, Deregistration, DeregistrationOutcome, DeregistrationTarget, NewRegistration, Requester,
 };
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory};
 use serde::Deserialize;
 
@@ -208,7 +208,7 @@ fn instance_key(server: &InstanceServer, path: InstancePath) -> Result<Registrat
 /// The default ID of an instance is its normalized address, which a request may spell differently. An exact match wins.
 fn registered_key(catalog: &Catalog, requested: &RegistrationKey) -> RegistrationKey {
     let exists = |key: &RegistrationKey| !catalog.registrations_like(key).is_empty();
-    let address = InstanceAddress::parse(&requested.name);
+    let address = Address::parse(&requested.name);
     if address.port == 0 || exists(requested) {
         return requested.clone();
     }

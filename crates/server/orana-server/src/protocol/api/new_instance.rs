@@ -6,7 +6,7 @@ use std::time::Duration;
 use orana_api::instances::InstanceRequest;
 use orana_catalog::{application_directory, read_tree_node};
 use orana_core::registry::tree;
-use orana_core::{InstanceAddress, split_host_port};
+use orana_core::{Address, split_host_port};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metadata, path};
 
@@ -148,7 +148,7 @@ pub(super) fn parse_ttl(ttl: Option<&str>) -> Result<Duration, ApiError> {
 
 /// Returns the host in the client's spelling, without brackets.
 fn parse_address(address: &str) -> Option<(&str, u16)> {
-    address.parse::<InstanceAddress<'static>>().ok()?;
+    address.parse::<Address<'static>>().ok()?;
     let (host, port) = split_host_port(address);
     Some((host.trim_matches(['[', ']']), port?))
 }

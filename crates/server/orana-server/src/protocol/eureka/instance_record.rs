@@ -3,7 +3,7 @@
 use orana_catalog::{ListedEntry, NewRegistration, application_directory};
 use orana_state::setting::OverrideStatus;
 use orana_state::{
-    ClientProtocol, InstanceAddress, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
+    Address, ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
     ServiceDirectory,
 };
 use orana_wire::eureka::{
@@ -83,7 +83,7 @@ pub(super) fn to_record(instance: &InstanceInfo) -> (InstanceKind, InstanceRecor
 /// Clients of other protocols may not know the host names of Eureka's clients, which are often those of
 /// containers. A host name that is an address was chosen on purpose.
 fn callable_host(instance: &InstanceInfo) -> &str {
-    let is_address = |host: &str| InstanceAddress::new(host, 0).ip().is_some();
+    let is_address = |host: &str| Address::new(host, 0).ip().is_some();
     if !is_address(&instance.host_name) && is_address(&instance.ip_addr) {
         &instance.ip_addr
     } else {
@@ -172,7 +172,7 @@ fn of_other_protocol(service: &str, record: InstanceRecord, times: RecordTimes) 
     let has_only_tls = record.tls_port == Some(record.port);
     let scheme = if has_only_tls { "https" } else { "http" };
     let health_url = health_url(scheme, &record);
-    let address = InstanceAddress::new(record.host, record.port);
+    let address = Address::new(record.host, record.port);
     let mut listed = InstanceInfo {
         home_page_url: Some(format!("{scheme}://{address}/")),
         secure_health_check_url: has_only_tls.then(|| health_url.clone()),
@@ -205,7 +205,7 @@ fn health_url(scheme: &str, record: &InstanceRecord) -> String {
     let management = ManagementMetadata::read(&record.metadata);
     let scheme = management.scheme.unwrap_or(scheme);
     let host = management.host.unwrap_or(&record.host);
-    let address = InstanceAddress::new(host, management.port.unwrap_or(record.port));
+    let address = Address::new(host, management.port.unwrap_or(record.port));
     format!("{scheme}://{address}{}", management.health_path())
 }
 

@@ -20,7 +20,7 @@ fn directory() -> ServiceDirectory {
 }
 
 fn instance() -> InstanceKey {
-    InstanceKey::of_address(&InstanceAddress::parse("h:1"))
+    InstanceKey::of_address(&Address::parse("h:1"))
 }
 
 fn key(protocol: ClientProtocol, name: &str) -> RegistrationKey {

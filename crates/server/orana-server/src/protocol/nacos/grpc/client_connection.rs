@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, LeaseHolder, MemberHandle, PendingWakeups, TrackedConnection};
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
@@ -219,7 +219,7 @@ impl ClientConnection {
 
 /// Java spells an IPv6 address in full and in brackets. Operators do not.
 fn canonical(address: &str) -> String {
-    match InstanceAddress::new(address, 0).ip() {
+    match Address::new(address, 0).ip() {
         Some(ip) => ip.to_string(),
         None => address.to_owned(),
     }

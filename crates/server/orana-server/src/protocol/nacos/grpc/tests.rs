@@ -248,7 +248,7 @@ async fn a_registration_gets_the_weight_that_was_set_before() {
         weight: Some(300.0),
         ..Default::default()
     };
-    let key = service.instance_key(&orana_state::InstanceAddress::parse("h:1"));
+    let key = service.instance_key(&orana_state::Address::parse("h:1"));
     let changed = adapter.catalog.change_setting(&caller, &service, &key, &change).await;
     changed.expect("a setting");
     let registration = adapter

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use orana_access::ProtocolKind;
 use orana_catalog::{ServiceId, Subscriber};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_state::LeaseId;
 use serde_json::{Value, json};
 
@@ -134,7 +134,7 @@ pub(super) async fn subscribed(request: NamingRequest) -> HandlerResult {
 fn address_filter(request: &NamingRequest) -> Result<impl Fn(&str, u16) -> bool, NamingError> {
     let (wanted_ip, wanted_port) = (request.parameters.text("ip"), request.parameters.number::<u16>("port")?);
     Ok(move |ip: &str, port| {
-        (wanted_ip.is_empty() || InstanceAddress::new(wanted_ip, port) == InstanceAddress::new(ip, port))
+        (wanted_ip.is_empty() || Address::new(wanted_ip, port) == Address::new(ip, port))
             && wanted_port.is_none_or(|wanted| wanted == port)
     })
 }

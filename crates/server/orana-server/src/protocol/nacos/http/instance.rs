@@ -7,7 +7,7 @@ use std::time::Instant;
 use axum::http::header;
 use axum::response::Response;
 use orana_catalog::{ClientLabel, DEFAULT_CLUSTER, ListRead, NACOS_WEIGHT_UNIT, Requester, ServiceId, SettingChange};
-use orana_state::InstanceAddress;
+use orana_state::Address;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
@@ -340,7 +340,7 @@ pub(super) async fn change_instance(
             "illegal characters should not appear in the param.",
         ));
     }
-    let instance = service.instance_key(&InstanceAddress::new(ip, port));
+    let instance = service.instance_key(&Address::new(ip, port));
     request
         .catalog()
         .change_setting(&request.caller, service, &instance, change)

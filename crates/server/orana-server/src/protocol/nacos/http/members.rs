@@ -2,7 +2,7 @@
 
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use orana_state::InstanceAddress;
+use orana_state::Address;
 use serde_json::{Value, json};
 
 use super::operator::NACOS_VERSION;
@@ -34,7 +34,7 @@ impl NacosMember {
     }
 
     fn to_json(&self) -> Value {
-        let InstanceAddress { host, port, .. } = InstanceAddress::parse(&self.address);
+        let Address { host, port, .. } = Address::parse(&self.address);
         json!({
             "ip": host,
             "port": port,

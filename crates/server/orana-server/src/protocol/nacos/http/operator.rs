@@ -5,7 +5,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Role;
 use orana_catalog::{DEFAULT_CLUSTER, SettingChange};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_state::setting::CheckMethod;
 use serde_json::json;
 
@@ -110,7 +110,7 @@ pub(super) async fn set_health(request: NamingRequest) -> HandlerResult {
     let instances = request.instances(&service)?;
     if !instances
         .iter()
-        .any(|one| one.address() == InstanceAddress::new(ip, port) && !one.ephemeral)
+        .any(|one| one.address() == Address::new(ip, port) && !one.ephemeral)
     {
         return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_catalog::{DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ServiceId, listed};
-use orana_core::InstanceAddress;
+use orana_core::Address;
 use orana_state::InstanceKind;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
@@ -115,8 +115,8 @@ fn name_instance(entry: &ListedEntry<'_>) -> NamedInstance {
 }
 
 impl NamedInstance {
-    pub(crate) fn address(&self) -> InstanceAddress<'_> {
-        InstanceAddress::new(&self.ip, self.port)
+    pub(crate) fn address(&self) -> Address<'_> {
+        Address::new(&self.ip, self.port)
     }
 }
 
