@@ -44,6 +44,13 @@ enum Task {
         /// Only the tests or fuzz targets with this text in their name
         topic: Option<String>,
     },
+    /// Run simulated clusters, for example `--for 20m` or `--seed 7`
+    #[command(disable_help_flag = true)]
+    Simulate {
+        /// The options of the simulator, and `--release` for an optimized build
+        #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+        arguments: Vec<String>,
+    },
     /// List the programs that tiers 2 and 3 need and this host lacks
     Doctor {
         /// Install them; needs root and apt
@@ -100,6 +107,7 @@ fn run(task: Task) -> Result<ExitCode> {
                 doctor::report(tier)?;
             }
         }
+        Task::Simulate { arguments } => tiers::run_simulation(&arguments)?,
         Task::Layers => layers::check()?,
         Task::Api => sdk_api::write_snapshot()?,
         Task::Manual => manual::build()?,

@@ -4,7 +4,7 @@
 //! the test's path. An ignored test of a crate stands in a module with the name of its tier.
 
 use std::process::Command;
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
@@ -32,14 +32,11 @@ pub(crate) enum NightlyPart {
     Packages,
     /// The crates of the SDK, packaged and compiled from their packages
     Crates,
-    /// Simulated clusters with new seeds; SEEDS sets their number
+    /// Simulated clusters with new seeds, for an hour
     Simulation,
     /// All fuzz targets; FUZZ_SECONDS sets the time for each
     Fuzz,
 }
-
-/// Simulated clusters in one night.
-const SEEDS: &str = "10000";
 
 pub(crate) fn run_interop(topic: Option<&str>, quick: bool) -> Result<()> {
     if quick {
@@ -77,7 +74,7 @@ pub(crate) fn run_nightly(part: Option<NightlyPart>, topic: Option<&str>) -> Res
 
 fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
     match part {
-        NightlyPart::Simulation => return run_simulation(),
+        NightlyPart::Simulation => return run_simulation(&["--release", "--for", "1h"].map(str::to_owned)),
         NightlyPart::Packages => return run_packages(topic),
         NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
@@ -121,26 +118,14 @@ fn filter_of(tiers: &[&str]) -> String {
     format!("test(/(^|::)({})($|::)/)", tiers.join("|"))
 }
 
-/// With optimized code, a simulated cluster takes a tenth of the time.
-fn run_simulation() -> Result<()> {
-    let mut test = cargo_command::command();
-    test.args([
-        "test",
-        "--locked",
-        "--release",
-        "-p",
-        "orana-member",
-        "--lib",
-        "simulation",
-    ]);
-    if std::env::var_os("SEEDS").is_none() {
-        test.env("SEEDS", SEEDS);
-    }
-    if std::env::var_os("FIRST_SEED").is_none() {
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
-        test.env("FIRST_SEED", now.as_millis().to_string());
-    }
-    run(&mut test)
+/// Without `--release`, the simulator shares its build with `cargo test`. With it, seeds run several times faster.
+pub(crate) fn run_simulation(arguments: &[String]) -> Result<()> {
+    let (profile, options): (Vec<_>, Vec<_>) = arguments.iter().partition(|argument| *argument == "--release");
+    let mut simulator = cargo_command::command();
+    simulator
+        .args(["run", "--locked", "--bin", "orana-simulation"])
+        .args(profile);
+    run(simulator.arg("--").args(options))
 }
 
 impl NightlyPart {

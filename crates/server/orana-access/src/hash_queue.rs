@@ -61,7 +61,7 @@ impl HashQueue {
 impl HashTurn {
     /// The turn lasts until the job ends, also if its client disconnects.
     pub(crate) async fn run<T: Send + 'static>(self, job: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
-        let done = tokio::task::spawn_blocking(move || {
+        let done = orana_member::panic_policy::spawn_blocking(move || {
             let _turn = self;
             job()
         });

@@ -85,7 +85,7 @@ async fn resolve(target: &Address<'_>) -> Result<Vec<SocketAddr>, CheckResult> {
     }
     let permit = LOOKUPS.try_acquire().map_err(|_| CheckResult::Postponed)?;
     let name = (target.host.to_string(), target.port);
-    let lookup = tokio::task::spawn_blocking(move || {
+    let lookup = orana_member::panic_policy::spawn_blocking(move || {
         let _permit = permit;
         name.to_socket_addrs()
     });

@@ -85,9 +85,9 @@ impl LeaseExpiry {
             } else {
                 CommandAction::Expire { lease, term }
             };
-            #[cfg(test)]
-            crate::simulation::record_expiry(lease, now);
-            #[cfg(test)]
+            if let Some(simulator) = crate::simulation::simulator() {
+                simulator.record_expiry(lease, now);
+            }
             let action = if crate::simulation::has_bug(crate::simulation::Bug::DeposedRevocation) {
                 CommandAction::Revoke(lease)
             } else {

@@ -22,7 +22,6 @@ use crate::replica::Replica;
 
 /// Whether a lease may hold a lock that other members could give to another client.
 pub(crate) fn needs_confirmation(raft: &RaftEngine, replica: &Replica, lease: LeaseId) -> bool {
-    #[cfg(test)]
     if crate::simulation::has_bug(crate::simulation::Bug::UnfencedLock) {
         return false;
     }

@@ -104,11 +104,11 @@ impl DiskReserve {
         let mut free = self.free.load(Ordering::Relaxed).saturating_sub(2 * admitted);
         if free < limit && !self.is_low() {
             // This is only an estimate. Measure before rejecting a write.
-            if let Ok(found) = rustix::fs::statvfs(&self.dir) {
+            if let Ok(measured) = crate::store::free_bytes(&self.dir) {
                 // Swap to zero, so that two concurrent measurements do not count these bytes twice.
                 let admitted = self.admitted.swap(0, Ordering::Relaxed);
                 let committed = self.committed_bytes.fetch_add(admitted, Ordering::Relaxed) + admitted;
-                self.update(found.f_bavail.saturating_mul(found.f_frsize), committed);
+                self.update(measured, committed);
                 free = self.free.load(Ordering::Relaxed);
             }
         }

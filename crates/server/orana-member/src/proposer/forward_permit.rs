@@ -67,7 +67,6 @@ impl PermitIssuer {
     }
 
     pub(crate) fn accepts(&self, permit: ForwardPermit, now: Instant) -> bool {
-        #[cfg(test)]
         if crate::simulation::has_bug(crate::simulation::Bug::AcceptedDelayedWrite) {
             return true;
         }

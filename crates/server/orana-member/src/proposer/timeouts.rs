@@ -86,7 +86,6 @@ impl Proposer {
     /// Replaces the commands that have timed out by no-ops. The other commands keep their positions, so they match
     /// their waiters no matter which copy of the batch is applied.
     pub(super) fn withdraw_timed_out(&self, batch: &mut CommandBatch) {
-        #[cfg(test)]
         if crate::simulation::has_bug(crate::simulation::Bug::ResentTimedOutWrite) {
             return;
         }

@@ -40,7 +40,6 @@ struct Merge<'m> {
 
 /// Returns false if the majority was lost again. The overlay then continues.
 pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
-    #[cfg(test)]
     if crate::simulation::has_bug(crate::simulation::Bug::DroppedOverlay) {
         return true;
     }

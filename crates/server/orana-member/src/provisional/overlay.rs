@@ -250,7 +250,6 @@ impl Overlay {
     /// Whether the client of a lease knows its id, and uses it for registrations. A ZooKeeper session never is such a
     /// lease, so none returns after its expiry.
     pub(super) fn is_shared(&self, lease: LeaseId) -> bool {
-        #[cfg(test)]
         if crate::simulation::has_bug(crate::simulation::Bug::RevivedSession) && lease.0 < Zxid::ORIGIN.0 {
             return true;
         }

@@ -43,7 +43,6 @@ impl RecentActions {
         let Some(at) = command.client_time() else {
             return;
         };
-        #[cfg(test)]
         if crate::simulation::has_bug(crate::simulation::Bug::BlindMerge) {
             return;
         }

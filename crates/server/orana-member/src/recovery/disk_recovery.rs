@@ -50,8 +50,7 @@ impl DiskRecovery {
                 reason @ EngineError::Storage { .. } => reason,
                 reason @ EngineError::Internal { .. } => return self.raft.report_fault(reason),
             };
-            // There, a disk never fails, so this is a fault of the program.
-            #[cfg(test)]
+            // A simulated disk never fails a write, so this is a bug.
             if crate::simulation::is_active() {
                 return self.raft.report_fault(reason);
             }

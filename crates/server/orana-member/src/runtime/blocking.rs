@@ -6,7 +6,6 @@ use tokio::task::JoinHandle;
 
 /// The same as [`tokio::task::spawn_blocking`], except in a simulation, which has only one thread.
 pub(crate) fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    #[cfg(test)]
     if crate::simulation::is_active() {
         let result = work();
         return tokio::spawn(async { result });
@@ -16,7 +15,7 @@ pub(crate) fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
 
 /// Runs `work` on this thread, while another thread takes over the other tasks. A runtime that is bound to
 /// its thread cannot do this, and waits for the work.
-pub(crate) fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
+pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),

@@ -4,4 +4,5 @@ pub(crate) mod blocking;
 pub(crate) mod clock;
 pub mod panic_policy;
 pub(crate) mod resident_memory;
+pub mod simulation;
 pub mod supervisor;

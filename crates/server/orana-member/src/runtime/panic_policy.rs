@@ -143,9 +143,9 @@ pub fn spawn_blocking<T: Send + 'static>(
 /// tokio's task code is compiled again for each type of closure, and most operations have a closure of their own.
 fn spawn_erased(work: Box<dyn FnOnce() -> ErasedOutput + Send>) -> JoinHandle<ErasedOutput> {
     if !is_isolated() {
-        return tokio::task::spawn_blocking(work);
+        return super::blocking::spawn_blocking(work);
     }
-    tokio::task::spawn_blocking(move || match isolate("the blocking part of a request", work) {
+    super::blocking::spawn_blocking(move || match isolate("the blocking part of a request", work) {
         Ok(output) => output,
         // This fails the task without a second panic.
         Err(panicked) => resume_unwind(Box::new(panicked.to_string())),

@@ -375,7 +375,11 @@ fn last_index(present: &Range<u64>) -> Option<u64> {
     present.end.checked_sub(1)
 }
 
-fn free_bytes(path: &Path) -> Result<u64, StoreError> {
+/// The free space on the file system of `path`, in bytes.
+pub(crate) fn free_bytes(path: &Path) -> Result<u64, StoreError> {
+    if let Some(simulator) = crate::simulation::simulator() {
+        return Ok(simulator.free_disk_bytes());
+    }
     let found = rustix::fs::statvfs(path).context("query the file system of", path)?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
 }

@@ -34,6 +34,10 @@ impl FanOutPool {
     pub(crate) fn start() -> std::io::Result<FanOutPool> {
         let cpus = thread::available_parallelism().map_or(1, usize::from);
         let (to_threads, batches) = sync_channel(MAX_QUEUED_BATCHES);
+        if crate::simulation::is_active() {
+            // Without a receiver, each batch is returned to the caller.
+            return Ok(FanOutPool(to_threads));
+        }
         let batches = Arc::new(Mutex::new(batches));
         for _ in 0..(cpus / 2).clamp(cpus.min(MIN_THREADS), MAX_THREADS) {
             let batches = batches.clone();

@@ -8,6 +8,7 @@ use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 use orana_catalog::{Instance, LinkRecord, Snapshot, Subscriber, SubscriberReport};
 use orana_member::panic_policy::Mutex;
+use orana_member::simulation::{Bug, has_bug};
 use orana_member::unix_ms;
 use orana_state::{Address, Zxid};
 
@@ -104,7 +105,7 @@ impl DrainTimes {
         let subscribers = by_client.len();
         let behind: Vec<_> = by_client
             .into_values()
-            .filter(|subscriber| subscriber.revision < drain.created.0)
+            .filter(|subscriber| subscriber.revision < drain.created.0 && !has_bug(Bug::HastyDrain))
             .collect();
         let may_have_others = self.may_have_unknown_clients(&report.unresponsive_members, now);
         let are_followers_done = followers.iter().all(|follower| {

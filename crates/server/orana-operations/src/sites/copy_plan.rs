@@ -7,6 +7,7 @@ use std::hash::{BuildHasher, RandomState};
 use orana_access::AccessScopes;
 use orana_api::site_offer::{OfferedDirectory, OfferedInstance};
 use orana_catalog::{check_copy_directory, make_site_copy, site_copy_name};
+use orana_member::simulation::{Bug, has_bug};
 use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State};
 
@@ -197,6 +198,9 @@ impl CopyPlanner {
     ) -> BTreeMap<String, CopyChange> {
         let mut changes = BTreeMap::new();
         for name in removed {
+            if has_bug(Bug::StaleSiteCopy) {
+                break;
+            }
             // A name that cannot be copied has no copy.
             if let Ok(name) = site_copy_name(&self.site, directory, name) {
                 changes.insert(name, CopyChange::default());

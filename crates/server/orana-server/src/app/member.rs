@@ -33,6 +33,9 @@ impl MemberRuntime {
         let Some(cluster) = cluster else {
             return MemberHandle::start(config, progress).await;
         };
+        if orana_member::simulation::is_active() {
+            return MemberHandle::start_member(config, cluster, progress).await;
+        }
         // A second worker would move the entries and the tree between the caches of two processors. During a
         // long command, the member passes the other tasks to a new thread.
         let mut builder = tokio::runtime::Builder::new_multi_thread();

@@ -63,7 +63,6 @@ impl LogWriter {
             marker_flushed: Instant::now(),
             encode_capacity: 0,
         };
-        #[cfg(test)]
         if crate::simulation::is_active() {
             tokio::spawn(writing.run_simulated(waiting));
             return Ok(LogWriter {
@@ -158,7 +157,6 @@ impl WriterThread {
     }
 
     /// The same as [`WriterThread::run`] on a disk that takes its time.
-    #[cfg(test)]
     async fn run_simulated(mut self, mut waiting: mpsc::Receiver<WriteJob>) {
         use crate::simulation::{Bug, has_bug, wait_for_disk};
         let mut jobs = Vec::new();

@@ -14,8 +14,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream::poll_fn;
 use orana_access::Caller;
 use orana_core::audit::AuditEvent;
-use orana_member::{Backup, MemberHandle};
-use tokio::runtime::Handle;
+use orana_member::{Backup, MemberHandle, block_in_place};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::routing::BinaryBody;
@@ -65,10 +64,11 @@ pub(super) async fn get_backup(
 /// Encodes the parts as fast as the client reads them. `permit` is released at the end.
 fn stream(backup: Backup, permit: OwnedSemaphorePermit) -> Response {
     let (sender, mut parts) = mpsc::channel::<Vec<u8>>(MAX_WAITING_PARTS);
-    tokio::task::spawn_blocking(move || {
-        for part in backup.encode() {
-            let sent = async { tokio::time::timeout(MAX_IDLE_TIME, sender.send(part)).await };
-            match Handle::current().block_on(sent) {
+    // The task ends with the response body, which holds the receiver.
+    tokio::spawn(async move {
+        let mut encoder = block_in_place(|| backup.encode());
+        while let Some(part) = block_in_place(|| encoder.next()) {
+            match tokio::time::timeout(MAX_IDLE_TIME, sender.send(part)).await {
                 Ok(Ok(())) => {}
                 // The client has closed the connection.
                 Ok(Err(_)) => break,

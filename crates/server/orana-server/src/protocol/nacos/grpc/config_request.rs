@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orana_catalog::Audience;
+use orana_member::simulation::{Bug, has_bug};
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
 use orana_wire::nacos::server_response::{ChangedConfigs, NoFields, QueriedConfig, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
@@ -51,6 +52,7 @@ pub(super) async fn respond(
 fn done(kind: &str, result: Result<(), ConfigError>) -> Payload {
     match result {
         Ok(()) => encode_success(kind, NoFields {}),
+        Err(_) if has_bug(Bug::UnwrittenConfig) => encode_success(kind, NoFields {}),
         Err(error) => failure(kind, &error),
     }
 }

@@ -17,6 +17,7 @@ use bytes::Bytes;
 use orana_access::Caller;
 use orana_catalog::{CatalogError, ServiceId};
 use orana_member::panic_policy::Mutex;
+use orana_member::simulation::{Bug, has_bug};
 use orana_member::{ClientShare, Reservation};
 use orana_wire::nacos::server_response::EncodedService;
 use tokio::sync::Notify;
@@ -205,6 +206,9 @@ async fn watch(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubs
         }
         let Some(topics) = topics.upgrade() else { return };
         let list = changes.current(&filter, NameStyle::Plain);
+        if has_bug(Bug::LostPush) && previous.as_ref().is_some_and(|previous| list.len() < previous.len()) {
+            continue;
+        }
         // The reading for a newcomer can contain a change that has not woken this task yet.
         let is_news = has_changed || previous.as_ref().is_some_and(|previous| *previous != list);
         let is_encoded = previous.replace(list.clone()).is_some() && !is_news;

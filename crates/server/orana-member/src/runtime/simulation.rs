@@ -1,0 +1,90 @@
+//! The few places where the server must know that `orana-simulation` runs it.
+//!
+//! The simulator replaces clocks, random numbers and sockets in the C library, so most code needs no hook. Without the
+//! `simulation` feature, which release builds leave out, every check in this module is constant and compiles to nothing.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use orana_state::LeaseId;
+
+/// A deliberate bug. Each one proves that the simulator can detect its kind of failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bug {
+    /// A member forgets its vote when it restarts.
+    VolatileVote,
+    /// A member acknowledges entries before they are durable.
+    EarlyAcknowledgement,
+    /// A deposed leader can still expire leases.
+    DeposedRevocation,
+    /// A member serves the holder of a lock although no quorum confirms its lease.
+    UnfencedLock,
+    /// A merge ignores what the same clients did later on the quorum side.
+    BlindMerge,
+    /// A member drops its provisional registrations when quorum is restored.
+    DroppedOverlay,
+    /// A merge restores a ZooKeeper session that has expired.
+    RevivedSession,
+    /// A member resends a write after it has reported a timeout.
+    ResentTimedOutWrite,
+    /// A leader accepts a forwarded write no matter how long the network has delayed it.
+    AcceptedDelayedWrite,
+    /// A drain reports "safe to stop" without waiting for subscribers.
+    HastyDrain,
+    /// Nacos subscribers get no push when a list shrinks.
+    LostPush,
+    /// A site link ignores the removals of the other site.
+    StaleSiteCopy,
+    /// A Nacos config write is acknowledged although it has failed.
+    UnwrittenConfig,
+}
+
+/// What the server asks of the simulator. Each method refers to the simulated host that is running.
+pub trait Simulator {
+    /// The bug that this run plants, if any.
+    fn planted_bug(&self) -> Option<Bug>;
+    /// How long the next flush takes.
+    fn disk_delay(&self) -> Duration;
+    /// The free space on the disk, in bytes.
+    fn free_disk_bytes(&self) -> u64;
+    /// A leader has decided to expire a lease. Faults can delay the effect indefinitely, so the decision is judged.
+    fn record_expiry(&self, lease: LeaseId, at: Instant);
+}
+
+thread_local! {
+    static SIMULATOR: Cell<Option<&'static dyn Simulator>> = const { Cell::new(None) };
+}
+
+/// Puts all servers that run on this thread under simulation.
+#[cfg(feature = "simulation")]
+pub fn install(simulator: &'static dyn Simulator) {
+    SIMULATOR.set(Some(simulator));
+}
+
+#[inline]
+pub(crate) fn simulator() -> Option<&'static dyn Simulator> {
+    if cfg!(feature = "simulation") {
+        SIMULATOR.get()
+    } else {
+        None
+    }
+}
+
+/// Whether this thread is under simulation. Work must then stay on it, because other threads are not deterministic.
+#[inline]
+pub fn is_active() -> bool {
+    simulator().is_some()
+}
+
+/// Whether the simulator has planted this bug.
+#[inline]
+pub fn has_bug(bug: Bug) -> bool {
+    simulator().is_some_and(|simulator| simulator.planted_bug() == Some(bug))
+}
+
+/// Waits as long as the simulated disk takes for a flush.
+pub(crate) async fn wait_for_disk() {
+    if let Some(delay) = simulator().map(Simulator::disk_delay) {
+        tokio::time::sleep(delay).await;
+    }
+}

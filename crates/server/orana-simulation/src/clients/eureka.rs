@@ -1,0 +1,132 @@
+//! Netflix's `DiscoveryClient`: fetches the registry once, then applies deltas and compares hash codes.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::http::{HttpClient, found};
+use super::registration::Registration;
+use super::route::Route;
+use super::{Registrar, Reply, Subscriber, elements, list_view, text, url_address};
+use crate::cluster::Port;
+use crate::model::history::{Contact, ListView};
+use crate::model::instances::{HEARTBEAT_INTERVAL, LEASE};
+use crate::model::names::Service;
+
+pub(crate) struct EurekaClient {
+    http: HttpClient,
+    /// By application and instance ID.
+    registry: BTreeMap<(String, String), Value>,
+    /// A failed poll is repeated at once at the next server.
+    is_poll_due: bool,
+}
+
+impl EurekaClient {
+    pub(crate) fn new(route: Route) -> EurekaClient {
+        EurekaClient {
+            http: HttpClient::new(route, Port::Eureka),
+            registry: BTreeMap::new(),
+            is_poll_due: true,
+        }
+    }
+
+    async fn poll(&mut self) -> Reply<Contact> {
+        if !self.registry.is_empty() {
+            let response = self.http.call("GET", "/eureka/apps/delta").await?;
+            let delta = &response.json()["applications"];
+            self.apply(delta);
+            if delta["apps__hashcode"] == self.hash_code() {
+                return Ok(response.contact);
+            }
+        }
+        let response = self.http.call("GET", "/eureka/apps/").await?;
+        self.registry.clear();
+        self.apply(&response.json()["applications"]);
+        Ok(response.contact)
+    }
+
+    fn apply(&mut self, applications: &Value) {
+        for instance in
+            elements(&applications["application"]).flat_map(|application| elements(&application["instance"]))
+        {
+            let key = (
+                text(&instance["app"]).to_owned(),
+                text(&instance["instanceId"]).to_owned(),
+            );
+            if instance["actionType"] == "DELETED" {
+                self.registry.remove(&key);
+            } else {
+                self.registry.insert(key, instance.clone());
+            }
+        }
+    }
+
+    fn hash_code(&self) -> String {
+        let mut counts = BTreeMap::<&str, usize>::new();
+        for instance in self.registry.values() {
+            *counts.entry(text(&instance["status"])).or_default() += 1;
+        }
+        counts
+            .iter()
+            .map(|(status, count)| format!("{status}_{count}_"))
+            .collect()
+    }
+}
+
+fn application_path(registration: &Registration) -> String {
+    format!("/eureka/apps/{}", registration.instance.service.name().to_uppercase())
+}
+
+impl Registrar for EurekaClient {
+    async fn register(&mut self, registration: &Registration) -> Reply<Contact> {
+        let name = registration.instance.service.name();
+        let instance = json!({
+            "instanceId": registration.id(),
+            "app": name.to_uppercase(),
+            "vipAddress": name,
+            "hostName": registration.host,
+            "ipAddr": registration.host,
+            "homePageUrl": format!("http://{}/", registration.authority()),
+            "status": "UP",
+            "port": {"$": registration.port(), "@enabled": "true"},
+            "dataCenterInfo": {"name": "MyOwn"},
+            // Eureka expires a lease after twice its duration.
+            "leaseInfo": {"durationInSecs": LEASE.as_secs() / 2, "renewalIntervalInSecs": HEARTBEAT_INTERVAL.as_secs()},
+            "metadata": registration.metadata,
+        });
+        Ok(self
+            .http
+            .send_json("POST", &application_path(registration), json!({"instance": instance}))
+            .await?
+            .contact)
+    }
+
+    async fn heartbeat(&mut self, registration: &Registration) -> Reply<Option<Contact>> {
+        let path = format!("{}/{}?status=UP", application_path(registration), registration.id());
+        Ok(found(self.http.call("PUT", &path).await)?.map(|response| response.contact))
+    }
+
+    async fn deregister(&mut self, registration: &Registration) -> Reply<Contact> {
+        let path = format!("{}/{}", application_path(registration), registration.id());
+        Ok(self.http.call("DELETE", &path).await?.contact)
+    }
+}
+
+impl Subscriber for EurekaClient {
+    async fn next_list(&mut self, service: Service) -> Reply<ListView> {
+        if !std::mem::replace(&mut self.is_poll_due, true) {
+            sleep(HEARTBEAT_INTERVAL).await;
+        }
+        let contact = self.poll().await?;
+        self.is_poll_due = false;
+        let callable = self
+            .registry
+            .values()
+            .filter(|instance| instance["vipAddress"] == service.name() && instance["status"] == "UP");
+        Ok(list_view(
+            contact,
+            callable.map(|instance| url_address(text(&instance["homePageUrl"]))),
+        ))
+    }
+}

@@ -1,0 +1,84 @@
+//! What an administrator does before the first application starts: accounts, namespaces, configs and site links.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{PASSWORD, Port, Site};
+use crate::clients::{Reply, text};
+use crate::model::names::Team;
+use crate::os::script::{execute, wait, wait_for};
+
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// Long enough for the first administrator to be created, or for a write to reach all members.
+const SETTLE_TIME: Duration = Duration::from_millis(1_500);
+
+/// # Panics
+/// If a step fails. There are no faults yet, so that is a bug.
+pub(crate) async fn set_up(sites: &[Rc<Site>]) {
+    let is_ready = || {
+        sites
+            .iter()
+            .flat_map(|site| &site.members)
+            .all(|member| member.is_ready())
+    };
+    assert!(wait_for(START_TIMEOUT, is_ready).await, "the members do not start");
+    sites
+        .iter()
+        .flat_map(|site| &site.balancer)
+        .for_each(|balancer| balancer.start());
+    wait(SETTLE_TIME).await;
+    for site in sites {
+        execute(&site.new_client_host(), create_teams(site.clone()))
+            .await
+            .expect("the teams are created");
+        for other in sites.iter().filter(|other| other.id != site.id) {
+            execute(&site.new_client_host(), link(site.clone(), other.clone()))
+                .await
+                .expect("the sites are linked");
+        }
+    }
+    wait(SETTLE_TIME).await;
+}
+
+async fn create_teams(site: Rc<Site>) -> Reply<()> {
+    let mut console = site.console(Team::Production);
+    console
+        .http
+        .send_json("POST", "/v1/namespaces", json!({"id": Team::Development.namespace()}))
+        .await?;
+    for team in Team::ALL {
+        if site.plan.has_auth {
+            let scope = format!("namespace:{}", team.namespace());
+            let user = json!({"name": team.user(), "password": PASSWORD, "role": "client", "scopes": [scope]});
+            console.http.send_json("POST", "/v1/users", user).await?;
+        }
+        console.http.route.team = team;
+        console.publish(0, Some(0)).await?;
+    }
+    Ok(())
+}
+
+async fn link(follower: Rc<Site>, source: Rc<Site>) -> Reply<()> {
+    let token = json!({"name": follower.id.name(), "role": "viewer"});
+    let token = source
+        .console(Team::Production)
+        .http
+        .send_json("POST", "/v1/tokens", token)
+        .await?
+        .json();
+    tokio::time::sleep(SETTLE_TIME / 3).await;
+    let urls: Vec<_> = source
+        .entry_points()
+        .into_iter()
+        .map(|host| format!("http://{}", Port::Api.at(host)))
+        .collect();
+    let link = json!({"name": source.id.name(), "urls": urls, "token": text(&token["token"]), "allow_plain": true});
+    follower
+        .console(Team::Production)
+        .http
+        .send_json("POST", "/v1/sites", link)
+        .await
+        .map(drop)
+}

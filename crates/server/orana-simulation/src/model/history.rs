@@ -1,0 +1,191 @@
+//! The record of what clients did and saw. Clients only append to it; the invariants judge it when the world has ended.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::ops::Range;
+
+use super::Time;
+use super::disturbances::Disturbances;
+use super::names::{ConfigId, InstanceId, Protocol, Service, SiteId, Topic};
+use super::register::Register;
+
+#[derive(Default)]
+pub(crate) struct History {
+    pub(crate) disturbances: Disturbances,
+    pub(crate) member_starts: Vec<Contact>,
+    pub(crate) providers: Vec<Provider>,
+    pub(crate) overrides: BTreeMap<InstanceId, Overrides>,
+    pub(crate) consumers: Vec<Consumer>,
+    pub(crate) drains: Vec<Drain>,
+    pub(crate) configs: BTreeMap<ConfigId, Config>,
+    pub(crate) listeners: Vec<Listener>,
+    /// For each holder of the lock: from its acquisition to the sending of the last request that a member answered.
+    pub(crate) lock_tenures: Vec<Range<Time>>,
+    /// Valid requests that have failed.
+    pub(crate) failed_requests: Vec<Incident>,
+    /// Servers that have exited on their own.
+    pub(crate) server_exits: Vec<Incident>,
+    /// Requests outside the account's scope that have succeeded.
+    pub(crate) intrusions: Vec<Incident>,
+    /// Responses that contradict what the client knows for certain.
+    pub(crate) false_reports: Vec<Incident>,
+}
+
+pub(crate) struct Incident {
+    pub(crate) at: Time,
+    pub(crate) topic: Topic,
+    pub(crate) description: String,
+}
+
+/// A member, and a time at which it has responded.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Contact {
+    pub(crate) member: Ipv4Addr,
+    pub(crate) at: Time,
+}
+
+/// One process that provides a service.
+pub(crate) struct Provider {
+    pub(crate) instance: InstanceId,
+    pub(crate) protocol: Protocol,
+    pub(crate) started: Time,
+    /// Its acknowledged registrations.
+    pub(crate) registrations: Vec<Contact>,
+    /// Its acknowledged registrations and heartbeats.
+    pub(crate) heartbeats: Vec<Contact>,
+    /// Until when a request that it has given up on may still take effect.
+    pub(crate) in_doubt_until: Time,
+    /// When it was killed, or began to deregister.
+    pub(crate) stopped: Option<Time>,
+    pub(crate) deregistered: Option<Contact>,
+    pub(crate) exited: Option<Time>,
+}
+
+/// What operators have decided about an instance.
+pub(crate) struct Overrides {
+    pub(crate) is_drained: Register<bool>,
+    pub(crate) is_enabled: Register<bool>,
+    pub(crate) has_weight: Register<bool>,
+}
+
+pub(crate) struct Consumer {
+    pub(crate) host: Ipv4Addr,
+    pub(crate) site: SiteId,
+    pub(crate) service: Service,
+    pub(crate) protocol: Protocol,
+    /// One for each push, poll and keepalive.
+    pub(crate) views: Vec<ListView>,
+}
+
+/// The addresses that a consumer would call.
+#[derive(Clone, Debug)]
+pub(crate) struct ListView {
+    pub(crate) contact: Contact,
+    /// In canonical form, unless the consumer cannot parse them.
+    pub(crate) addresses: BTreeSet<String>,
+    /// Since when the client library has discarded the server's lists as outdated.
+    pub(crate) ignores_server_since: Option<Time>,
+}
+
+/// An acknowledged drain.
+pub(crate) struct Drain {
+    pub(crate) instance: InstanceId,
+    pub(crate) is_forced: bool,
+    pub(crate) request: Range<Time>,
+    /// From "safe to stop" until the operator began to end the drain.
+    pub(crate) safe: Option<Range<Time>>,
+}
+
+/// Identifies the content of a config, or a description. Later ones have higher numbers.
+pub(crate) type Version = u32;
+
+pub(crate) struct Config {
+    pub(crate) content: Register<Version>,
+    pub(crate) description: Register<Version>,
+    pub(crate) canary: Register<Option<Version>>,
+    /// The versions that were published with a data key.
+    pub(crate) encrypted: BTreeSet<Version>,
+    /// When an undo, or the stop of a canary, was sent.
+    pub(crate) reverts: Vec<Time>,
+}
+
+pub(crate) struct Listener {
+    pub(crate) host: Ipv4Addr,
+    pub(crate) config: ConfigId,
+    pub(crate) protocol: Protocol,
+    pub(crate) is_in_canary: bool,
+    pub(crate) views: Vec<(Contact, ConfigView)>,
+}
+
+/// A config as one protocol shows it. A field is `None` if it is missing or has a value that nobody wrote.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ConfigView {
+    pub(crate) content: Option<Version>,
+    /// Only Nacos shows it.
+    pub(crate) data_key: Option<Version>,
+    /// Only the console shows it.
+    pub(crate) description: Option<Version>,
+}
+
+thread_local! {
+    static HISTORY: RefCell<History> = RefCell::default();
+}
+
+/// Accesses the history of this world.
+pub(crate) fn with_history<T>(access: impl FnOnce(&mut History) -> T) -> T {
+    HISTORY.with_borrow_mut(access)
+}
+
+impl History {
+    pub(crate) fn overrides_of(&mut self, instance: InstanceId) -> &mut Overrides {
+        self.overrides.entry(instance).or_insert_with(|| Overrides {
+            is_drained: Register::new(false),
+            is_enabled: Register::new(true),
+            has_weight: Register::new(instance.has_weight()),
+        })
+    }
+
+    pub(crate) fn config(&mut self, id: ConfigId) -> &mut Config {
+        self.configs.entry(id).or_insert_with(|| Config {
+            content: Register::new(0),
+            description: Register::new(0),
+            canary: Register::new(None),
+            encrypted: BTreeSet::new(),
+            reverts: Vec::new(),
+        })
+    }
+
+    pub(crate) fn providers_of(&self, instance: InstanceId) -> impl Iterator<Item = &Provider> {
+        self.providers
+            .iter()
+            .filter(move |provider| provider.instance == instance)
+    }
+
+    /// The instances that a service has ever had, at all sites.
+    pub(crate) fn instances_of(&self, service: Service) -> impl Iterator<Item = InstanceId> {
+        self.overrides
+            .keys()
+            .copied()
+            .filter(move |instance| instance.service == service)
+    }
+
+    /// Each view of each consumer.
+    pub(crate) fn list_views(&self) -> impl Iterator<Item = (&Consumer, &ListView)> {
+        self.consumers
+            .iter()
+            .flat_map(|consumer| consumer.views.iter().map(move |view| (consumer, view)))
+    }
+
+    pub(crate) fn has_restarted(&self, member: Ipv4Addr, during: Range<Time>) -> bool {
+        self.member_starts
+            .iter()
+            .any(|start| start.member == member && during.contains(&start.at))
+    }
+}
+
+impl ListView {
+    pub(crate) fn contains(&self, instance: InstanceId) -> bool {
+        self.addresses.contains(&instance.to_string())
+    }
+}

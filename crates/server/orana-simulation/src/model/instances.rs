@@ -1,0 +1,123 @@
+//! The reference model of instances: which ones a consumer may have in its list, and which ones it must have.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::Time;
+use super::disturbances::Fault;
+use super::history::{Contact, History, Provider};
+use super::names::{InstanceId, Protocol};
+use super::register::ReadWindow;
+
+/// The interval of heartbeats, keepalives and polls. All timeouts are shorter than in production, to keep worlds short.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+/// The lease or session timeout that clients ask for.
+pub(crate) const LEASE: Duration = Duration::from_secs(10);
+/// How long self-preservation lasts.
+pub(crate) const SELF_PRESERVATION: Duration = Duration::from_secs(10);
+/// The lease of a Nacos gRPC connection, which the server chooses.
+const CONNECTION_LEASE: Duration = Duration::from_secs(30);
+/// For an election, and for the next check of the deadlines.
+const EXPIRY_DELAY: Duration = Duration::from_secs(5);
+/// A client that has not had a response for longer does not count as reaching a member.
+pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
+/// An operator's override ends this long after the last registration of its instance.
+const OVERRIDE_RETENTION: Duration = Duration::from_secs(60);
+
+impl Provider {
+    pub(crate) fn is_running(&self, at: Time) -> bool {
+        self.started <= at && self.stopped.is_none_or(|stopped| at < stopped)
+    }
+
+    /// The heartbeats that cover a period, or `None` if there was a gap.
+    pub(crate) fn heartbeats_covering(&self, period: Range<Time>) -> Option<&[Contact]> {
+        let first = self.heartbeats.iter().rposition(|contact| contact.at <= period.start)?;
+        let end = self.heartbeats.partition_point(|contact| contact.at <= period.end);
+        let covering = &self.heartbeats[first..(end + 1).min(self.heartbeats.len())];
+        let is_regular = covering.windows(2).all(|pair| pair[1].at - pair[0].at <= MAX_SILENCE);
+        (is_regular && covering.last()?.at + HEARTBEAT_INTERVAL >= period.end).then_some(covering)
+    }
+}
+
+impl History {
+    /// The time by which the cluster must have removed the provider's registration.
+    pub(crate) fn removal_deadline(&self, provider: &Provider) -> Time {
+        let faults = &self.disturbances;
+        let deregistered = provider.deregistered.map(|contact| contact.at);
+        if provider.protocol == Protocol::NacosPersistent {
+            let is_final =
+                |at: &Time| provider.in_doubt_until < *at && !faults.overlaps(Fault::Restore, Time::ZERO..Time::MAX);
+            return deregistered.filter(is_final).unwrap_or(Time::MAX);
+        }
+        // During a disturbance, a deregistration may be provisional and get lost. Then only the lease is a bound.
+        if let Some(at) = deregistered.filter(|at| faults.is_calm(*at)) {
+            return at;
+        }
+        let exited = provider.exited.unwrap_or(Time::MAX);
+        let lease = match provider.protocol {
+            Protocol::NacosGrpc if faults.is_calm(exited) && faults.is_calm(exited.saturating_add(EXPIRY_DELAY)) => {
+                return exited;
+            }
+            Protocol::NacosGrpc => CONNECTION_LEASE,
+            _ => LEASE,
+        };
+        faults.after_quiet(exited, lease + SELF_PRESERVATION + EXPIRY_DELAY)
+    }
+
+    pub(crate) fn may_be_registered(&self, instance: InstanceId, window: &ReadWindow) -> bool {
+        let mut providers = self.providers_of(instance);
+        providers.any(|provider| provider.started <= window.at && self.removal_deadline(provider) >= window.horizon)
+    }
+
+    /// Whether a provider registered before the window, and has reached members throughout it.
+    pub(crate) fn is_alive(&self, provider: &Provider, window: &ReadWindow) -> bool {
+        if !provider.is_running(window.at) || self.may_be_deregistered_by_predecessor(provider, window) {
+            return false;
+        }
+        if provider.protocol == Protocol::NacosPersistent {
+            let is_binding = |contact: &Contact| contact.at < window.horizon && !window.restored.contains(&contact.at);
+            return provider.registrations.iter().any(is_binding);
+        }
+        provider.heartbeats_covering(window.horizon..window.at).is_some()
+    }
+
+    /// HTTP protocols identify an instance by its address alone, so a late request of the previous process hits the next.
+    pub(crate) fn may_be_deregistered_by_predecessor(&self, provider: &Provider, window: &ReadWindow) -> bool {
+        let is_permanent = provider.protocol == Protocol::NacosPersistent;
+        (is_permanent || !self.disturbances.is_calm(window.at))
+            && self.providers_of(provider.instance).any(|other| {
+                other.started < provider.started && other.stopped.is_some() && other.in_doubt_until > provider.started
+            })
+    }
+
+    /// Whether operators let the instance serve; `None` if either is possible.
+    pub(crate) fn is_in_service(&self, instance: InstanceId, window: &ReadWindow) -> Option<bool> {
+        let overrides = self.overrides.get(&instance)?;
+        let mut stops = self.providers_of(instance).filter_map(|provider| provider.stopped);
+        let may_have_ended = stops.any(|stopped| stopped + OVERRIDE_RETENTION <= window.at);
+        let unless_ended = |value: Option<bool>, default| value.filter(|value| !may_have_ended || *value == default);
+        let conditions = [
+            overrides.is_drained.certain(window).map(|is_drained| !is_drained),
+            unless_ended(overrides.is_enabled.certain(window), true),
+            unless_ended(overrides.has_weight.certain(window), instance.has_weight()),
+        ];
+        if conditions.contains(&Some(false)) {
+            Some(false)
+        } else if conditions.contains(&None) {
+            None
+        } else {
+            Some(true)
+        }
+    }
+
+    pub(crate) fn may_serve(&self, instance: InstanceId, window: &ReadWindow) -> bool {
+        self.may_be_registered(instance, window) && self.is_in_service(instance, window) != Some(false)
+    }
+
+    pub(crate) fn must_serve(&self, instance: InstanceId, window: &ReadWindow) -> bool {
+        self.is_in_service(instance, window) == Some(true)
+            && self
+                .providers_of(instance)
+                .any(|provider| self.is_alive(provider, window))
+    }
+}

@@ -1,0 +1,101 @@
+//! The features and faults that a seed enables.
+//!
+//! Each world gets a small random subset ("swarm testing", Groce et al., 2012). With everything enabled, frequent
+//! events would crowd out the long sequences of one kind that many bugs need.
+
+use std::time::Duration;
+
+use crate::model::disturbances::Fault;
+use crate::model::names::{Protocol, Service, SiteId, Team};
+use crate::os::random::{one_in, pick, random, sample};
+
+#[derive(Debug)]
+pub(crate) struct Plan {
+    /// With their numbers of members.
+    pub(crate) sites: Vec<(SiteId, u8)>,
+    pub(crate) has_auth: bool,
+    pub(crate) has_balancer: bool,
+    /// Whether some clients know only one member, and so stay with it through a partition.
+    pub(crate) has_pinned_clients: bool,
+    pub(crate) snapshot_entries: u64,
+    pub(crate) services: Vec<Service>,
+    /// Always includes a Nacos protocol, because only those can reach every service.
+    pub(crate) protocols: Vec<Protocol>,
+    pub(crate) operations: Vec<Operation>,
+    /// The teams that change their config.
+    pub(crate) config_teams: Vec<Team>,
+    pub(crate) has_lock: bool,
+    pub(crate) faults: Vec<Fault>,
+    /// The longest time from the start of one fault to the start of the next.
+    pub(crate) max_fault_interval: Duration,
+}
+
+/// What happens to a service, apart from providers that start and stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Operation {
+    KillProvider,
+    RegisterPersistent,
+    Drain,
+    Disable,
+    SetWeight,
+    /// A script deregisters, through Nacos, an instance that it does not own.
+    ForeignDeregistration,
+}
+
+impl Plan {
+    pub(crate) fn draw() -> Plan {
+        let mut sites = vec![(SiteId::East, pick(&[1, 3, 3, 3, 3, 3, 3, 5]))];
+        if one_in(3) {
+            sites.push((SiteId::West, pick(&[1, 1, 3])));
+        }
+        let has_balancer = one_in(2);
+        let mut protocols = sample(&[Protocol::NacosGrpc, Protocol::NacosHttp], random(1..3));
+        protocols.extend(sample(
+            &[Protocol::Eureka, Protocol::Http, Protocol::ZooKeeper],
+            random(1..4),
+        ));
+        let mut operations = vec![
+            Operation::KillProvider,
+            Operation::RegisterPersistent,
+            Operation::Drain,
+            Operation::Disable,
+            Operation::SetWeight,
+            Operation::ForeignDeregistration,
+        ];
+        operations.retain(|_| !one_in(3));
+
+        let mut faults = Fault::ALL.to_vec();
+        // Most of the server's logic for failures is about these.
+        faults.extend([
+            Fault::Crash,
+            Fault::MemberPartition,
+            Fault::MemberPartition,
+            Fault::ClientPartition,
+        ]);
+        faults.retain(|fault| match fault {
+            Fault::SitePartition => sites.len() > 1,
+            Fault::BalancerRestart => has_balancer,
+            _ => true,
+        });
+        Plan {
+            sites,
+            has_auth: !one_in(3),
+            has_balancer,
+            has_pinned_clients: !has_balancer && one_in(2),
+            snapshot_entries: pick(&[20, 200_000]),
+            services: sample(&Service::ALL, random(2..4)),
+            protocols,
+            operations,
+            config_teams: sample(&Team::ALL, pick(&[0, 1, 1, 2])),
+            has_lock: one_in(3),
+            faults: sample(&faults, pick(&[0, 1, 1, 1, 2, 2, 3, 4])),
+            max_fault_interval: Duration::from_secs(pick(&[10, 25, 60])),
+        }
+    }
+
+    /// The protocols that the providers and consumers of a service use.
+    pub(crate) fn protocols_of(&self, service: Service) -> Vec<Protocol> {
+        let supported = service.protocols().iter().copied();
+        supported.filter(|protocol| self.protocols.contains(protocol)).collect()
+    }
+}

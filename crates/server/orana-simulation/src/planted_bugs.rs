@@ -1,0 +1,58 @@
+//! Tests the simulator itself: with each deliberate bug, some seed must violate an invariant.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use orana_member::simulation::Bug;
+
+use crate::replay::WorldKind;
+use crate::search::{Report, in_parallel};
+
+/// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
+/// one and prints it; put that one here to keep the check fast.
+const PLANTED_BUGS: [(Bug, u64); 13] = [
+    (Bug::VolatileVote, 3),
+    (Bug::EarlyAcknowledgement, 3),
+    (Bug::DeposedRevocation, 3),
+    (Bug::UnfencedLock, 3),
+    (Bug::RevivedSession, 7),
+    (Bug::ResentTimedOutWrite, 7),
+    (Bug::AcceptedDelayedWrite, 7),
+    (Bug::BlindMerge, 0),
+    (Bug::DroppedOverlay, 0),
+    (Bug::HastyDrain, 0),
+    (Bug::LostPush, 0),
+    (Bug::StaleSiteCopy, 0),
+    (Bug::UnwrittenConfig, 0),
+];
+const MAX_ATTEMPTS: usize = 200;
+
+pub(crate) fn parse(name: &str) -> Result<Bug, String> {
+    let bugs = PLANTED_BUGS.map(|(bug, _)| bug);
+    bugs.into_iter()
+        .find(|bug| format!("{bug:?}") == name)
+        .ok_or_else(|| format!("expected one of {bugs:?}"))
+}
+
+/// Returns whether every bug was caught.
+pub(crate) fn check() -> bool {
+    let are_all_caught = AtomicBool::new(true);
+    in_parallel(PLANTED_BUGS.into_iter(), |(bug, first)| {
+        let mut seeds = (first..)
+            .filter(|seed| WorldKind::of(*seed) == WorldKind::of(first))
+            .take(MAX_ATTEMPTS);
+        if !seeds.any(|seed| catches(seed, bug)) {
+            println!("no seed catches {bug:?}");
+            are_all_caught.store(false, Ordering::Relaxed);
+        }
+    });
+    are_all_caught.into_inner()
+}
+
+/// A seed that also fails without the bug proves nothing.
+fn catches(seed: u64, bug: Bug) -> bool {
+    let report = Report::of(seed, Some(bug));
+    let violation = report.violation().filter(|_| Report::of(seed, None).has_passed());
+    violation
+        .inspect(|violation| println!("seed {seed} catches {bug:?}: {violation}"))
+        .is_some()
+}

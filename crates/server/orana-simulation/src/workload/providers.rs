@@ -1,0 +1,250 @@
+//! Keeps deploying a service: provider processes start, stop and crash, and reuse each other's addresses.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::time::{sleep, timeout};
+
+use super::{back_off, outcome_of, record_failure};
+use crate::clients::api::ApplicationClient;
+use crate::clients::eureka::EurekaClient;
+use crate::clients::nacos_grpc::NacosGrpcClient;
+use crate::clients::nacos_http::NacosHttpClient;
+use crate::clients::registration::Registration;
+use crate::clients::zookeeper::CuratorClient;
+use crate::clients::{Registrar, Reply};
+use crate::cluster::Site;
+use crate::model::Time;
+use crate::model::history::{Contact, Provider, with_history};
+use crate::model::instances::HEARTBEAT_INTERVAL;
+use crate::model::names::{InstanceId, Protocol, Service, Slot, Topic};
+use crate::model::register::Outcome;
+use crate::os::clock::now;
+use crate::os::process::Process;
+use crate::os::random::{millis, one_in, pick};
+use crate::os::script::{self, wait, wait_for};
+use crate::plan::Operation;
+use crate::timeline::note;
+
+const DEREGISTRATION_ATTEMPTS: usize = 3;
+
+struct ProviderProcess {
+    /// Its place in the history.
+    index: usize,
+    instance: InstanceId,
+    protocol: Protocol,
+    registration: Registration,
+    is_terminating: Rc<Cell<bool>>,
+}
+
+/// Starts providers until `end`. Those that are still running then keep running.
+pub(crate) async fn deploy(site: Rc<Site>, service: Service, end: Time) {
+    let max_interval_ms = pick(&[6_000, 12_000, 25_000]);
+    start_provider(&site, service, end);
+    while now() < end {
+        start_provider(&site, service, end);
+        wait(millis(200..max_interval_ms)).await;
+    }
+}
+
+fn start_provider(site: &Rc<Site>, service: Service, end: Time) {
+    let instance = InstanceId {
+        site: site.id,
+        service,
+        slot: pick(service.slots()),
+    };
+    let mut protocols = site.plan.protocols_of(service);
+    if site.plan.operations.contains(&Operation::RegisterPersistent)
+        && !service.is_dubbo()
+        && instance.slot == Slot::First
+    {
+        protocols.push(Protocol::NacosPersistent);
+    }
+    if !instance.has_weight() {
+        protocols.retain(|protocol| !matches!(protocol, Protocol::Eureka | Protocol::ZooKeeper));
+    }
+    let protocol = pick(&protocols);
+    // During a migration, one address is registered in two products, but never twice in one.
+    let is_nacos = |protocol| {
+        matches!(
+            protocol,
+            Protocol::NacosGrpc | Protocol::NacosHttp | Protocol::NacosPersistent
+        )
+    };
+    let conflicts = |other: &Provider| {
+        other.exited.is_none() && (other.protocol == protocol || (is_nacos(other.protocol) && is_nacos(protocol)))
+    };
+    let index = with_history(|history| {
+        if history.providers_of(instance).any(conflicts) {
+            return None;
+        }
+        history.overrides_of(instance);
+        history.providers.push(Provider {
+            instance,
+            protocol,
+            started: now(),
+            registrations: Vec::new(),
+            heartbeats: Vec::new(),
+            in_doubt_until: Time::ZERO,
+            stopped: None,
+            deregistered: None,
+            exited: None,
+        });
+        Some(history.providers.len() - 1)
+    });
+    if let Some(index) = index {
+        let mut registration = Registration::new(instance);
+        registration.is_persistent = protocol == Protocol::NacosPersistent;
+        let provider = ProviderProcess {
+            index,
+            instance,
+            protocol,
+            registration,
+            is_terminating: Rc::default(),
+        };
+        script::spawn(supervise(site.clone(), provider, end));
+    }
+}
+
+/// Runs a provider for a while, and then terminates or kills it.
+async fn supervise(site: Rc<Site>, provider: ProviderProcess, end: Time) {
+    let ProviderProcess {
+        index,
+        instance,
+        protocol,
+        ..
+    } = provider;
+    let is_terminating = provider.is_terminating.clone();
+    let (host, route) = (site.new_client_host(), site.application_route(instance.service.team()));
+    let process = match protocol {
+        Protocol::NacosGrpc => Process::start(&host, provider.run(NacosGrpcClient::new(route))),
+        Protocol::NacosHttp | Protocol::NacosPersistent => {
+            Process::start(&host, provider.run(NacosHttpClient::new(route)))
+        }
+        Protocol::Eureka => Process::start(&host, provider.run(EurekaClient::new(route))),
+        Protocol::Http => Process::start(&host, provider.run(ApplicationClient::new(route))),
+        Protocol::ZooKeeper => Process::start(&host, provider.run(CuratorClient::new(route))),
+        Protocol::Console => unreachable!("the console provides no service"),
+    };
+    let lifetime = if one_in(3) {
+        millis(500..10_000)
+    } else {
+        millis(10_000..60_000)
+    };
+    wait(if now() + lifetime < end {
+        lifetime
+    } else {
+        script::FOREVER
+    })
+    .await;
+
+    let is_killed =
+        site.plan.operations.contains(&Operation::KillProvider) && protocol != Protocol::NacosPersistent && one_in(2);
+    if !is_killed {
+        is_terminating.set(true);
+        wait_for(Duration::MAX, || process.is_finished()).await;
+    }
+    drop(process);
+    let verb = if is_killed { "is killed" } else { "exits" };
+    note(
+        Topic::Service(instance.service),
+        format!("{protocol:?} provider {instance} {verb}"),
+    );
+    with_history(|history| {
+        history.providers[index].stopped.get_or_insert(now());
+        history.providers[index].exited = Some(now());
+    });
+}
+
+impl ProviderProcess {
+    async fn run(self, mut client: impl Registrar) {
+        // The server's health check only connects, so the backlog is enough.
+        let _port = match self.protocol {
+            Protocol::NacosPersistent => Some(TcpListener::bind(self.instance.address()).await.expect("a free port")),
+            _ => None,
+        };
+        while !self.is_terminating.get() {
+            if let Ok(contact) = self.write("registers", client.register(&self.registration)).await {
+                self.record(|provider| provider.registrations.push(contact));
+                self.record(|provider| provider.heartbeats.push(contact));
+                self.send_heartbeats(&mut client).await;
+            }
+        }
+        self.record(|provider| provider.stopped = Some(now()));
+        for _ in 0..DEREGISTRATION_ATTEMPTS {
+            if let Ok(contact) = self.write("deregisters", client.deregister(&self.registration)).await {
+                self.record(|provider| provider.deregistered = Some(contact));
+                break;
+            }
+        }
+        // Spring and the Nacos SDK each have a shutdown hook.
+        if matches!(self.protocol, Protocol::NacosGrpc | Protocol::NacosHttp) && one_in(3) {
+            let _ = self
+                .write("deregisters again", client.deregister(&self.registration))
+                .await;
+        }
+        // It finishes its calls, so a closed connection cannot make up for a deregistration that did nothing.
+        sleep(millis(0..6_000)).await;
+    }
+
+    /// Returns when the process terminates or has to register again.
+    async fn send_heartbeats(&self, client: &mut impl Registrar) {
+        let mut is_retrying = false;
+        loop {
+            if is_retrying {
+                back_off().await;
+            } else {
+                let _ = timeout(HEARTBEAT_INTERVAL, client.disconnected()).await;
+            }
+            if self.is_terminating.get() {
+                return;
+            }
+            if self.protocol == Protocol::NacosPersistent {
+                continue;
+            }
+            let reply = client.heartbeat(&self.registration).await;
+            is_retrying = reply.is_err();
+            match reply {
+                Ok(Some(contact)) => self.record(|provider| provider.heartbeats.push(contact)),
+                Ok(None) => return note(self.topic(), self.describe("has to register again")),
+                Err(failure) => record_failure(self.topic(), &self.describe("sends a heartbeat"), &failure),
+            }
+        }
+    }
+
+    /// Sends a registration or deregistration, and backs off if it fails.
+    async fn write(&self, action: &str, request: impl Future<Output = Reply<Contact>>) -> Reply<Contact> {
+        let sent = now();
+        let reply = request.await;
+        if let Outcome::Unknown { until } = outcome_of(&reply, sent) {
+            self.record(|provider| provider.in_doubt_until = provider.in_doubt_until.max(until));
+        }
+        match &reply {
+            Ok(contact) => note(self.topic(), self.describe(&format!("{action} at {}", contact.member))),
+            Err(failure) => {
+                record_failure(self.topic(), &self.describe(action), failure);
+                back_off().await;
+            }
+        }
+        reply
+    }
+
+    fn record(&self, change: impl FnOnce(&mut Provider)) {
+        with_history(|history| change(&mut history.providers[self.index]));
+    }
+
+    fn topic(&self) -> Topic {
+        Topic::Service(self.instance.service)
+    }
+
+    fn describe(&self, action: &str) -> String {
+        let spelling = match self.instance.slot {
+            Slot::Ipv6 => format!(" (as {})", self.registration.host),
+            Slot::Standby => " (weight 0)".to_owned(),
+            Slot::First | Slot::Second => String::new(),
+        };
+        format!("{:?} provider {}{spelling} {action}", self.protocol, self.instance)
+    }
+}

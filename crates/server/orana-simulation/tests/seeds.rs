@@ -1,0 +1,34 @@
+//! The seeds that every change must pass.
+
+use std::process::Command;
+
+/// Runs the simulator, and returns its output if it succeeds.
+fn simulate(arguments: &str) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_orana-simulation"))
+        .args(arguments.split(' '))
+        .output()
+        .unwrap();
+    let report = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(
+        output.status.success(),
+        "{report}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    report
+}
+
+#[test]
+fn the_guarantees_hold() {
+    simulate("--from 0 --count 4");
+}
+
+#[test]
+fn a_seed_determines_its_history_even_with_logs() {
+    let (quiet, verbose) = (simulate("--seed 4"), simulate("--seed 4 --verbose"));
+    assert_eq!(quiet.lines().last(), verbose.lines().last());
+}
+
+#[test]
+fn planted_bugs_are_caught() {
+    print!("{}", simulate("--planted-bugs"));
+}
