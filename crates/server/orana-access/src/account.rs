@@ -161,12 +161,27 @@ impl Account {
         Account::decode(state.record(Area::Accounts, &[kind.directory(), name])?)
     }
 
-    /// Reads all accounts of a kind.
+    /// Reads all accounts of a kind, skipping records that cannot be decoded.
     pub fn all(state: &State, kind: AccountKind) -> Vec<Account> {
         state
             .records(Area::Accounts, &[kind.directory()])
             .filter_map(Account::decode)
             .collect()
+    }
+
+    /// Whether any user or token is stored, including one that cannot be decoded.
+    pub fn any_exists(state: &State) -> bool {
+        [AccountKind::User, AccountKind::Token]
+            .into_iter()
+            .any(|kind| state.records(Area::Accounts, &[kind.directory()]).next().is_some())
+    }
+
+    /// Whether some user is an administrator. A user that cannot be decoded counts as one, because a server without
+    /// an administrator reopens its setup and gives anonymous callers more permissions.
+    pub(crate) fn administrator_exists(state: &State) -> bool {
+        state
+            .records(Area::Accounts, &[AccountKind::User.directory()])
+            .any(|record| Account::decode(record).is_none_or(|user| user.role == Role::Admin))
     }
 
     fn decode(record: RecordRef<'_>) -> Option<Account> {
@@ -268,5 +283,36 @@ impl Account {
     /// Whether the stored account still has this secret and these rights at the time `now`.
     pub(crate) fn is_current(&self, state: &State, now: i64) -> bool {
         self.account_status(state, now) == AccountStatus::Current
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_state::{Command, CommandAction};
+
+    use super::*;
+
+    #[test]
+    fn an_unreadable_user_keeps_the_server_protected() {
+        let viewer = Account::new(AccountKind::User, "ada");
+        let mut administrator = Account::new(AccountKind::User, "ada");
+        administrator.role = Role::Admin;
+        let unreadable = RecordWrite {
+            data: Some(vec![Account::VERSION + 1]),
+            ..viewer.save()
+        };
+        for (case, write, has_administrator) in [
+            ("viewer", viewer.save(), false),
+            ("administrator", administrator.save(), true),
+            ("written by a newer version", unreadable, true),
+        ] {
+            let mut state = State::new();
+            assert!(!Account::any_exists(&state));
+
+            state.apply_command(&Command::of_server(CommandAction::WriteRecord(write)), &mut Vec::new());
+
+            assert!(Account::any_exists(&state), "{case}");
+            assert_eq!(Account::administrator_exists(&state), has_administrator, "{case}");
+        }
     }
 }

@@ -102,7 +102,7 @@ impl AccessControl {
 
     /// Whether the setup is done.
     pub fn has_administrator(&self) -> bool {
-        if !self.has_seen_administrator.load(Relaxed) && self.users().iter().any(|user| user.role == Role::Admin) {
+        if !self.has_seen_administrator.load(Relaxed) && self.member.read(Account::administrator_exists) {
             self.has_seen_administrator.store(true, Relaxed);
         }
         self.has_seen_administrator.load(Relaxed)

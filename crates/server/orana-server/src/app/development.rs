@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use orana_access::{Account, AccountKind};
+use orana_access::Account;
 use orana_member::{SkipError, StoppedMember};
 
 use super::ServerError;
@@ -18,8 +18,7 @@ pub fn has_accounts(data: &Path) -> Result<bool, SkipError> {
         Err(SkipError::NoData(_)) => return Ok(false),
         opened => opened?.final_state()?,
     };
-    let kinds = [AccountKind::User, AccountKind::Token];
-    Ok(kinds.into_iter().any(|kind| !Account::all(&state, kind).is_empty()))
+    Ok(Account::any_exists(&state))
 }
 
 /// Runs before the member starts, so that nothing is appended to the log of a directory that is rejected.
