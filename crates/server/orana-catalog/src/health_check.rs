@@ -16,9 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::RandomState;
+use orana_member::supervisor::Subtasks;
 use orana_state::setting::{CheckMethod, CheckOutcome, HealthCheck, InstanceKey, SettingWrite};
 use orana_state::{ClientProtocol, RejectionReason, ServiceDirectory};
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::probe::CheckResult;
@@ -118,7 +118,7 @@ impl Catalog {
     /// Checks this member's share of the persistent instances. Runs until it is dropped.
     pub(crate) async fn check_instances(self: &Arc<Self>) {
         let mut instances = CheckedInstances::default();
-        let mut checks: JoinSet<(CheckTarget, CheckResult)> = JoinSet::new();
+        let mut checks: Subtasks<(CheckTarget, CheckResult)> = Subtasks::default();
         let mut next_search = Instant::now();
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -133,7 +133,7 @@ impl Catalog {
                     }
                     start_due_checks(&mut instances, &mut checks, now);
                 }
-                Some(Ok((target, result))) = checks.join_next() => {
+                Some((target, result)) = checks.join_next() => {
                     let Some(instance) = instances.get_mut(&target) else { continue };
                     if let Some(is_healthy) = instance.schedule.record(result, instance.is_healthy, Instant::now())
                         && self.report_health(&target, &instance.check, result).await
@@ -268,8 +268,8 @@ impl Catalog {
     }
 }
 
-fn start_due_checks(instances: &mut CheckedInstances, checks: &mut JoinSet<(CheckTarget, CheckResult)>, now: Instant) {
-    for target in select_due(instances, MAX_RUNNING_CHECKS.saturating_sub(checks.len()), now) {
+fn start_due_checks(instances: &mut CheckedInstances, checks: &mut Subtasks<(CheckTarget, CheckResult)>, now: Instant) {
+    for target in select_due(instances, MAX_RUNNING_CHECKS.saturating_sub(checks.count()), now) {
         let Some(instance) = instances.get_mut(&target) else {
             continue;
         };

@@ -93,7 +93,7 @@ pub(crate) fn without_isolation<T>(update: impl FnOnce() -> T) -> T {
 }
 
 /// Runs a background task that can be restarted, and returns its panic as an error.
-pub(super) async fn isolate_task(mut task: BoxFuture<'static, ()>) -> std::thread::Result<()> {
+pub(super) async fn isolate_task<T>(mut task: BoxFuture<'static, T>) -> std::thread::Result<T> {
     poll_fn(|context| match catch_isolated(|| task.as_mut().poll(context)) {
         Ok(polled) => polled.map(Ok),
         Err(panic) => Poll::Ready(Err(panic)),

@@ -10,6 +10,7 @@
 //! A supervisor only reports a critical failure, through its [`TaskMonitor`], and its owner stops the server. Several
 //! servers can therefore share a process. Tasks that serve one connection or request belong to their listener instead.
 
+mod subtasks;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+pub use self::subtasks::Subtasks;
 use super::panic_policy::{Mutex, catch_critical_task, isolate_task};
 
 const MIN_RESTART_DELAY: Duration = Duration::from_millis(100);
@@ -124,7 +126,8 @@ impl Supervisor {
     }
 
     /// Spawns a task that is restarted with exponential backoff whenever it returns or panics. Each run calls `start`
-    /// with a clone of `owner`, and must cope with whatever an interrupted run has left undone.
+    /// with a clone of `owner`, and must cope with whatever an interrupted run has left undone. It spawns its
+    /// own tasks through [`Subtasks`].
     pub fn spawn_restarting<T, F>(
         &self,
         name: &'static str,

@@ -11,9 +11,10 @@ use orana_api::drains::DrainConsumers;
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
 use orana_catalog::{LinkRecord, ServiceId, Snapshot, SubscriberReport};
 use orana_core::Backoff;
+use orana_member::supervisor::Subtasks;
 use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, Zxid, drain};
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
 use super::DrainRecord;
@@ -291,11 +292,11 @@ impl DrainReporter {
 impl Operations {
     /// Runs a reporter for each link while this member leads. Dropping it ends them, too.
     pub(crate) async fn report_to_sites(self: &Arc<Self>) {
-        let mut tasks = JoinSet::new();
+        let mut tasks = Subtasks::<()>::default();
         let mut running: BTreeMap<String, AbortHandle> = BTreeMap::new();
         loop {
             sleep(INTERVAL).await;
-            while tasks.try_join_next().is_some() {}
+            tasks.reap();
             running.retain(|_, task| !task.is_finished());
             for site in self.sites.progress().into_keys() {
                 running.entry(site).or_insert_with_key(|site| {

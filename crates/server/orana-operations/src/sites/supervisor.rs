@@ -7,9 +7,10 @@ use std::time::Duration;
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
 use orana_member::panic_policy::Mutex;
+use orana_member::supervisor::Subtasks;
 use orana_state::Zxid;
 use tokio::sync::watch;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::AbortHandle;
 
 use super::connection::SiteConnection;
 use super::follower::{LinkProgress, LinkStatus, SiteFollower};
@@ -68,10 +69,10 @@ impl Operations {
     pub(crate) async fn follow_sites(self: &Arc<Self>) {
         // After a restart of this task, the followers of its previous run are gone.
         self.sites.running.lock().clear();
-        let mut tasks = JoinSet::new();
+        let mut tasks = Subtasks::<()>::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            while tasks.try_join_next().is_some() {}
+            tasks.reap();
             self.drop_idle_offer();
             if !self.follows_sites() {
                 self.sites.running.lock().clear();
@@ -86,7 +87,7 @@ impl Operations {
         }
     }
 
-    fn align_followers(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
+    fn align_followers(self: &Arc<Self>, tasks: &mut Subtasks<()>) {
         let wanted: BTreeMap<String, Zxid> = self.member.read(|state| {
             let names = LinkRecord::names(state).into_iter();
             names
@@ -104,7 +105,7 @@ impl Operations {
         }
     }
 
-    fn start_follower(self: &Arc<Self>, name: &str, version: Zxid, tasks: &mut JoinSet<()>) -> RunningLink {
+    fn start_follower(self: &Arc<Self>, name: &str, version: Zxid, tasks: &mut Subtasks<()>) -> RunningLink {
         let (sender, progress) = watch::channel(LinkProgress::default());
         sender.send_modify(|progress| {
             progress.status.name = name.to_owned();

@@ -104,3 +104,28 @@ async fn a_timed_out_shutdown_and_a_dropped_supervisor_abort_their_tasks() {
     assert_eq!(Arc::strong_count(&token), 1);
     assert_eq!(failure(&timed_out), None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_subtask_restarts_its_parent_only_if_it_panics() {
+    for (exit, restarts) in [(TaskExit::Returned, 0), (TaskExit::Panicked, 1)] {
+        for joins in [true, false] {
+            let tasks = Supervisor::default();
+            tasks.spawn_restarting("parent", &Arc::new(()), move |token| async move {
+                let mut subtasks = Subtasks::default();
+                subtasks.spawn(hold(token)).abort();
+                subtasks.spawn(end_with(exit));
+                sleep(2 * SECOND).await;
+                if joins {
+                    while subtasks.join_next().await.is_some() {}
+                } else {
+                    subtasks.reap();
+                }
+                pending::<()>().await;
+            });
+            sleep(3 * SECOND).await;
+            let health = tasks.monitor().health(Instant::now());
+            assert_eq!(health[0].restarts, restarts, "{exit:?}, joins: {joins}");
+            assert_eq!(failure(&tasks), None);
+        }
+    }
+}
