@@ -130,6 +130,9 @@ pub enum StartError {
     /// A step of the startup panicked or was canceled.
     #[error("startup was interrupted: {0}")]
     Interrupted(tokio::task::JoinError),
+    /// A critical background task exited before the member was ready.
+    #[error("startup failed because of a bug: {0}; restart the server")]
+    Task(TaskFailure),
 }
 
 /// A bug that a running member cannot recover from.

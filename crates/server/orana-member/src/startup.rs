@@ -77,6 +77,22 @@ async fn start(
     cluster: Option<ClusterConfig>,
     progress: watch::Sender<StartProgress>,
 ) -> Result<MemberHandle, StartError> {
+    let tasks = MemberTasks::new();
+    let monitor = tasks.monitor.clone();
+    tokio::select! {
+        biased;
+        // A member whose peer listener has failed would otherwise wait for its cluster forever.
+        failure = monitor.wait_for_failure() => Err(StartError::Task(failure)),
+        member = Box::pin(assemble(config, cluster, progress, tasks)) => member,
+    }
+}
+
+async fn assemble(
+    config: MemberConfig,
+    cluster: Option<ClusterConfig>,
+    progress: watch::Sender<StartProgress>,
+    tasks: MemberTasks,
+) -> Result<MemberHandle, StartError> {
     let started = Instant::now();
     let is_alone = cluster.is_none();
     let (store, replica, identity) = {
@@ -123,7 +139,6 @@ async fn start(
         replica.clone(),
         links,
     ));
-    let tasks = MemberTasks::new();
     match cluster {
         None => start_alone(member, &raft).await?,
         Some(cluster) => {

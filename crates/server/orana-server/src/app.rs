@@ -166,7 +166,7 @@ async fn run_until_shutdown(
         failure = tasks.monitor().wait_for_failure() => return Err(ServerError::Failed(MemberFailure::Task(failure))),
         () = &mut shutdown => return Ok(()),
     };
-    let adapters = Adapters::start(&member, &config, admission, identity, &http_ports, &tasks).await;
+    let adapters = Adapters::start(&member, &config, admission, identity, &http_ports, &tasks);
     let operations = adapters.operations.clone();
     if let Some(file) = &config.first_administrator_password_file {
         if member.has_other_members() {
@@ -175,6 +175,7 @@ async fn run_until_shutdown(
         } else {
             tokio::select! {
                 created = Box::pin(first_administrator::create(&member, &operations, file)) => created?,
+                error = stop_on_failure(&member, &tasks) => return Err(error),
                 () = &mut shutdown => return Ok(()),
             }
         }
@@ -186,6 +187,7 @@ async fn run_until_shutdown(
         tokio::select! {
             biased;
             loaded = Box::pin(preload::load(operations, preloaded)) => loaded?,
+            error = stop_on_failure(&member, &tasks) => return Err(error),
             () = &mut shutdown => return Ok(()),
         }
     }
@@ -201,18 +203,26 @@ async fn run_until_shutdown(
         });
     }
 
+    tokio::select! {
+        biased;
+        error = stop_on_failure(&member, &tasks) => return Err(error),
+        () = shutdown => {}
+    }
+    shut_down(&member, &tasks).await;
+    Ok(())
+}
+
+/// Waits until the Raft engine or a critical task fails, then tells the server's tasks to stop. Every step that waits
+/// for a write must race against this, because it would retry forever on a failed member.
+async fn stop_on_failure(member: &MemberHandle, tasks: &Supervisor) -> ServerError {
     let failure = tokio::select! {
         biased;
         failure = member.wait_for_failure() => failure,
         failure = tasks.monitor().wait_for_failure() => MemberFailure::Task(failure),
-        () = shutdown => {
-            shut_down(&member, &tasks).await;
-            return Ok(());
-        }
     };
     tasks.signal_stop();
     tracing::error!(%failure, "server is stopping because of a bug");
-    Err(ServerError::Failed(failure))
+    ServerError::Failed(failure)
 }
 
 /// Opens the reserved ports, and gives the HTTP ports their routes. Returns the addresses for the `ready` line.

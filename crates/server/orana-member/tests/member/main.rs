@@ -3,6 +3,7 @@
 mod cluster;
 mod peer;
 mod single;
+mod startup;
 
 use std::time::Duration;
 

@@ -53,7 +53,7 @@ pub(super) struct ConnectedAdapters {
 
 impl Adapters {
     /// `tasks` gets their background work, which ends when the server stops.
-    pub(super) async fn start(
+    pub(super) fn start(
         member: &MemberHandle,
         config: &Arc<ServerConfig>,
         admission: Arc<Admission>,
