@@ -1,4 +1,5 @@
-//! The clients of all members and the tree, in the API, the console and the command line. Also the old bookmarks.
+//! The clients of all members and the tree, in the API, the console and the command line.
+//! Also the redirects from the console URLs of Nacos and Eureka.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -295,7 +296,7 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
 }
 
 #[tier(basic)]
-fn old_bookmarks_lead_to_the_console() {
+fn nacos_and_eureka_bookmarks_lead_to_the_console() {
     run_scenario("bookmarks", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let ports = cluster.ports[0];
@@ -306,16 +307,6 @@ fn old_bookmarks_lead_to_the_console() {
             (ports.nacos, "/nacos/index.html", console.as_str()),
             (ports.eureka, "/", console.as_str()),
             (ports.http, "/nacos/", "/"),
-            (ports.http, "/centre", "/cluster"),
-            (ports.http, "/centre?tab=self_check", "/access/self-check"),
-            (ports.http, "/centre?tab=changes&q=shop", "/changes?q=shop"),
-            (ports.http, "/addresses?host=10.0.0.1", "/addresses/10.0.0.1"),
-            (ports.http, "/services/shop?tab=explain", "/services/shop/routing"),
-            (
-                ports.http,
-                "/rules/shop.tag-router",
-                "/configs/public/dubbo/shop.tag-router",
-            ),
         ];
         for (port, path, target) in cases {
             let response = http::exchange(port, &format!("GET {path} HTTP/1.0\r\nHost: localhost:{port}\r\n\r\n"))?;

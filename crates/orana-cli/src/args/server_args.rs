@@ -120,7 +120,7 @@ impl ServerArgs {
     /// The data directory of the server, if it has TLS and runs on this host. Asks for no password.
     pub(crate) fn local_data(&self) -> Result<Option<PathBuf>, CommandError> {
         let (server, _) = self.find_server(&SavedContexts::load()?)?;
-        Ok(LocalPort::find(&server.address.to_string()).and_then(|port| port.data))
+        Ok(LocalPort::find(&server.address.to_string()).map(|port| port.data))
     }
 
     /// Whether the command line names the server.

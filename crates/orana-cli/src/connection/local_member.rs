@@ -26,10 +26,9 @@ pub(crate) struct LocalPort {
     /// Whether the port rejects plain text.
     needs_tls: bool,
     /// Whether the port rejects passwords in plain text, and its certificate is valid for the default address.
-    #[serde(default)]
     needs_tls_for_logins: bool,
-    /// The data directory. A member of an earlier version does not tell it.
-    pub(crate) data: Option<PathBuf>,
+    /// The data directory.
+    pub(crate) data: PathBuf,
 }
 
 impl LocalPort {
@@ -76,7 +75,7 @@ pub(crate) fn announce(protocol: &str, address: SocketAddr, mode: TlsMode, confi
         needs_client_certificate,
         needs_tls: mode == TlsMode::Required || needs_client_certificate,
         needs_tls_for_logins: config.needs_tls_for_logins(protocol) && is_valid_here(),
-        data: Some(std::path::absolute(&config.data)?),
+        data: std::path::absolute(&config.data)?,
     })?;
     let listener = UnixListener::bind_addr(&socket_of(address)?)?;
     std::thread::Builder::new()

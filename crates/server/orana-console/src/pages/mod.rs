@@ -3,7 +3,6 @@
 mod access;
 mod addresses;
 mod applications;
-mod bookmarks;
 pub(crate) mod changes;
 mod clients;
 mod cluster;
@@ -59,9 +58,6 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
             namespace = namespace
         );
         return Err(Problem::new(ProblemCode::NotFound, cause).into());
-    }
-    if let Some(target) = bookmarks::current_location(request, &segments) {
-        return PageResponse::redirect(target);
     }
     // The futures are boxed, because the largest one would set the size of all.
     match segments.as_slice() {

@@ -43,7 +43,6 @@ impl Section {
             "addresses" | "instances" => Some(Section::Services),
             "change" => Some(Section::Rules),
             "transfer" => Some(Section::Configs),
-            "centre" => Some(Section::Cluster),
             "search" => Some(Section::Search),
             "login" | "setup" => Some(Section::Login),
             name => Section::NAVIGATION

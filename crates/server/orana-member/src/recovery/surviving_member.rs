@@ -104,7 +104,6 @@ impl SurvivingMember {
         if members.is_empty() {
             return Err(RecoveryError::Empty(directory.to_owned()));
         }
-        // Early versions saved no identity for a server without other members.
         let identity = store.member()?;
         let needs_others = |identity: &MemberIdentity| {
             let mut voters = members.iter().filter(|(.., is_voter)| *is_voter);

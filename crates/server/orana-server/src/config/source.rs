@@ -10,9 +10,6 @@ use toml::de::{DeTable, DeValue};
 use super::error::ServerConfigError;
 use super::key::{KEYS, SettingKey, variable};
 
-/// Names that are no longer accepted, and the settings that the error suggests for them.
-const PREVIOUS_NAMES: [(&str, &str); 2] = [("admin", "http"), ("allow-remote", "anonymous")];
-
 /// All inputs of the configuration.
 #[derive(Clone, Debug, Default)]
 pub struct ConfigSources {
@@ -192,11 +189,7 @@ fn find_key(
         return Ok(key);
     }
     let known: Vec<String> = KEYS.iter().map(|key| spell(key.name)).collect();
-    let renamed = PREVIOUS_NAMES.iter().find(|(previous, _)| spell(previous) == name);
-    let renamed = renamed.map(|(_, present)| spell(present));
-    let nearest = renamed
-        .as_deref()
-        .or_else(|| nearest_name(name, known.iter().map(String::as_str)));
+    let nearest = nearest_name(name, known.iter().map(String::as_str));
     Err(ServerConfigError::UnknownKey {
         given: name.to_owned(),
         origin: origin.clone(),

@@ -117,10 +117,6 @@ fn an_unknown_key_is_rejected_with_its_origin_and_a_suggestion() {
         rejection(&flag("zokeeper", "off")),
         "unknown flag `--zokeeper`; did you mean `--zookeeper`?"
     );
-    assert_eq!(
-        rejection(&flag("admin", "off")),
-        "unknown flag `--admin`; did you mean `--http`?"
-    );
 }
 
 fn warnings(name: &str, text: &str) -> Vec<String> {
