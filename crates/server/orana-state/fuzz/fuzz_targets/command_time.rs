@@ -13,7 +13,7 @@ use orana_state::audit::AuditedChange;
 use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
 use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{
-    AclEntry, Area, ClientProtocol, Command, CommandAction, Address, InstanceKind, InstanceRecord, LeaseId,
+    AclEntry, Address, Area, ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId,
     NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State, WriteOp,
     Zxid,
 };
