@@ -240,7 +240,7 @@ impl<'p> ListingReader<'p> {
         for ((role, key), entries) in std::mem::take(&mut self.groups) {
             let instances = entries.into_iter().map(|(identity, registrations)| {
                 let mut instance = Instance::new(identity.address, registrations);
-                if has_drains {
+                if has_drains && role == EntryRole::Provider {
                     let protocol = instance.is_remote().then_some(ClientProtocol::Site);
                     let drain = state.drain_of_entry(&directory.namespace, &instance.address, protocol);
                     instance.is_drained = drain.is_some();
@@ -262,7 +262,7 @@ impl<'p> ListingReader<'p> {
 
 #[cfg(test)]
 mod tests {
-    use orana_state::ClientProtocol;
+    use orana_state::{Area, ClientProtocol, CommandAction, RecordWrite};
 
     use super::*;
     use crate::fixture::Fixture;
@@ -315,5 +315,19 @@ mod tests {
             fixture.create_url("consumers", &url);
         }
         assert_eq!(fixture.listing("/dubbo/a.B/consumers").instances().count(), 2);
+    }
+
+    #[test]
+    fn a_drain_leaves_a_misfiled_rule_in_the_lists_of_all_protocols() {
+        let mut fixture = Fixture::default();
+        fixture.create_url("providers", "override://h:1/a.B?timeout=5");
+        fixture.apply(CommandAction::WriteRecord(RecordWrite::new(
+            Area::Drains,
+            &["h"],
+            Some(Vec::new()),
+        )));
+        let path = "/dubbo/a.B/providers";
+        assert_eq!(fixture.state.node(path).expect("a directory").children().count(), 1);
+        assert_eq!(fixture.listing(path).listed(ListReader::Http).len(), 1);
     }
 }

@@ -66,9 +66,12 @@ pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWri
         return record_change(records);
     }
     let address = Address::parse(address);
-    let directories = snapshot
-        .instances_at(&address)
-        .map(|(service, _)| service.id.directory().clone());
+    let with_instances = snapshot.instances_at(&address).map(|(service, _)| service);
+    // The state needs only the address of an entry, so it also drains entries that the catalog cannot read.
+    let with_ignored = snapshot.services.iter().filter(|service| !service.ignored.is_empty());
+    let directories = with_instances
+        .chain(with_ignored)
+        .map(|service| service.id.directory().clone());
     AuditedChange {
         drain_scope: DrainScope {
             directories: directories.collect(),

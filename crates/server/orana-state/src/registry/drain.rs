@@ -31,10 +31,42 @@ pub const WHOLE_SITE: &str = "*";
 /// while the state is locked. By default, it reads all of them. A part of the log format.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct DrainScope {
-    /// The directories in which the search has found instances.
+    /// The directories in which the search found instances, or entries that it could not read. ZooKeeper clients
+    /// keep a stale list for any directory that is missing here.
     pub directories: BTreeSet<ServiceDirectory>,
     /// The search has seen all commands up to this one.
     pub searched: Option<Zxid>,
+}
+
+/// The entries that a drain applies to. Lists store the result, so looking up the drain of an entry and touching the
+/// entries of a drain must both ask this type.
+struct DrainCoverage<'n> {
+    /// `None` for the whole site.
+    address: Option<Address<'n>>,
+    /// `None` for all namespaces.
+    namespace: Option<&'n str>,
+}
+
+impl<'n> DrainCoverage<'n> {
+    fn of_name(name: &'n str) -> DrainCoverage<'n> {
+        let (address, namespace) = split_name(name);
+        DrainCoverage {
+            address: (address != WHOLE_SITE).then(|| Address::parse(address)),
+            namespace,
+        }
+    }
+
+    fn includes_namespace(&self, stored: &str) -> bool {
+        self.namespace
+            .is_none_or(|namespace| namespace == client_namespace(stored))
+    }
+
+    fn includes_entry(&self, address: &Address<'_>, protocol: Option<ClientProtocol>) -> bool {
+        match &self.address {
+            Some(drained) => drained.covers(address),
+            None => protocol != Some(ClientProtocol::Site),
+        }
+    }
 }
 
 /// Whether drains hide entries of this directory. Consumers are never hidden.
@@ -102,18 +134,15 @@ impl State {
         let area = self
             .system_node(&[AREA])
             .filter(|area| self.tree.node(*area).children > 0)?;
-        let find = |address: &str| {
-            let everywhere = self.tree.child(area, address.as_bytes());
-            everywhere.or_else(|| {
-                self.tree
-                    .child(area, name(address, Some(client_namespace(namespace))).as_bytes())
-            })
+        let named = |name: &str| {
+            let slot = self.tree.child(area, name.as_bytes())?;
+            // Clients can register any text as their host, including the name of another address's drain.
+            let coverage = DrainCoverage::of_name(name);
+            (coverage.includes_namespace(namespace) && coverage.includes_entry(address, protocol)).then_some(slot)
         };
+        let find = |target: &str| named(target).or_else(|| named(&name(target, Some(client_namespace(namespace)))));
         let of_address = find(&address.host).or_else(|| find(&address.to_string()));
-        if of_address.is_some() || protocol == Some(ClientProtocol::Site) {
-            return self.record_ref(of_address?);
-        }
-        self.record_ref(find(WHOLE_SITE)?)
+        self.record_ref(of_address.or_else(|| find(WHOLE_SITE))?)
     }
 
     /// Writes a record. If that starts or ends a drain, touches the instances that no other drain covers.
@@ -139,9 +168,7 @@ impl State {
 
     /// Touches the undrained instances at `target`: called before a drain starts, and after its end.
     fn touch_listed(&mut self, target: &str, scope: &DrainScope, changes: &mut Vec<TreeChange>) {
-        let (target, namespace) = split_name(target);
-        let is_whole_site = target == WHOLE_SITE;
-        let target = Address::parse(target);
+        let coverage = DrainCoverage::of_name(target);
         let is_newer = |directory: &ServiceDirectory| {
             let in_tree = self.tree.find(&directory.path).map(|slot| {
                 // The instances of an application have their addresses in their data.
@@ -154,16 +181,14 @@ impl State {
         };
         let mut directories = scope.directories.clone();
         directories.extend(self.service_directories());
-        directories.retain(|one| namespace.is_none_or(|namespace| client_namespace(&one.namespace) == namespace));
+        directories.retain(|one| coverage.includes_namespace(&one.namespace));
         directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
         for directory in directories {
             let is_affected = |entry: &InstanceRef<'_>| {
                 let Some(address) = entry.address(&directory.path) else {
                     return false;
                 };
-                let is_local = entry.protocol != Some(ClientProtocol::Site);
-                let is_covered = (is_whole_site && is_local) || target.covers(&address);
-                is_covered
+                coverage.includes_entry(&address, entry.protocol)
                     && self
                         .drain_of_entry(&directory.namespace, &address, entry.protocol)
                         .is_none()

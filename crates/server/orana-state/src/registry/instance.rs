@@ -177,14 +177,17 @@ impl State {
     }
 
     /// The directories of providers, consumers and applications in all namespaces, sorted. Visits all nodes
-    /// outside of them.
+    /// except the URLs of providers and consumers.
     pub fn service_directories(&self) -> Vec<ServiceDirectory> {
         let (mut found, mut unvisited) = (Vec::new(), vec![(NodeSlot::ROOT, String::new())]);
         while let Some((parent, path)) = unvisited.pop() {
             let is_instance = |slot| self.tree.node(slot).class.is_some();
             if is_service_directory(&path) || (has_two_levels(&path) && self.tree.children(parent).any(is_instance)) {
                 found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
-                continue;
+                // Any directory with two levels can also be a Dubbo interface, with `providers` below it.
+                if !has_two_levels(&path) {
+                    continue;
+                }
             }
             let children = self.tree.children(parent).map(|slot| (slot, self.tree.node(slot)));
             let directories = children.filter(|(_, node)| {

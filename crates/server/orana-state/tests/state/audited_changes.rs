@@ -79,6 +79,42 @@ fn an_instance_is_listed_again_when_its_last_drain_ends() -> Result<(), Rejectio
 }
 
 #[test]
+fn a_drain_covers_the_same_hosts_whether_they_register_before_or_during_it() -> Result<(), RejectionReason> {
+    for (drain, host, is_covered) in [
+        ("[::1]:2", "0:0:0:0:0:0:0:1", true),
+        ("::1", "[::1%eth0]", true),
+        ("10.0.0.1:2", "::ffff:10.0.0.1", true),
+        ("shop-1@public", "SHOP-1", true),
+        ("h:1", "h:1", false),
+        ("h@dev", "h@dev", false),
+    ] {
+        let state = &mut State::new();
+        let data = format!(r#"{{"address":"{host}","port":2}}"#);
+        let listed = |state: &State| state.node("/services/shop").map(|node| node.children().count());
+        apply(state, CommandAction::Write(create("/services/shop/before", &data)))?;
+        apply(state, set_drain(drain, true))?;
+        apply(state, CommandAction::Write(create("/services/shop/during", &data)))?;
+        assert_eq!(listed(state), Some(if is_covered { 0 } else { 2 }), "{drain}");
+        apply(state, set_drain(drain, false))?;
+        assert_eq!(listed(state), Some(2), "{drain}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_drain_finds_providers_below_the_directory_of_an_application() -> Result<(), RejectionReason> {
+    let provider = "/services/a.B/providers/dubbo%3A%2F%2Fh%3A1%2Fa.B";
+    let state = &mut State::new();
+    apply(state, set_drain("*", true))?;
+    apply(state, CommandAction::Write(create(provider, "")))?;
+    assert_eq!(
+        apply(state, set_drain("*", false))?,
+        [(ChangeKind::Created, provider.to_owned())]
+    );
+    Ok(())
+}
+
+#[test]
 fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since() -> Result<(), RejectionReason> {
     let [found, skipped, later] =
         ["a", "b", "c"].map(|name| format!("/dubbo/{name}/providers/dubbo%3A%2F%2Fh%3A1%2F{name}"));

@@ -185,3 +185,19 @@ fn an_application_is_taken_over_with_its_kind_and_its_interfaces() {
         assert_eq!(evaluations, expected, "{kind:?} {revision}");
     }
 }
+
+#[test]
+fn the_end_of_a_drain_restores_a_provider_that_the_catalog_cannot_read() {
+    let mut site = FollowingSite::new(snapshot_of_nodes([FixtureNode {
+        path: "/dubbo/a.B/providers/dubbo%3A%2F%2Feast%3A1%2Fa.B%3Fx%3D%9d%b".to_owned(),
+        data: None,
+    }]));
+    let listed = |state: &State| state.node("/dubbo/a.B/providers").unwrap().children().count();
+    site.write(RecordWrite::new(Area::Drains, &["east"], Some(Vec::new())));
+    assert_eq!(listed(&site.state), 0);
+
+    let end = RecordWrite::new(Area::Drains, &["east"], None);
+    let change = drain_change(&Snapshot::of_state(site.state.clone()), "east", vec![end]);
+    site.apply(CommandAction::Audited(change.into()));
+    assert_eq!(listed(&site.state), 1);
+}

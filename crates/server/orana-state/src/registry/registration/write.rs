@@ -190,10 +190,10 @@ impl State {
             {
                 self.remove_copy(registrations, name, &mut removals);
             }
+            // `keep_revision` marks a counterpart that must stay with the zxid of this command.
             if change.kind == ChangeKind::Deleted
-        && let Some(registrations) = self.registration_directory(PUBLIC_NAMESPACE, &change.path)
-        // Unless `keep_revision` has marked it in this command.
-        && self.tree.node(registrations).mzxid != self.zxid
+                && let Some(registrations) = self.registration_directory(PUBLIC_NAMESPACE, &change.path)
+                && self.tree.node(registrations).mzxid != self.zxid
             {
                 self.forget_system_node(registrations);
             }
