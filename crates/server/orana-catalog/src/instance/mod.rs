@@ -106,6 +106,12 @@ impl Instance {
         self.status_of(self.primary()).is_serving()
     }
 
+    /// Whether the instance is serving the consumers that look for this kind.
+    pub fn is_serving_as(&self, kind: InstanceKind) -> bool {
+        let mut registrations = self.registrations.iter();
+        registrations.any(|registration| registration.kind == kind && self.status_of(registration).is_serving())
+    }
+
     /// The status of the instance according to one of its registrations.
     pub fn status_of(&self, registration: &Registration) -> ServingStatus {
         serving_status(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use orana_catalog::{Instance, LinkRecord, Service, ServiceId, ServiceKind, Snapshot, application_directory};
 use orana_core::Category;
-use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
+use orana_state::{Area, Command, CommandAction, InstanceKind, RecordWrite, ServiceDirectory, path};
 
 use super::drain_change;
 use super::target::DrainTarget;
@@ -21,10 +21,28 @@ pub(super) struct DrainForecast {
 }
 
 /// The providers that are serving. A mapping outlives the providers of an interface, so it is no proof of one.
-pub(super) fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
+fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
     let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
     let known = service.instances.iter().chain(confirmed.map(|one| one.instance()));
     known.filter(|instance| instance.is_serving())
+}
+
+/// The proven providers of each kind that has any. Consumers of an application call either its Dubbo instances or its
+/// plain ones, so one kind cannot replace the other. All providers of an interface count as one kind.
+pub(super) fn providers_by_kind(service: &Service) -> BTreeMap<InstanceKind, Vec<&Instance>> {
+    let mut by_kind: BTreeMap<InstanceKind, Vec<&Instance>> = BTreeMap::new();
+    for provider in proven_providers(service) {
+        if service.kind == ServiceKind::Interface {
+            by_kind.entry(InstanceKind::DubboProvider).or_default().push(provider);
+            continue;
+        }
+        for kind in [InstanceKind::Plain, InstanceKind::DubboApplication] {
+            if provider.is_serving_as(kind) {
+                by_kind.entry(kind).or_default().push(provider);
+            }
+        }
+    }
+    by_kind
 }
 
 /// The directories of the applications that an interface is mapped to.
@@ -121,11 +139,21 @@ impl DrainForecast {
         }
     }
 
-    /// Whether the service loses a provider, and no other local one is known to serve calls.
+    /// The kinds of which the service loses a provider and keeps no local one that is known to serve calls.
+    fn lost_kinds(&self, service: &Service) -> Vec<InstanceKind> {
+        let mut by_kind = providers_by_kind(service);
+        by_kind.retain(|_, providers| {
+            let loses_one = providers.iter().any(|one| self.covers(service, one));
+            let keeps_local = providers
+                .iter()
+                .any(|one| !self.covers(service, one) && !one.is_remote());
+            loses_one && !keeps_local
+        });
+        by_kind.into_keys().collect()
+    }
+
     fn needs_other_site(&self, service: &Service) -> bool {
-        let is_covered = |provider: &Instance| self.covers(service, provider);
-        proven_providers(service).any(is_covered)
-            && proven_providers(service).all(|provider| is_covered(provider) || provider.is_remote())
+        !self.lost_kinds(service).is_empty()
     }
 
     /// The sites that would get the calls of a service; empty if it keeps a local provider, or if none can. Sorted.
@@ -133,16 +161,11 @@ impl DrainForecast {
         let Some(drained) = self.drained.get(&service.id) else {
             return Vec::new();
         };
-        if !self.needs_other_site(service) {
-            return Vec::new();
-        }
-        // The consumers of an application call either its Dubbo instances or its plain ones.
-        let kind_of = |provider: &Instance| service.kind == ServiceKind::Interface || provider.is_dubbo_application();
-        let lost = proven_providers(service).filter(|provider| self.covers(service, provider));
+        let remaining = providers_by_kind(drained);
         let mut sites = BTreeSet::new();
-        for kind in lost.map(kind_of).collect::<BTreeSet<bool>>() {
-            let copies = proven_providers(drained).filter(|copy| kind_of(copy) == kind);
-            let of_kind: Vec<String> = copies.filter_map(Instance::site).collect();
+        for kind in self.lost_kinds(service) {
+            let copies = remaining.get(&kind).into_iter().flatten();
+            let of_kind: Vec<String> = copies.filter_map(|copy| copy.site()).collect();
             if of_kind.is_empty() {
                 return Vec::new();
             }

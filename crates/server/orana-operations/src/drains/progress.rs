@@ -6,14 +6,14 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
-use orana_catalog::{Instance, LinkRecord, Snapshot, Subscriber, SubscriberReport};
+use orana_catalog::{LinkRecord, Snapshot, Subscriber, SubscriberReport};
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::unix_ms;
 use orana_state::{Address, Zxid};
 
 use super::DrainRecord;
-use super::forecast::proven_providers;
+use super::forecast::providers_by_kind;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_protocol_kind;
@@ -163,11 +163,17 @@ fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
     let directories = BTreeSet::from_iter(&drain.directories);
     let mut sites = BTreeSet::new();
     for service in snapshot.services.iter() {
-        let is_emptied = directories.contains(service.id.directory())
-            && service.instances.iter().any(|instance| instance.is_drained)
-            && proven_providers(service).all(Instance::is_remote);
-        if is_emptied {
-            sites.extend(proven_providers(service).filter_map(Instance::site));
+        let is_affected = directories.contains(service.id.directory())
+            && service.instances.iter().any(|instance| instance.is_drained);
+        if !is_affected {
+            continue;
+        }
+        for (kind, providers) in providers_by_kind(service) {
+            let drained = service.instances.iter().filter(|instance| instance.is_drained);
+            let mut registrations = drained.flat_map(|instance| &instance.registrations);
+            if registrations.any(|one| one.kind == kind) && providers.iter().all(|one| one.is_remote()) {
+                sites.extend(providers.iter().filter_map(|copy| copy.site()));
+            }
         }
     }
     Vec::from_iter(sites)

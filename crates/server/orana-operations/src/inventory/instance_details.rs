@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
 use orana_api::services as api;
-use orana_catalog::{DisabledCause, Health, Instance, Service, StartPhase, UnhealthyCause};
+use orana_catalog::{DisabledCause, Health, Instance, Service, ServiceKind, StartPhase, UnhealthyCause};
 use orana_member::unix_ms;
 use orana_state::InstanceRecord;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
@@ -160,6 +160,10 @@ impl Operations {
         others.retain(|other| {
             other.address != address && other.is_serving() && service_health.disabling_rule(other).is_none()
         });
+        if service.kind != ServiceKind::Interface {
+            // The plain instances and the Dubbo instances of an application have different consumers.
+            others.retain(|other| other.is_serving_as(primary.kind));
+        }
         let weight_of_others: f64 = others.iter().map(|other| other.record().weight).sum();
         Ok(InstanceDetails {
             process: describe_process(provider, Side::Provider, rule, now),

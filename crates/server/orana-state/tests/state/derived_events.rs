@@ -475,3 +475,16 @@ fn a_multi_keeps_the_events_of_its_writes_next_to_other_protocols() {
     let expected = [Created, Deleted, Created, DataSet].map(|kind| (kind, FIRST.path()));
     assert_eq!(apply(&mut state, 0, Step::Multi(writes)), expected);
 }
+
+#[test]
+fn self_preservation_counts_plain_and_dubbo_instances_separately() {
+    let mut state = State::new();
+    let dubbo = Entry {
+        kind: InstanceKind::DubboApplication,
+        ..SECOND
+    };
+    apply(&mut state, 0, register(FIRST, Condition::Ready));
+    apply(&mut state, 1, register(dubbo, Condition::Ready));
+    let entries = state.provider_entries(&FIRST.directory());
+    assert_ne!(entries[0].service, entries[1].service);
+}

@@ -2,7 +2,7 @@
 
 use orana_core::ServiceUrl;
 use orana_state::site::{CopyWrite, SITE_KEY, SiteCopy, SitePolicy};
-use orana_state::{InstanceKind, InstanceRecord, LeaseId, State};
+use orana_state::{AclEntry, InstanceKind, InstanceRecord, LeaseId, NodeLifetime, State, WriteOp};
 
 use super::*;
 use crate::fixture::{FixtureNode, snapshot_of, snapshot_of_nodes};
@@ -200,4 +200,22 @@ fn the_end_of_a_drain_restores_a_provider_that_the_catalog_cannot_read() {
     let change = drain_change(&Snapshot::of_state(site.state.clone()), "east", vec![end]);
     site.apply(CommandAction::Audited(change.into()));
     assert_eq!(listed(&site.state), 1);
+}
+
+#[test]
+fn plain_and_dubbo_instances_of_one_application_do_not_replace_each_other() {
+    let mut site = site_with_application();
+    site.apply(CommandAction::Write(WriteOp::CreateWithParents {
+        path: "/services/shop/web".into(),
+        data: Some(br#"{"address":"east","port":2}"#.to_vec()),
+        acl: vec![AclEntry::open()],
+        lifetime: NodeLifetime::Persistent,
+        siblings: Vec::new(),
+    }));
+    assert_eq!(site.evaluations("east:1", true), ["refused", "refused"]);
+    assert_eq!(site.evaluations("east:2", true), ["refused"]);
+
+    site.copy_application(InstanceKind::DubboApplication, "1");
+    assert_eq!(site.evaluations("east:1", true), ["west", "west"]);
+    assert_eq!(site.evaluations("east:2", true), ["refused"]);
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use orana_core::Category;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceUrl};
 
 use super::ServiceDirectory;
 use crate::id::LeaseId;
 use crate::registry::instance::InstanceRef;
+use crate::registry::site::group_of;
 use crate::registry::status::{Liveness, ServingStatus};
 use crate::state::State;
 use crate::tree::node::NodeSlot;
@@ -15,7 +16,8 @@ use crate::tree::node::NodeSlot;
 /// One registration of an instance that is serving.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProviderEntry {
-    /// `GROUP/INTERFACE:VERSION`; empty for an application.
+    /// Equal for the entries of a directory that can replace each other: one version and group of an interface, or
+    /// one kind of an application's instances.
     pub service: String,
     /// Equal for all registrations of one instance: its address, or else its name.
     pub instance: String,
@@ -50,24 +52,18 @@ impl State {
 
     /// The providers in a directory that are serving if their clients are alive, which is for the caller to judge.
     pub fn provider_entries(&self, directory: &ServiceDirectory) -> Vec<ProviderEntry> {
-        let is_interface = tree::category_of_directory(&directory.path).is_some();
         let providers = self
             .instances(directory)
             .filter(|entry| entry.status_assuming(directory, Liveness::Alive) == Some(ServingStatus::Serving));
         let describe = |entry: InstanceRef<'_>| {
             let address = entry.address(&directory.path);
-            let service = is_interface.then(|| ServiceUrl::service_key_of_node(&entry.name));
-            ProviderEntry {
-                service: service
-                    .and_then(Result::ok)
-                    .flatten()
-                    .map(|key| key.to_string())
-                    .unwrap_or_default(),
+            Some(ProviderEntry {
+                service: group_of(entry.class()?.kind, &entry.name).into_owned(),
                 instance: address.map_or_else(|| entry.name.to_string(), |address| address.to_string()),
                 lease: entry.lease,
                 registered_at: entry.registered_at,
-            }
+            })
         };
-        providers.map(describe).collect()
+        providers.filter_map(describe).collect()
     }
 }
