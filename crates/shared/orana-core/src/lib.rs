@@ -24,6 +24,7 @@ pub mod registry;
 mod reply;
 pub mod rule;
 mod secret_name;
+pub mod spring_metadata;
 mod url;
 
 pub use address::{Address, InvalidAddress, join_host_port, split_host_port};

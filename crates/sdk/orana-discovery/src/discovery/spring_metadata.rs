@@ -1,11 +1,14 @@
 //! Weight, zone and TLS of a plain instance. Within this crate they are entries of its metadata, under the keys of
 //! Spring Cloud. This file translates them from and to the fields that some registries have for them.
 
+pub(super) use orana_core::spring_metadata::WEIGHT_KEY;
+use orana_core::spring_metadata::parse_weight;
+#[cfg(feature = "zookeeper")]
+use orana_core::spring_metadata::{STATUS_KEY, is_up};
 use orana_wire::discovery::ServiceInstance as InstanceRecord;
 #[cfg(feature = "zookeeper")]
 use orana_wire::discovery::{CuratorNode, PayloadKind, tls_port_of_node};
 
-pub(super) const WEIGHT_KEY: &str = "weight";
 pub(crate) const ZONE_KEY: &str = "zone";
 pub(super) const SECURE_KEY: &str = "secure";
 
@@ -18,13 +21,8 @@ const COPIED_WEIGHT_KEY: &str = "orana.weight-is-copy";
 
 /// The entry `weight`. Like Spring, this ignores a text that is no weight.
 pub(super) fn weight(record: &InstanceRecord) -> f64 {
-    let number = record
-        .metadata
-        .get(WEIGHT_KEY)
-        .and_then(|text| text.trim().parse::<f64>().ok());
-    number
-        .filter(|weight| weight.is_finite() && *weight >= 0.0)
-        .unwrap_or(DEFAULT_WEIGHT)
+    let entry = record.metadata.get(WEIGHT_KEY);
+    entry.and_then(|text| parse_weight(text)).unwrap_or(DEFAULT_WEIGHT)
 }
 
 /// Whether the port of the instance has TLS.
@@ -75,11 +73,7 @@ pub(super) fn to_node(record: &InstanceRecord, registered_at: i64) -> String {
 #[cfg(feature = "zookeeper")]
 pub(super) fn from_node(data: &[u8]) -> Result<InstanceRecord, &'static str> {
     let mut record = InstanceRecord::from_plain_json(data).ok_or("not an instance of Curator")?;
-    let status = record
-        .metadata
-        .get("instance_status")
-        .map_or("", |status| status.trim());
-    if !status.is_empty() && !status.eq_ignore_ascii_case("UP") {
+    if record.metadata.get(STATUS_KEY).is_some_and(|status| !is_up(status)) {
         return Err("its `instance_status` is not `UP`");
     }
     import_tls_port(&mut record, tls_port_of_node(data));

@@ -3,7 +3,7 @@
 
 use orana_state::registration::KindSet;
 use orana_state::setting::OverrideStatus;
-use orana_state::status::{Liveness, ServingStatus, SuspectReason, serving_status};
+use orana_state::status::{Liveness, ServingStatus, SuspectReason, is_listed_as_callable};
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 
 use super::{Instance, Registration, health};
@@ -137,9 +137,8 @@ impl PartialEq for ListedEntry<'_> {
 impl ListedEntry<'_> {
     /// Whether the list may present the instance as one to call. Dubbo consumers also evaluate its URL.
     pub fn is_callable(&self) -> bool {
-        let facts = self.registration.reported.without_url_restriction();
         let overrides = self.instance.overrides_of(self.registration);
-        serving_status(facts, self.registration.liveness, overrides).is_callable()
+        is_listed_as_callable(self.registration.reported, self.registration.liveness, overrides)
     }
 
     /// False if its client or an operator has set the weight to 0, other than in a Dubbo URL.
@@ -233,9 +232,12 @@ pub(super) fn tls_from_metadata(record: &mut InstanceRecord) {
 #[cfg(test)]
 mod tests {
     use orana_state::ClientProtocol::{Eureka, Http, Nacos};
+    use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
+    use orana_state::{Address, CommandAction, ServiceDirectory, Zxid};
 
     use super::*;
     use crate::fixture::Fixture;
+    use crate::site_copy::DirectoryOffer;
 
     fn ids(fixture: &Fixture, reader: ListReader) -> Vec<String> {
         let listing = fixture.listing("/services/shop");
@@ -305,5 +307,47 @@ mod tests {
         assert_eq!(for_nacos[1].zone.as_deref(), Some("east"));
         assert_eq!(for_nacos[1].metadata["secure"], "true");
         assert_eq!(listing.listed(ListReader::Eureka)[1].record().metadata["zone"], "west");
+    }
+
+    #[test]
+    fn a_metadata_weight_of_zero_stays_listed_but_is_not_serving_without_a_weight_field() {
+        for (protocol, registered, set, is_serving) in [
+            (Eureka, "0", None, false),
+            (Eureka, "0", Some("1"), true),
+            (Eureka, "1", Some("0.0"), false),
+            (Nacos, "0", None, true),
+            (Http, "1", Some("0"), true),
+        ] {
+            // A large record is stored compressed.
+            for details in [None, Some("x".repeat(1000))] {
+                let mut fixture = Fixture::default();
+                fixture.register(protocol, "a", 1, |record| {
+                    record.metadata.insert("weight".into(), registered.into());
+                    record.details = details;
+                });
+                let mut setting = InstanceSetting::default();
+                setting
+                    .metadata
+                    .extend(set.map(|weight| ("weight".to_owned(), weight.to_owned())));
+                let write = SettingWrite {
+                    directory: ServiceDirectory::new("public", "/services/shop"),
+                    instance: InstanceKey::of_address(&Address::new("h", 1)),
+                    setting,
+                    expected: Zxid(0),
+                    note: None,
+                };
+                fixture.apply(CommandAction::SetInstance(write.into()));
+
+                let listing = fixture.listing("/services/shop");
+                let entry = listing.listed(ListReader::Eureka)[0];
+                assert!(entry.is_callable() && fixture.state.node("/services/shop/a").is_some());
+                assert_eq!(
+                    entry.instance.is_serving(),
+                    is_serving,
+                    "{protocol:?} {registered} {set:?}"
+                );
+                assert_eq!(DirectoryOffer::of(&listing).entries.len(), usize::from(is_serving));
+            }
+        }
     }
 }

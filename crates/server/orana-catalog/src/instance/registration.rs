@@ -8,8 +8,8 @@ use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceUrl, percent};
 use orana_state::status::{InstanceFacts, Liveness};
 use orana_state::{
-    Address, ClientProtocol, EntryVersion, InstanceKind, InstanceRecord, InstanceRef, LeaseId, RegistrationKey,
-    ServiceDirectory, StoredEntry,
+    Address, ClientProtocol, EntryClass, EntryVersion, InstanceKind, InstanceRecord, InstanceRef, LeaseId,
+    RegistrationKey, ServiceDirectory, StoredEntry,
 };
 use orana_wire::discovery::ServiceInstance;
 use serde::Deserialize;
@@ -119,10 +119,8 @@ impl Registration {
             .ok_or("its URL has no protocol or no host")?;
         let interface = names.nth(1).unwrap_or_default();
         let interface = percent::decode(interface).unwrap_or(interface.into());
-        let facts = ProcessFacts::of_url(category, &interface, &url);
-        if facts.role != EntryRole::Rule && class.is_none() {
-            return Err("its name is not a Dubbo URL of this interface".to_owned());
-        }
+        let facts = ProcessFacts::of_url(category, &interface, &url, class)
+            .ok_or("its name is not a Dubbo URL of this interface")?;
         let mut registration = Registration::new(entry, InstanceKind::DubboProvider, facts, stored.as_ref());
         registration.started_at = url.number_or("timestamp", entry.registered_at);
         registration.process_id = url.number_or("pid", 0);
@@ -218,19 +216,23 @@ impl Registration {
 }
 
 impl ProcessFacts {
-    fn of_url(directory: Category, interface: &str, url: &ServiceUrl) -> ProcessFacts {
+    /// The state decides what is a provider. Returns `None` if the URL is neither a registration nor a rule.
+    fn of_url(
+        directory: Category,
+        interface: &str,
+        url: &ServiceUrl,
+        class: Option<EntryClass>,
+    ) -> Option<ProcessFacts> {
         let scheme = url.protocol().unwrap_or_default();
-        // Dubbo takes the category from the URL itself, whichever directory has it (`UrlUtils.isConfigurator`).
-        let is_rule = url.is_configurator() || url.is_router();
         let (role, misfiled) = match directory {
-            Category::Providers | Category::Consumers if is_rule => (
+            _ if class.is_some_and(|class| class.is_provider) => (EntryRole::Provider, None),
+            // Dubbo takes the category from the URL itself, whichever directory has it (`UrlUtils.isConfigurator`).
+            Category::Providers | Category::Consumers if url.is_configurator() || url.is_router() => (
                 EntryRole::Rule,
                 Some("it is a rule, which belongs below `configurators` or `routers`"),
             ),
-            Category::Providers if scheme == "consumer" || url.category() != Some(Category::Providers) => {
-                (EntryRole::Rule, Some("its URL has another category than `providers`"))
-            }
-            Category::Providers => (EntryRole::Provider, None),
+            Category::Providers | Category::Consumers if class.is_none() => return None,
+            Category::Providers => (EntryRole::Rule, Some("its URL has another category than `providers`")),
             Category::Consumers => (EntryRole::Consumer, None),
             _ => (EntryRole::Rule, None),
         };
@@ -239,7 +241,7 @@ impl ProcessFacts {
             .parameter("dubbo")
             .map(|version| if version == "2.0.2" { "2.6" } else { version });
         let has_warm_up = role == EntryRole::Provider && url.parameter("timestamp").is_some();
-        ProcessFacts {
+        Some(ProcessFacts {
             role,
             key: Some(Arc::new(ServiceKey::new(
                 interface,
@@ -255,7 +257,7 @@ impl ProcessFacts {
                 0
             },
             misfiled,
-        }
+        })
     }
 
     fn of_application(name: &str, kind: InstanceKind, record: &InstanceRecord) -> ProcessFacts {

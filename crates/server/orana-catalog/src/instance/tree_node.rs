@@ -3,13 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::ServiceUrl;
 use orana_core::registry::tree;
+use orana_core::{ServiceUrl, spring_metadata};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::InstanceKey;
 use orana_state::{
-    ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State, is_instance_node,
-    path,
+    ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State, path,
 };
 use orana_wire::discovery::{CuratorInstance, CuratorNode, PayloadKind, ServiceInstance, tls_port_of_node};
 use serde::{Deserialize, Serialize};
@@ -21,10 +20,6 @@ use super::registration::to_service_instance;
 
 /// The nodes of a directory that are looked at to learn which payload its readers expect.
 const MAX_SAMPLED_NODES: usize = 8;
-
-/// The metadata in which an instance of Spring Cloud Zookeeper has its status. Spring's load balancer calls only
-/// instances without one, or with `UP`.
-const SPRING_STATUS_KEY: &str = "instance_status";
 
 /// [`InstanceRecord::details`] of a copy from another ZooKeeper.
 #[derive(Serialize, Deserialize)]
@@ -104,7 +99,7 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
         // Spring cannot load the class of Dubbo's payload, and a tool that walks all services stops at that error.
         // It must not call the port of Dubbo either.
         InstanceKind::DubboApplication if is_spring_reader => {
-            (instance.metadata).insert(SPRING_STATUS_KEY.to_owned(), "OUT_OF_SERVICE".to_owned());
+            (instance.metadata).insert(spring_metadata::STATUS_KEY.to_owned(), "OUT_OF_SERVICE".to_owned());
             instance.to_node_json(&node(PayloadKind::Spring))
         }
         InstanceKind::DubboApplication => instance.to_curator_json(registration.registered_at),
@@ -118,7 +113,7 @@ fn expected_payload(state: &State, directory: &ServiceDirectory) -> Option<Paylo
     let entries = state.instances(directory).take(MAX_SAMPLED_NODES);
     let nodes = entries.take_while(|entry| entry.protocol.is_none());
     nodes
-        .filter(|node| is_instance_node(&directory.path, &node.name, node.data, node.lease.is_some()))
+        .filter(|node| node.class().is_some())
         .find_map(|node| PayloadKind::of_node(node.data))
 }
 
@@ -133,7 +128,7 @@ fn is_spring_session(state: &State, session: LeaseId) -> bool {
 
 /// Reads an instance that a ZooKeeper client has written. `None` if the node has no address.
 ///
-/// A lock can have an address too; [`is_instance_node`] tells them apart.
+/// A lock can have an address too; [`orana_state::is_instance_node`] tells them apart.
 pub fn read_tree_node(directory: &str, name: &str, data: Option<&[u8]>) -> Option<(InstanceKind, InstanceRecord)> {
     if tree::category_of_directory(directory).is_some() {
         let url = ServiceUrl::from_node_name(name).ok()?;
@@ -147,9 +142,9 @@ pub fn read_tree_node(directory: &str, name: &str, data: Option<&[u8]>) -> Optio
     let mut record = InstanceRecord::new(&instance.host, instance.port, instance.metadata);
     record.tls_port = tls_port_of_node(data);
     if kind == InstanceKind::Plain
-        && let Some(status) = record.metadata.get(SPRING_STATUS_KEY)
+        && let Some(status) = record.metadata.get(spring_metadata::STATUS_KEY)
     {
-        record.enabled = status.trim().is_empty() || status.eq_ignore_ascii_case("UP");
+        record.enabled = spring_metadata::is_up(status);
     }
     Some((kind, record))
 }
@@ -281,5 +276,29 @@ mod tests {
         assert_eq!(stored.metadata.len(), 1);
         let read = decode_record(&url.to_node_name(), &stored.encode());
         assert_eq!(read, Some(registered));
+    }
+
+    #[test]
+    fn the_status_and_weight_of_a_node_count_wherever_its_metadata_is() {
+        for (metadata, is_enabled, is_serving) in [
+            (r#"{"instance_status":"up","weight":"2"}"#, true, true),
+            (r#"{"instance_status":"DOWN"}"#, false, false),
+            (r#"{"weight":"0"}"#, true, false),
+            (r#"{"weight":0}"#, true, false),
+            (r#"{"weight":"-1"}"#, true, true),
+        ] {
+            for field in [
+                format!(r#""payload":{{"metadata":{metadata}}}"#),
+                format!(r#""payload":{metadata}"#),
+                format!(r#""payload":null,"metadata":{metadata}"#),
+            ] {
+                let mut fixture = Fixture::default();
+                fixture.create("/services/shop/z", &format!(r#"{{"address":"h","port":1,{field}}}"#));
+                let listing = fixture.listing("/services/shop");
+                let instance = &listing.instances_of(None)[0];
+                assert_eq!(instance.record().enabled, is_enabled, "{field}");
+                assert_eq!(instance.is_serving(), is_serving, "{field}");
+            }
+        }
     }
 }

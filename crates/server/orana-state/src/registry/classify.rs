@@ -8,6 +8,7 @@
 //!
 //! None of this matters for a node without a session, so a static instance only needs an address and a port.
 
+mod curator_metadata;
 mod provider_url;
 
 use std::borrow::Cow;
@@ -19,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use crate::path;
 use crate::registry::instance::Address;
 use crate::registry::instance_record::InstanceRecord;
-use crate::registry::registration::{InstanceKind, RegistrationKey};
-use crate::registry::status::{InstanceFacts, UrlRestriction};
+use crate::registry::registration::{ClientProtocol, InstanceKind, RegistrationKey};
+use crate::registry::status::{InstanceFacts, Restriction};
 use crate::tree::node::TreeNode;
 
 const DUBBO_INSTANCE_CLASS: &str = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance";
@@ -90,7 +91,11 @@ pub(crate) fn classify_znode(directory: &str, name: &str, node: &TreeNode) -> Op
 /// Classifies a registration of Nacos, Eureka or `/v1`, or a copy from another registry or site.
 pub(crate) fn classify_record(key: &RegistrationKey, kind: InstanceKind, record: &[u8]) -> EntryClass {
     // A record that a newer version wrote during a rolling upgrade stays listed.
-    let facts = InstanceRecord::decode_facts(record).unwrap_or(InstanceFacts::READY);
+    let mut facts = InstanceRecord::decode_facts(record).unwrap_or(InstanceFacts::READY);
+    if key.protocol != ClientProtocol::Eureka {
+        // Where a protocol has a weight field, that field decides, not the metadata.
+        facts.restriction = None;
+    }
     match tree::category_of_directory(&key.directory) {
         Some(category) => classify_url(category, &key.name, facts),
         None => EntryClass {
@@ -104,10 +109,10 @@ pub(crate) fn classify_record(key: &RegistrationKey, kind: InstanceKind, record:
 fn classify_url(directory: Category, url: &str, mut facts: InstanceFacts) -> EntryClass {
     let is_provider = directory == Category::Providers && provider_url::is_provider(url);
     if is_provider {
-        facts.url_restriction = provider_url::restriction(url);
+        facts.restriction = provider_url::restriction(url);
     }
     // Records repeat the weight of their URL. That weight is for Dubbo consumers to evaluate, as it is in a rule.
-    if !is_provider || facts.url_restriction == Some(UrlRestriction::ZeroWeight) {
+    if !is_provider || facts.restriction == Some(Restriction::ZeroWeightInUrl) {
         facts.has_weight = true;
     }
     EntryClass {
@@ -119,39 +124,16 @@ fn classify_url(directory: Category, url: &str, mut facts: InstanceFacts) -> Ent
 
 fn classify_curator_instance(data: &[u8]) -> EntryClass {
     let is_dubbo = memchr::memmem::find(data, DUBBO_INSTANCE_CLASS.as_bytes()).is_some();
-    EntryClass {
-        kind: if is_dubbo {
-            InstanceKind::DubboApplication
-        } else {
-            InstanceKind::Plain
-        },
-        is_provider: true,
-        facts: InstanceFacts {
-            is_enabled: is_dubbo || is_spring_instance_up(data),
-            ..InstanceFacts::READY
-        },
-    }
-}
-
-/// Spring Cloud Zookeeper calls only instances whose `instance_status` is absent, blank or `UP`.
-fn is_spring_instance_up(data: &[u8]) -> bool {
-    #[derive(Deserialize)]
-    struct SpringInstance {
-        payload: Payload,
-    }
-    #[derive(Deserialize)]
-    struct Payload {
-        metadata: Metadata,
-    }
-    #[derive(Deserialize)]
-    struct Metadata {
-        instance_status: String,
-    }
-    let Ok(instance) = serde_json::from_slice::<SpringInstance>(data) else {
-        return true;
+    let (kind, facts) = if is_dubbo {
+        (InstanceKind::DubboApplication, InstanceFacts::READY)
+    } else {
+        (InstanceKind::Plain, curator_metadata::facts(data))
     };
-    let status = instance.payload.metadata.instance_status;
-    status.trim().is_empty() || status.eq_ignore_ascii_case("UP")
+    EntryClass {
+        kind,
+        is_provider: true,
+        facts,
+    }
 }
 
 /// The address of a registration or a static instance, or `None` if the node is neither.

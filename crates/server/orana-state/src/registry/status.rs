@@ -12,17 +12,19 @@ pub struct InstanceFacts {
     pub is_healthy: bool,
     /// Whether the weight is above 0.
     pub has_weight: bool,
-    /// Dubbo consumers read this from the provider's URL, so no operator override can lift it.
-    pub url_restriction: Option<UrlRestriction>,
+    /// Consumers read this from the registration itself, so overriding the status or the weight does not lift it.
+    pub restriction: Option<Restriction>,
 }
 
-/// How the URL of a Dubbo provider tells consumers not to call it.
+/// How a registration tells its consumers not to call it. Consumers evaluate this themselves, so it stays listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum UrlRestriction {
-    /// `enabled=false` or `disabled=true`.
-    Disabled,
-    /// `weight=0`, or a negative weight.
-    ZeroWeight,
+pub enum Restriction {
+    /// `enabled=false` or `disabled=true` in a Dubbo URL.
+    DisabledInUrl,
+    /// `weight=0`, or a negative weight, in a Dubbo URL.
+    ZeroWeightInUrl,
+    /// The metadata `weight=0` in Eureka or ZooKeeper, which have no weight field. Orana's SDK obeys it.
+    ZeroWeightInMetadata,
 }
 
 /// Whether the client that owns a registration is still there.
@@ -47,6 +49,8 @@ pub struct OperatorOverrides {
     pub is_healthy: Option<bool>,
     /// Replaces [`InstanceFacts::has_weight`].
     pub has_weight: Option<bool>,
+    /// `true` lifts [`Restriction::ZeroWeightInMetadata`], and `false` imposes it.
+    pub has_metadata_weight: Option<bool>,
 }
 
 /// Whether an instance gets calls, and if not, why.
@@ -88,6 +92,8 @@ pub enum NotServingReason {
     ReportedUnhealthy,
     /// The client or an operator set the weight to 0.
     ZeroWeight,
+    /// See [`Restriction::ZeroWeightInMetadata`].
+    ZeroMetadataWeight,
 }
 
 /// Why an instance is in no list.
@@ -112,18 +118,31 @@ pub fn serving_status(facts: InstanceFacts, liveness: Liveness, overrides: Opera
     }
 }
 
+/// Whether a list may present the instance as one to call. Lists do not enforce a [`Restriction`]: a Dubbo rule can
+/// override a URL, and metadata means nothing to most clients.
+pub fn is_listed_as_callable(mut facts: InstanceFacts, liveness: Liveness, mut overrides: OperatorOverrides) -> bool {
+    facts.restriction = None;
+    overrides.has_metadata_weight = None;
+    serving_status(facts, liveness, overrides).is_callable()
+}
+
 fn not_serving_reason(registered: InstanceFacts, overrides: OperatorOverrides) -> Option<NotServingReason> {
     let facts = registered.with_overrides(overrides);
+    let has_metadata_weight = overrides
+        .has_metadata_weight
+        .unwrap_or(facts.restriction != Some(Restriction::ZeroWeightInMetadata));
     if overrides.is_enabled == Some(false) {
         Some(NotServingReason::DisabledByOperator)
-    } else if !facts.is_enabled || facts.url_restriction == Some(UrlRestriction::Disabled) {
+    } else if !facts.is_enabled || facts.restriction == Some(Restriction::DisabledInUrl) {
         Some(NotServingReason::DisabledByClient)
     } else if overrides.is_healthy == Some(false) {
         Some(NotServingReason::FailedCheck)
     } else if !facts.is_healthy {
         Some(NotServingReason::ReportedUnhealthy)
-    } else if !facts.has_weight || facts.url_restriction == Some(UrlRestriction::ZeroWeight) {
+    } else if !facts.has_weight || facts.restriction == Some(Restriction::ZeroWeightInUrl) {
         Some(NotServingReason::ZeroWeight)
+    } else if !has_metadata_weight {
+        Some(NotServingReason::ZeroMetadataWeight)
     } else {
         None
     }
@@ -135,7 +154,7 @@ impl InstanceFacts {
         is_enabled: true,
         is_healthy: true,
         has_weight: true,
-        url_restriction: None,
+        restriction: None,
     };
 
     /// The values in effect, for protocols that report each of them in a field of its own.
@@ -145,16 +164,6 @@ impl InstanceFacts {
             is_enabled: overrides.is_enabled.unwrap_or(self.is_enabled),
             is_healthy: overrides.is_healthy.unwrap_or(self.is_healthy),
             has_weight: overrides.has_weight.unwrap_or(self.has_weight),
-            ..self
-        }
-    }
-
-    /// The facts that a list has to enforce. Dubbo consumers evaluate a URL themselves, after applying override rules
-    /// that can enable the provider or give it a weight, so they must still receive a restricted URL.
-    #[must_use]
-    pub fn without_url_restriction(self) -> InstanceFacts {
-        InstanceFacts {
-            url_restriction: None,
             ..self
         }
     }
@@ -204,7 +213,7 @@ mod tests {
             ..READY
         };
         let url = |restriction| InstanceFacts {
-            url_restriction: Some(restriction),
+            restriction: Some(restriction),
             ..READY
         };
         let none = OperatorOverrides::default();
@@ -235,11 +244,15 @@ mod tests {
             (down, weighted(false), NotServing(ReportedUnhealthy)),
             (WEIGHTLESS, enabled(true), NotServing(ZeroWeight)),
             (
-                url(UrlRestriction::Disabled),
+                url(Restriction::DisabledInUrl),
                 enabled(true),
                 NotServing(DisabledByClient),
             ),
-            (url(UrlRestriction::ZeroWeight), weighted(true), NotServing(ZeroWeight)),
+            (
+                url(Restriction::ZeroWeightInUrl),
+                weighted(true),
+                NotServing(ZeroWeight),
+            ),
         ] {
             assert_eq!(
                 serving_status(facts, Liveness::Alive, overrides),

@@ -6,7 +6,7 @@ use crate::registry::drain;
 use crate::registry::instance::InstanceRef;
 use crate::registry::registration::PUBLIC_NAMESPACE;
 use crate::registry::status::{
-    InstanceFacts, Liveness, OperatorOverrides, ServingStatus, SuspectReason, serving_status,
+    InstanceFacts, Liveness, OperatorOverrides, ServingStatus, SuspectReason, is_listed_as_callable, serving_status,
 };
 use crate::registry::suspect::{ServiceDirectory, SuspicionCause};
 use crate::state::State;
@@ -45,11 +45,11 @@ impl State {
             return true;
         };
         let facts = match self.namespace_of(slot) {
-            Some(_) => class.facts.without_url_restriction(),
+            Some(_) => class.facts,
             None => InstanceFacts::READY,
         };
         let overrides = self.overrides(PUBLIC_NAMESPACE, directory, slot);
-        serving_status(facts, self.liveness(slot), overrides).is_callable()
+        is_listed_as_callable(facts, self.liveness(slot), overrides)
     }
 
     pub(crate) fn liveness(&self, slot: NodeSlot) -> Liveness {

@@ -8,7 +8,7 @@ use memchr::memmem::Finder;
 use orana_core::registry::{CONSUMER_PROTOCOL, RuleProtocol};
 use orana_core::{Category, percent};
 
-use crate::registry::status::UrlRestriction;
+use crate::registry::status::Restriction;
 
 static CATEGORY: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("category%3D"));
 static DISABLED: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("disabled%3D"));
@@ -25,22 +25,22 @@ pub(super) fn is_provider(url: &str) -> bool {
 }
 
 /// Follows Dubbo's `RegistryDirectory.toInvokers` and its load balancers.
-pub(super) fn restriction(url: &str) -> Option<UrlRestriction> {
+pub(super) fn restriction(url: &str) -> Option<Restriction> {
     let is_true = |value: &str| value.trim().eq_ignore_ascii_case("true");
     let is_disabled = match parameter(url, &DISABLED) {
         Some(disabled) => is_true(&disabled),
         None => parameter(url, &ENABLED).is_some_and(|enabled| !enabled.trim().is_empty() && !is_true(&enabled)),
     };
     if is_disabled {
-        return Some(UrlRestriction::Disabled);
+        return Some(Restriction::DisabledInUrl);
     }
     let weight: f64 = parameter(url, &WEIGHT)?.trim().parse().ok()?;
-    (weight <= 0.0).then_some(UrlRestriction::ZeroWeight)
+    (weight <= 0.0).then_some(Restriction::ZeroWeightInUrl)
 }
 
-/// The decoded value of the last `KEY`, or else of the last `default.KEY`.
+/// The decoded value of the last `KEY`, or else of the last `default.KEY`. Both `&` and `;` separate parameters.
 fn parameter<'u>(url: &'u str, key: &Finder<'_>) -> Option<Cow<'u, str>> {
-    let ends_with_separator = |text: &str| text.ends_with("%26") || text.ends_with("%3F");
+    let ends_with_separator = |text: &str| text.ends_with("%26") || text.ends_with("%3B") || text.ends_with("%3F");
     let (mut own, mut default) = (None, None);
     for position in key.find_iter(url.as_bytes()) {
         let before = url.get(..position)?;
@@ -51,7 +51,8 @@ fn parameter<'u>(url: &'u str, key: &Finder<'_>) -> Option<Cow<'u, str>> {
         }
     }
     let rest = url.get(own.or(default)? + key.needle().len()..)?;
-    percent::decode(rest.split("%26").next()?).ok()
+    let until_ampersand = rest.split("%26").next()?;
+    percent::decode(until_ampersand.split("%3B").next()?).ok()
 }
 
 #[cfg(test)]
@@ -60,18 +61,19 @@ mod tests {
 
     #[test]
     fn only_parameters_of_the_whole_provider_restrict_it() {
-        use UrlRestriction::{Disabled, ZeroWeight};
+        use Restriction::{DisabledInUrl, ZeroWeightInUrl};
         for (query, expected) in [
             ("", None),
             ("weight=100&enabled=TRUE", None),
-            ("weight=0", Some(ZeroWeight)),
-            ("a=1&weight=-1&z=2", Some(ZeroWeight)),
-            ("default.weight=0", Some(ZeroWeight)),
+            ("weight=0", Some(ZeroWeightInUrl)),
+            ("a=1&weight=-1&z=2", Some(ZeroWeightInUrl)),
+            ("a=1;weight=0;z=2", Some(ZeroWeightInUrl)),
+            ("default.weight=0", Some(ZeroWeightInUrl)),
             ("default.weight=0&weight=5", None),
             ("find.weight=0&metrics.enabled=false", None),
             ("weight=heavy&enabled=", None),
-            ("enabled=false&weight=0", Some(Disabled)),
-            ("disabled=true", Some(Disabled)),
+            ("enabled=false&weight=0", Some(DisabledInUrl)),
+            ("disabled=true", Some(DisabledInUrl)),
             ("disabled=false&enabled=false", None),
         ] {
             let url = format!("dubbo://h:1/a.B?{query}");
