@@ -1,7 +1,7 @@
 //! A client can always withdraw its own registration, and never that of another connection or protocol.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use orana_tests::clients::http;
@@ -19,6 +19,8 @@ use super::instances::with_server;
 
 /// Shorter than the lease of a connection, so that an expiry cannot pass for a deregistration.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a Nacos SDK waits for a response.
+const SDK_TIMEOUT: Duration = Duration::from_secs(3);
 const HTTP_APIS: [&str; 3] = ["v1", "v2", "v3/client"];
 
 fn instance(port: u16) -> Instance {
@@ -159,5 +161,26 @@ fn a_reconnected_client_withdraws_its_registrations_without_quorum() {
         ensure_names_drain(send(&connect(survivor, "10.0.0.9")?, DeregisterInstance, 1))?;
         send(&connect(survivor, "10.0.0.1")?, DeregisterInstance, 1)?;
         wait_for_ports(survivor, &[2])
+    });
+}
+
+#[tier(basic)]
+fn an_unresponsive_follower_does_not_make_a_deregistration_time_out() {
+    run_scenario("deregister-unresponsive", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let (followers, leader) = cluster.members.roles()?;
+        let member = cluster.ports[leader];
+        let owner = connect(member, "10.0.0.1")?;
+        let neighbor = connect(member, "10.0.0.1")?;
+        send(&owner, RegisterInstance, 1)?;
+        cluster.members.pause(followers[0])?;
+
+        // This request probes the owner and then searches the histories of all members.
+        let started = Instant::now();
+        let response = send(&neighbor, DeregisterInstance, 1);
+        let elapsed = started.elapsed();
+        cluster.members.resume(followers[0])?;
+        ensure!(elapsed < SDK_TIMEOUT, "{elapsed:?}");
+        ensure_names_drain(response)
     });
 }

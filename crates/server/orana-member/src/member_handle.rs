@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport};
 use crate::cluster::shedding::TrackedConnection;
-use crate::cluster::{ClusterReport, MemberQueryHandler, MemberResponse};
+use crate::cluster::{CALL_TIMEOUT, ClusterReport, MemberQueryHandler, MemberResponse};
 use crate::error::{MemberError, MemberFailure};
 use crate::leases::lease_claim;
 use crate::leases::lock_fence;
@@ -300,8 +300,13 @@ impl MemberHandle {
 
     /// Sends a question to all members, this one first. Returns the answer or the failure of each.
     pub async fn query_members(&self, topic: &str, query: &[u8]) -> Vec<MemberResponse> {
+        self.query_members_within(topic, query, CALL_TIMEOUT).await
+    }
+
+    /// Like [`MemberHandle::query_members`], but waits at most `timeout` for the other members.
+    pub async fn query_members_within(&self, topic: &str, query: &[u8], timeout: Duration) -> Vec<MemberResponse> {
         let message = [topic.as_bytes(), b" ", query].concat();
-        self.local.cluster.query_members(&message).await
+        self.local.cluster.query_members(&message, timeout).await
     }
 
     /// Whether this member leads the cluster.

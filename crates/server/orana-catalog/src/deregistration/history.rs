@@ -4,6 +4,7 @@
 //! request to another member, which therefore asks all members before it rejects anything.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use orana_core::Address;
 use orana_member::panic_policy::Mutex;
@@ -16,6 +17,8 @@ use xxhash_rust::xxh3::Xxh3;
 pub(crate) const TOPIC: &str = "deregistrations";
 /// Longer than the retries and the graceful shutdown of a client.
 const RETENTION_MS: i64 = 5 * 60 * 1000;
+/// An unreachable member must not use up the 3 seconds that an SDK waits for its response.
+const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 /// At most 1.5 MB. The oldest entry makes room for a new one.
 const MAX_ENTRIES: usize = 1 << 16;
 
@@ -76,7 +79,7 @@ impl WithdrawalId {
     pub(super) async fn find_in_cluster(self, member: &MemberHandle) -> Option<Withdrawn> {
         // Encoding a number cannot fail.
         let query = serde_json::to_vec(&self).unwrap_or_default();
-        let responses = member.query_members(TOPIC, &query).await;
+        let responses = member.query_members_within(TOPIC, &query, QUERY_TIMEOUT).await;
         let bodies = responses.into_iter().flat_map(|response| response.result);
         bodies
             .filter_map(|body| serde_json::from_slice::<Option<Withdrawn>>(&body).ok().flatten())

@@ -1,6 +1,8 @@
 //! Lists the members of the cluster with their state. The leader knows which members are reachable, so the
 //! others ask it.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -92,14 +94,14 @@ impl ClusterMember {
         response.map_err(CallError::internal)?
     }
 
-    pub(crate) async fn query_members(&self, query: &[u8]) -> Vec<MemberResponse> {
+    pub(crate) async fn query_members(&self, query: &[u8], timeout: Duration) -> Vec<MemberResponse> {
         let mut own_address = String::new();
         let mut calls = Vec::new();
         for (report, addresses) in self.raft.members() {
             if report.member == self.member {
                 own_address = addresses.peer;
             } else {
-                calls.push(self.query_member(report.member, addresses.peer, query));
+                calls.push(self.query_member(report.member, addresses.peer, query, timeout));
             }
         }
         let (result, others) = tokio::join!(self.handle_query(query.to_vec()), join_all(calls));
@@ -113,7 +115,9 @@ impl ClusterMember {
     /// Asks one other member. Fails at once if it is not connected.
     pub(crate) async fn query(&self, member: MemberId, topic: &str, query: &[u8]) -> Result<Vec<u8>, PeerError> {
         let message = [topic.as_bytes(), b" ", query].concat();
-        self.query_member(member, String::new(), &message).await.result
+        self.query_member(member, String::new(), &message, super::CALL_TIMEOUT)
+            .await
+            .result
     }
 
     pub(crate) fn other_members(&self) -> Vec<MemberId> {
@@ -121,11 +125,9 @@ impl ClusterMember {
         members.filter(|member| *member != self.member).collect()
     }
 
-    async fn query_member(&self, member: MemberId, address: String, query: &[u8]) -> MemberResponse {
+    async fn query_member(&self, member: MemberId, address: String, query: &[u8], timeout: Duration) -> MemberResponse {
         let purpose = ConnectionPurpose::Control;
-        let call = self
-            .links
-            .call(member, purpose, method::QUERY, query.to_vec(), super::CALL_TIMEOUT);
+        let call = self.links.call(member, purpose, method::QUERY, query.to_vec(), timeout);
         let result = call.await;
         MemberResponse { address, result }
     }

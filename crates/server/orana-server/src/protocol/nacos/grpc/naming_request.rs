@@ -176,13 +176,12 @@ async fn deregister(context: &RequestContext<'_>, service: &ServiceId, instance:
     let naming = &context.adapter.naming;
     let caller = &context.caller;
     let client = context.connection.fingerprint();
-    let mut leases: Vec<LeaseId> = context.connection.lease().into_iter().collect();
-    let current = Requester::NacosConnection {
-        client,
-        leases: leases.clone(),
-    };
-    let holding = naming.holding_connections(caller, service, instance, current).await?;
-    leases.extend(abandoned_leases(context, BTreeSet::from_iter(holding)).await);
+    let current = context.connection.lease();
+    let earlier = naming
+        .earlier_connections(caller, service, instance, client, current)
+        .await?;
+    let abandoned = abandoned_leases(context, service, earlier).await;
+    let leases = current.into_iter().chain(abandoned).collect();
     let requester = Requester::NacosConnection { client, leases };
     naming.deregister(caller, service, instance, requester).await
 }
@@ -203,7 +202,7 @@ async fn replace_abandoned_batches(
     let remaining = names_of(lease);
     let mut candidates: BTreeSet<LeaseId> = other_leases.iter().copied().collect();
     candidates.retain(|other| !names_of(*other).is_subset(&remaining));
-    for abandoned in abandoned_leases(context, candidates).await {
+    for abandoned in abandoned_leases(context, service, candidates).await {
         naming.publish(&context.caller, service, &[], abandoned).await?;
     }
     Ok(())

@@ -9,13 +9,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use orana_catalog::Author;
+use orana_access::Role;
+use orana_catalog::{Author, ServiceId};
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
 use orana_state::{LeaseId, RegistrationKey, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
+use tokio::time::{Instant, sleep_until};
 
 use super::NacosGrpcAdapter;
 use super::client_connection::ClientConnection;
@@ -28,10 +30,15 @@ pub(super) const TOPIC: &str = "nacos-connections";
 const MAX_PENDING_LEASES: usize = 100_000;
 /// The shortest time between two questions to the members.
 const ROUND_INTERVAL: Duration = Duration::from_millis(50);
-/// Well below the 3 seconds that an SDK waits for the response to its deregistration.
+/// How long the background review waits for a member.
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a client's request waits for a member. Probing takes at most twice this time plus [`PROBE_TIMEOUT`], and
+/// an SDK waits 3 seconds for its response.
+const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
+/// A live client usually responds to a probe within this time.
+const PROBE_ROUND_TRIP: Duration = Duration::from_millis(100);
+/// A connection that has not responded to a probe by then is closed.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Enough rounds for twice [`PROBE_TIMEOUT`].
-const MAX_PROBE_ROUNDS: usize = 40;
 
 /// Asks a member which of these leases belong to its connections.
 #[derive(Serialize, Deserialize)]
@@ -78,7 +85,7 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
     loop {
         adapter.previous.has_pending.notified().await;
         let mut leases = std::mem::take(&mut *adapter.previous.pending.lock());
-        for open in open_connections(adapter, &leases, QueryAction::Report).await {
+        for open in open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await {
             leases.remove(&open.lease);
         }
         let repeated = leases
@@ -97,7 +104,17 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
 /// Such a lease has the sender's fingerprint and no live connection. A load balancer can keep a connection open after
 /// its client has left, so an open connection is probed, and is closed if it does not respond. If its client was only
 /// paused, that client reconnects and registers again.
-pub(super) async fn abandoned_leases(context: &RequestContext<'_>, mut leases: BTreeSet<LeaseId>) -> BTreeSet<LeaseId> {
+pub(super) async fn abandoned_leases(
+    context: &RequestContext<'_>,
+    service: &ServiceId,
+    mut leases: BTreeSet<LeaseId>,
+) -> BTreeSet<LeaseId> {
+    // Any client can claim a fingerprint, so read access must not be enough to close a connection.
+    let caller = &context.caller;
+    let directory = service.directory();
+    if caller.role() < Some(Role::Client) || !caller.may_write(&directory.namespace, &directory.path) {
+        return BTreeSet::new();
+    }
     let adapter = context.adapter;
     let current = context.connection.lease();
     let client = context.connection.fingerprint();
@@ -105,13 +122,14 @@ pub(super) async fn abandoned_leases(context: &RequestContext<'_>, mut leases: B
     if leases.is_empty() {
         return leases;
     }
-    let mut open = open_connections(adapter, &leases, QueryAction::Probe).await;
-    for _ in 0..MAX_PROBE_ROUNDS {
+    let mut open = open_connections(adapter, &leases, QueryAction::Probe, QUERY_TIMEOUT).await;
+    let probed_at = Instant::now();
+    for delay in [PROBE_ROUND_TRIP, PROBE_TIMEOUT] {
         if !open.iter().any(|connection| connection.has_pending_probe) {
             break;
         }
-        tokio::time::sleep(ROUND_INTERVAL).await;
-        open = open_connections(adapter, &leases, QueryAction::CloseUnresponsive).await;
+        sleep_until(probed_at + delay).await;
+        open = open_connections(adapter, &leases, QueryAction::CloseUnresponsive, QUERY_TIMEOUT).await;
     }
     for connection in open {
         leases.remove(&connection.lease);
@@ -124,6 +142,7 @@ async fn open_connections(
     adapter: &NacosGrpcAdapter,
     leases: &BTreeSet<LeaseId>,
     action: QueryAction,
+    timeout: Duration,
 ) -> Vec<OpenConnection> {
     let query = ConnectionQuery {
         leases: leases.clone(),
@@ -131,7 +150,7 @@ async fn open_connections(
     };
     // Encoding numbers cannot fail.
     let query = serde_json::to_vec(&query).unwrap_or_default();
-    let responses = adapter.member.query_members(TOPIC, &query).await;
+    let responses = adapter.member.query_members_within(TOPIC, &query, timeout).await;
     let bodies = responses.into_iter().flat_map(|response| response.result);
     bodies
         .flat_map(|body| serde_json::from_slice::<Vec<OpenConnection>>(&body).unwrap_or_default())

@@ -161,6 +161,21 @@ async fn a_client_withdraws_what_it_registered_on_a_half_open_connection() {
 }
 
 #[tokio::test]
+async fn a_deregistration_spares_a_paused_successor_at_the_same_address() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let stopping = TestClient::connect(&adapter, 1).await;
+    stopping.register(8080).await;
+    // This client has the same fingerprint and would not respond to a probe.
+    let successor = TestClient::connect(&adapter, 2).await;
+    successor.register(8080).await;
+    let instance = Instance::new("10.0.0.1", 8080, BTreeMap::new());
+    let request = InstanceRequest::new(service(), RegisterOp::DeregisterInstance, instance);
+    stopping.call(request).await.expect("deregistered");
+    assert_eq!(stopping.ports().await, [8080]);
+}
+
+#[tokio::test]
 async fn instances_live_as_long_as_their_connection() {
     let dir = tempfile::tempdir().expect("a directory");
     let adapter = adapter(dir.path()).await;

@@ -1,8 +1,11 @@
 //! Translates the deregistrations of Nacos clients for the catalog, which decides what they remove.
 
+use std::collections::BTreeSet;
+
 use orana_access::Caller;
 use orana_catalog::{
-    CatalogError, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, Requester, ServiceId,
+    CatalogError, ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, Requester,
+    ServiceId,
 };
 use orana_state::{LeaseId, RegistrationKey};
 use orana_wire::nacos::Instance;
@@ -36,17 +39,28 @@ impl NamingService {
         }
     }
 
-    /// The leases of all gRPC connections that have registered what a deregistration is aimed at.
-    pub(crate) async fn holding_connections(
+    /// The leases of the gRPC connections that registered an instance before the connection with the lease `current`
+    /// did. A later registration belongs to a successor at the same address, so the client cannot have abandoned it.
+    pub(crate) async fn earlier_connections(
         &self,
         caller: &Caller,
         service: &ServiceId,
         instance: &Instance,
-        requester: Requester,
-    ) -> Result<Vec<LeaseId>, NamingError> {
-        let request = self.deregistration(caller, service, instance, requester);
-        let holders = self.catalog.find_holders(caller, &request).await?;
-        Ok(holders.iter().filter_map(Holder::nacos_connection).collect())
+        client: ClientFingerprint,
+        current: Option<LeaseId>,
+    ) -> Result<BTreeSet<LeaseId>, NamingError> {
+        let leases = current.into_iter().collect();
+        let request = self.deregistration(caller, service, instance, Requester::NacosConnection { client, leases });
+        if request.expected_keys.is_empty() {
+            let holders = self.catalog.find_holders(caller, &request).await?;
+            return Ok(holders.iter().filter_map(Holder::nacos_connection).collect());
+        }
+        let mut earlier = BTreeSet::new();
+        for own in &request.expected_keys {
+            let oldest_first = self.catalog.registrations_like(own).into_iter();
+            earlier.extend(oldest_first.take_while(|key| key != own).filter_map(|key| key.client));
+        }
+        Ok(earlier)
     }
 
     /// What the connection with this lease has registered for a service.
