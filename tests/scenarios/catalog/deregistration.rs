@@ -184,3 +184,23 @@ fn an_unresponsive_follower_does_not_make_a_deregistration_time_out() {
         ensure_names_drain(response)
     });
 }
+
+#[tier(basic)]
+fn a_connection_that_names_another_instance_keeps_its_own() {
+    run_scenario("deregister-named", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let member = cluster.ports[0];
+        let connection = connect(member, "10.0.0.1")?;
+        let other = connect(member, "10.0.0.2")?;
+        send(&connection, RegisterInstance, 1)?;
+        send(&other, RegisterInstance, 2)?;
+        send_persistent(&other, RegisterInstance, 3)?;
+        ensure_names_drain(send(&connection, DeregisterInstance, 2))?;
+        send(&connection, DeregisterInstance, 3)?;
+        wait_for_ports(member, &[1, 2])?;
+
+        // As in Nacos, an unknown address stands for the connection's own registration.
+        send(&connection, DeregisterInstance, 4)?;
+        wait_for_ports(member, &[2])
+    });
+}

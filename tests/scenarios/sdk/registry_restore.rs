@@ -313,12 +313,16 @@ fn records_of_the_http_api_return_after_their_removal_and_stay_drained() {
         // The lease goes on, because it has another instance.
         let directory = PROVIDERS.replace('/', "%2F");
         let id = removed.to_node_name().replace('%', "%25");
-        operator.expect(204, &format!("DELETE /v1/instances/{directory}/{id}"), "")?;
+        operator.expect(204, &format!("DELETE /v1/instances/{directory}/{id}?force=true"), "")?;
         wait_for_node(&tree, &node_of(&removed))?;
         ensure!(tree.children(PROVIDERS)? == [removed.to_node_name()]);
         ensure!(program.count_lines(REMOVAL_WARNING) == 1, "{}", program.log.tail(30));
 
-        operator.expect(204, "DELETE /v1/instances/%2Fservices%2Fcart/10.0.0.1:20880", "")?;
+        operator.expect(
+            204,
+            "DELETE /v1/instances/%2Fservices%2Fcart/10.0.0.1:20880?force=true",
+            "",
+        )?;
         wait_for_node(&tree, "/services/cart/10.0.0.1:20880")?;
         tree.delete(MAPPING)?;
         wait_for_mapping(&tree, "cart")
@@ -332,15 +336,19 @@ fn a_plain_instance_outlasts_its_removal_with_each_protocol() {
         let ports = cluster.ports[0];
         let mut program = RunningProgram::start(scenario, "program")?;
         let nacos = "/nacos/v1/ns/instance?serviceName=web&ip=10.0.0.2&port=8080";
-        for (scheme, port, host, removal) in [
-            ("orana", ports.http, "10.0.0.1", "/v1/instances/web/10.0.0.1:8080"),
-            ("nacos", ports.nacos, "10.0.0.2", nacos),
-            ("eureka", ports.eureka, "10.0.0.3", "/eureka/apps/WEB/10.0.0.3:web:8080"),
+        let api = "/v1/instances/web/10.0.0.1:8080?force=true";
+        let eureka = "/eureka/apps/WEB/10.0.0.3:web:8080";
+        for (scheme, port, host, removal, expected) in [
+            ("orana", ports.http, "10.0.0.1", api, 204),
+            // The next two requests do not own the program's lease.
+            ("orana", ports.http, "10.0.0.4", "/v1/instances/web/10.0.0.4:8080", 404),
+            ("nacos", ports.nacos, "10.0.0.2", nacos, 409),
+            ("eureka", ports.eureka, "10.0.0.3", eureka, 200),
         ] {
             let parameters = "&session=6000&lease-renewal-interval=1000";
             program.register_instance(&registry_url(scheme, &format!("127.0.0.1:{port}"), parameters)?, host)?;
             let (status, body) = AdminClient::new(port).request(&format!("DELETE {removal}"), "")?;
-            ensure!(status < 300, "{scheme}: {status} {body}");
+            ensure!(status == expected, "{scheme}: {status} {body}");
             eventually(TIMEOUT, || {
                 let instances = ports.http_list("web")?;
                 let address = format!("{host}:8080");

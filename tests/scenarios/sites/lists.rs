@@ -403,9 +403,10 @@ fn no_client_and_no_operator_changes_a_remote_instance() {
         }
         let update = local.nacos_instance("PUT", &shop, REMOTE, &[("enabled", "false")]);
         ensure!(format!("{update:?}").contains("the site `west`"), "{update:?}");
-        // Nacos does not reject the removal of an instance that it does not know.
-        local.deregister(&shop, Channel::NacosHttp, REMOTE)?;
-        local.deregister(&shop, Channel::NacosGrpc, REMOTE)?;
+        for channel in [Channel::NacosHttp, Channel::NacosGrpc] {
+            let removal = local.deregister(&shop, channel, REMOTE);
+            ensure!(format!("{removal:?}").contains("another site"), "{removal:?}");
+        }
         let removal = local.deregister(&shop, Channel::Http, REMOTE);
         ensure!(removal.is_err(), "an HTTP client has removed it");
 

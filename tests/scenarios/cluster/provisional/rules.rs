@@ -117,6 +117,7 @@ fn logins_permissions_and_limits_hold() {
         root.expect(201, "POST /v1/instances", instance("cart", 1))?;
         shop.expect(403, "DELETE /v1/instances/cart/1", "")?;
         shop.expect(403, "DELETE /v1/instances/cart/unknown", "")?;
+        shop.expect(403, "DELETE /v1/instances/shop/1?force=true", "")?;
         root.expect(
             503,
             "POST /v1/users",

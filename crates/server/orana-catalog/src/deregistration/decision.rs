@@ -26,6 +26,8 @@ pub enum Requester {
         /// Its shared lease. Without one, the instance ID identifies the client.
         lease: Option<LeaseId>,
     },
+    /// An operator who forces the removal of all `/v1` registrations with an ID. The adapter checks the role.
+    ApiOperator,
 }
 
 /// An existing registration that a deregistration is aimed at.
@@ -52,6 +54,12 @@ pub enum NotOwner {
         /// The protocol that registered it.
         protocol: &'static str,
     },
+    /// A site link or an import maintains the instance and would bring it back.
+    #[error("`{address}` is a copy from another site or registry; deregister it there, or run `orana drain {address}`")]
+    Copied {
+        /// The instance.
+        address: Address<'static>,
+    },
     /// The instance is persistent and belongs to another protocol.
     #[error(
         "`{address}` is a persistent instance of another protocol ({protocol}); remove it there, or run `orana drain {address}`"
@@ -71,7 +79,7 @@ impl Requester {
                 ClientProtocol::Nacos
             }
             Requester::Eureka => ClientProtocol::Eureka,
-            Requester::Api { .. } => ClientProtocol::Http,
+            Requester::Api { .. } | Requester::ApiOperator => ClientProtocol::Http,
         }
     }
 
@@ -91,7 +99,8 @@ impl Requester {
             Requester::NacosConnection { leases, .. } => holder.lease.is_some_and(|lease| leases.contains(&lease)),
             Requester::NacosPersistent => holder.lease.is_none(),
             Requester::Api { lease: Some(lease) } => holder.lease == Some(*lease),
-            Requester::Api { lease: None } | Requester::Eureka => true,
+            Requester::Api { lease: None } => holder.key.as_ref().is_some_and(|key| key.client.is_none()),
+            Requester::ApiOperator | Requester::Eureka => true,
         }
     }
 }
@@ -109,14 +118,11 @@ impl Holder {
         self.key.as_ref().map(|key| key.protocol)
     }
 
-    /// A copy can be the requester's own registration at the site or registry that it has just left. Consumers have
-    /// no port, so unrelated processes share their address.
-    fn is_local_provider(&self) -> bool {
-        !self.is_consumer && !self.protocol().is_some_and(ClientProtocol::is_copy)
-    }
-
     fn rejection(&self) -> NotOwner {
         let address = self.address.clone();
+        if self.protocol().is_some_and(ClientProtocol::is_copy) {
+            return NotOwner::Copied { address };
+        }
         let protocol = self.protocol().map_or("zookeeper", ClientProtocol::name);
         match self.lease {
             Some(_) => NotOwner::Leased { address, protocol },
@@ -141,7 +147,8 @@ pub(super) fn decide<'h>(
         removed.extend(holders.iter().filter(|holder| Requester::NacosPersistent.owns(holder)));
     }
 
-    match holders.iter().find(|holder| holder.is_local_provider()) {
+    // Consumers have no port, so unrelated processes share their address.
+    match holders.iter().find(|holder| !holder.is_consumer) {
         Some(other) if removed.is_empty() && earlier.is_none() => Err(other.rejection()),
         _ => Ok(removed),
     }
@@ -161,6 +168,7 @@ mod tests {
             "api" => (Some(ClientProtocol::Http), Some(5), true),
             "persistent-api" => (Some(ClientProtocol::Http), None, false),
             "site" => (Some(ClientProtocol::Site), Some(6), false),
+            "import" => (Some(ClientProtocol::Import), Some(8), false),
             "zookeeper" => (None, Some(7), false),
             other => panic!("unknown holder {other}"),
         };
@@ -207,7 +215,8 @@ mod tests {
             (connection(&[]), "persistent", after_persistent, "persistent"),
             (connection(&[]), "eureka", after_persistent, ""),
             (connection(&[1]), "persistent other-grpc", after_lease, ""),
-            (connection(&[]), "site consumer", None, ""),
+            (connection(&[]), "consumer", None, ""),
+            (connection(&[]), "site import", after_lease, ""),
             (connection(&[]), "", None, ""),
             (Requester::NacosHttp, "heartbeat grpc", None, "heartbeat"),
             (Requester::NacosHttp, "persistent", None, "persistent"),
@@ -215,7 +224,8 @@ mod tests {
             (Requester::NacosPersistent, "persistent grpc", None, "persistent"),
             (Requester::Eureka, "eureka api", None, "eureka"),
             (api(Some(5)), "api persistent-api", None, "api"),
-            (api(None), "api eureka", None, "api"),
+            (api(None), "api persistent-api eureka", None, "persistent-api"),
+            (Requester::ApiOperator, "api eureka", None, "api"),
         ] {
             let (present, removed) = (holders(present), holders(removed));
             let expected: Vec<&Holder> = removed.iter().collect();
@@ -231,6 +241,8 @@ mod tests {
             (Requester::NacosPersistent, "grpc heartbeat persistent-api"),
             (Requester::Eureka, "grpc persistent api"),
             (api(Some(9)), "api eureka"),
+            (api(None), "api"),
+            (Requester::NacosHttp, "site import"),
         ] {
             for other in holders(others) {
                 let error = decide(&requester, &[other], None).expect_err("a rejection");

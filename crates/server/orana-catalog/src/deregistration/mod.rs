@@ -27,7 +27,7 @@ pub struct Deregistration<'r> {
     pub directory: &'r ServiceDirectory,
     /// The instance that the request names.
     pub target: DeregistrationTarget<'r>,
-    /// The keys that the requester's registrations would have. If one exists, the rest of the service is not read.
+    /// The keys that the requester's registrations would have. A match avoids reading the whole service.
     pub expected_keys: Vec<RegistrationKey>,
     /// Whether a lease that owns nothing else is revoked.
     pub ends_lease: bool,
@@ -66,6 +66,17 @@ impl Deregistration<'_> {
 
     fn has_own(&self, holders: &[Holder]) -> bool {
         holders.iter().any(|holder| self.requester.owns(holder))
+    }
+
+    /// The expected keys of a connection are its whole batch, which may not include the address in the request.
+    fn names_own(&self, holders: &[Holder]) -> bool {
+        let is_named = |holder: &Holder| match &self.target {
+            DeregistrationTarget::At { address, .. } => holder.address == *address,
+            DeregistrationTarget::Id(_) => true,
+        };
+        holders
+            .iter()
+            .any(|holder| self.requester.owns(holder) && is_named(holder))
     }
 
     fn withdrawal_id(&self, address: &Address<'_>) -> WithdrawalId {
@@ -142,13 +153,16 @@ impl Catalog {
         request: &Deregistration<'_>,
     ) -> Result<Vec<Holder>, CatalogError> {
         let holders = self.member.read_instances(|state| request.holders_in_state(state));
-        if request.has_own(&holders) {
+        if request.names_own(&holders) {
             return Ok(holders);
         }
         // The client may have registered at another member a moment ago.
         self.member.catch_up_with_instances().await?;
         let listing = self.listing(caller, request.directory)?;
-        Ok(request.holders_in_listing(&listing))
+        let named = request.holders_in_listing(&listing);
+        // As in Nacos, a connection that names an unknown instance withdraws its own.
+        let means_own = named.is_empty() && request.has_own(&holders);
+        Ok(if means_own { holders } else { named })
     }
 
     /// Removes those of the `holders` that belong to the requester.
@@ -243,6 +257,10 @@ impl Catalog {
         request: &Deregistration<'_>,
         holders: &[Holder],
     ) -> Result<Vec<RegistrationKey>, CatalogError> {
+        // The expected keys of a connection come from this member's state, so none of them is missing here.
+        if matches!(request.requester, Requester::NacosConnection { .. }) {
+            return Ok(Vec::new());
+        }
         let mut keys = Vec::new();
         for key in &request.expected_keys {
             self.check_own_registration(caller, key)?;

@@ -9,6 +9,7 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use orana_access::Role;
 use orana_api::encode_segment;
 use orana_api::instances::{HttpMemberList, InstanceRequest, RegisteredInstance};
 use orana_catalog::{
@@ -36,8 +37,12 @@ pub(super) struct DeregisterQuery {
     /// Whether the client will use the lease for other instances.
     #[serde(default)]
     keep_lease: bool,
-    /// The path of a shared lease: removes only its registration. Without it, those of all clients go.
+    /// The path of the shared lease that owns the instance. Required if the instance was registered with one.
     lease: Option<String>,
+    /// Removes the instance from the shared leases of all clients, which may register it again. Requires the
+    /// `operator` role.
+    #[serde(default)]
+    force: bool,
 }
 
 /// Registers an instance, or updates it.
@@ -154,8 +159,14 @@ pub(super) async fn deregister(
         ..registered_key(catalog, &key)
     };
     let directory = ServiceDirectory::new(&key.namespace, &key.directory);
+    let requester = if query.force {
+        server.caller.require(Role::Operator, "write", &key.directory)?;
+        Requester::ApiOperator
+    } else {
+        Requester::Api { lease }
+    };
     let request = Deregistration {
-        requester: Requester::Api { lease },
+        requester,
         directory: &directory,
         target: DeregistrationTarget::Id(&key.name),
         expected_keys: vec![key.clone()],

@@ -79,7 +79,7 @@ impl NamingService {
         requester: Requester,
     ) -> Deregistration<'r> {
         let expected_keys: Vec<RegistrationKey> = match &requester {
-            // As in Nacos, a connection withdraws its whole batch, whichever instance the request names.
+            // As in Nacos, a connection withdraws its whole batch, whichever of its instances the request names.
             Requester::NacosConnection { leases, .. } => leases
                 .iter()
                 .flat_map(|lease| self.published_keys(service, *lease))
