@@ -88,6 +88,17 @@ impl NamingService {
     /// The key that [`NamingService::register`] has given to an instance, or would give to a plain one.
     fn find(&self, caller: &Caller, service: &ServiceId, wanted: &Instance) -> Option<RegistrationKey> {
         if service.key().is_none() {
+            // A heartbeat has no metadata that would identify a Dubbo application.
+            if wanted.address().url_host() != wanted.ip {
+                let key = registration::key(service, &registration::dubbo_application_name(wanted), None);
+                if self
+                    .catalog
+                    .member()
+                    .read_instances(|state| state.registration(&key).is_some())
+                {
+                    return Some(key);
+                }
+            }
             return Some(registration::key(service, &registration::instance_name(wanted), None));
         }
         let listing = self.catalog.listing(caller, service.directory()).ok()?;

@@ -57,7 +57,10 @@ pub(super) fn registration(
             InstanceKind::DubboProvider,
             dubbo_url(service, interface, &instance)?.to_node_name(),
         ),
-        None => (kind_of_metadata(&instance.metadata), instance_name(&instance)),
+        None => match kind_of_metadata(&instance.metadata) {
+            kind @ InstanceKind::DubboApplication => (kind, dubbo_application_name(&instance)),
+            kind => (kind, instance_name(&instance)),
+        },
     };
     if !path::is_valid_name(&id) {
         return Err(NamingError::illegal(
@@ -119,6 +122,12 @@ pub(super) fn instance_name(instance: &Instance) -> String {
     let address = instance.address();
     let host = address.url_host();
     [&*host, ":", itoa::Buffer::new().format(instance.port)].concat()
+}
+
+/// The name of the znode that Dubbo 3 creates for the same instance. It keeps the client's spelling, so that ZooKeeper
+/// clients see one node for an application that registers through both protocols.
+pub(super) fn dubbo_application_name(instance: &Instance) -> String {
+    format!("{}:{}", instance.ip, instance.port)
 }
 
 /// Whether a registration in the directory of `service` has its version and group.
@@ -221,6 +230,18 @@ mod tests {
         );
         let plain = registered("shop", &instance(&[("zone", "a")]));
         assert_eq!(plain.kind, InstanceKind::Plain);
+    }
+
+    #[test]
+    fn only_a_dubbo_application_keeps_its_spelling_in_the_node_name() {
+        for (key, name) in [
+            ("dubbo.metadata.revision", "[fd00:0:0:0:0:0:0:1]:20880"),
+            ("zone", "[fd00::1]:20880"),
+        ] {
+            let mut instance = instance(&[(key, "7")]);
+            instance.ip = "[fd00:0:0:0:0:0:0:1]".to_owned();
+            assert_eq!(&*registered("shop", &instance).key.name, name);
+        }
     }
 
     #[test]
