@@ -95,3 +95,24 @@ fn a_subscriber_of_all_interfaces_counts_for_the_services_that_it_selects() {
         ensure_fields(&api.get(&format!("services/{STOCK}::c"))?, json!({"consumers": 0}))
     });
 }
+
+#[tier(basic)]
+fn a_drain_waits_for_a_subscriber_of_all_interfaces() {
+    run_scenario("wildcard-drain", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let api = &AdminClient::new(ports.http);
+        register(ports, "10.0.0.1:20881", "application=stock")?;
+        register(ports, "10.0.0.2:20882", "application=stock")?;
+        let mut gateway = DubboRegistryClient::connect(ports.dubbo, JavaPackage::Apache)?;
+        gateway.subscribe("consumer://127.0.0.1?interface=*&category=providers", 1)?;
+        gateway.wait_notification(TIMEOUT, |list| list.ports() == [20881, 20882])?;
+
+        // The gateway acknowledges a notification only when the test reads it.
+        api.expect(201, "POST /v1/drains", json!({"address": "10.0.0.1"}))?;
+        let waiting = json!({"safe": false, "consumers": {"total": 1, "notified": 0}});
+        wait_for(api, "drains/10.0.0.1", waiting)?;
+        gateway.wait_notification(TIMEOUT, |list| list.ports() == [20882])?;
+        wait_for(api, "drains/10.0.0.1", json!({"consumers": {"notified": 1}}))
+    });
+}

@@ -496,6 +496,24 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_current_subscription_does_not_hide_a_stale_one_with_another_selector() {
+        let subscription = |key: &str, revision| ClientSubscriptions {
+            subscriber: Subscriber {
+                protocol: ProtocolKind::Dubbo,
+                address: ([10, 0, 0, 1], 1).into(),
+                label: ClientLabel::default(),
+                revision,
+                lease: None,
+                service: None,
+                selector: Some(ServiceSelector::new(orana_core::ServiceKey::parse(key))),
+            },
+            directories: vec![0],
+        };
+        let lists = by_directory(vec![subscription("a/a.B", 9), subscription("b/a.B", 0)], 1);
+        assert_eq!(lists[0].iter().map(|one| one.revision).min(), Some(0));
+    }
+
+    #[test]
     fn a_client_that_polls_several_members_counts_once_with_its_newest_list() {
         let following = |revision| ClientSubscriptions {
             subscriber: Subscriber {
