@@ -211,6 +211,16 @@ impl ConfigId {
         paths
     }
 
+    /// The parent of a changed node or record, in the form of [`ConfigId::watched_paths`].
+    pub(super) fn watched_parent(changed: &str) -> &str {
+        // A tag may contain slashes, so the name of a release is everything after the namespace, group and data ID.
+        let names = changed.strip_prefix(CANARY_AREA_PATH);
+        let release_name = names.and_then(|names| names.splitn(4, '/').nth(3));
+        release_name
+            .and_then(|name| changed.strip_suffix(name)?.strip_suffix('/'))
+            .unwrap_or_else(|| path::parent(changed))
+    }
+
     /// Whether a change at `path` can belong to a configuration.
     pub(crate) fn may_be_at(path: &str) -> bool {
         let is_below = |root: &str| path.strip_prefix(root).is_some_and(|rest| rest.starts_with('/'));

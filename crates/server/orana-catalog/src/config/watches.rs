@@ -12,7 +12,6 @@ use ahash::RandomState;
 use orana_access::Caller;
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, MemberHandle, Reservation};
-use orana_state::path;
 use orana_wire::nacos::content_md5;
 use tokio::sync::Notify;
 
@@ -80,7 +79,7 @@ impl ConfigWatches {
     pub(crate) fn mark(&self, changed: &str) {
         self.change_count.fetch_add(1, Ordering::AcqRel);
         let table = self.table.lock();
-        for path in [changed, path::parent(changed)] {
+        for path in [changed, ConfigId::watched_parent(changed)] {
             let configs = table.by_path.get(path).into_iter().flatten();
             configs.for_each(|config| self.make_stale(config));
         }

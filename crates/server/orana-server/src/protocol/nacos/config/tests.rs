@@ -295,6 +295,12 @@ async fn listeners_hear_of_changes_of_all_protocols() {
     write(&service.member, "/dubbo/config/g/d", Some("1")).await;
     write(&service.member, "/dubbo/config/g/d", None).await;
     wait([2, 2]).await;
+    let tagged = change("2", None, &[("tag", "zone/a")]);
+    service.publish(&other, &tagged).await.expect("published");
+    wait([2, 3]).await;
+    let audience = Audience::Tag("zone/a".to_owned());
+    service.remove(&other, Some(audience)).await.expect("removed");
+    wait([2, 4]).await;
     drop(subscriptions);
     assert_eq!(service.catalog.listened_config_count(), 0);
 }
