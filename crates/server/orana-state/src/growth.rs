@@ -73,6 +73,14 @@ fn owning_namespace(stored: &str) -> &str {
     stored.split_once('@').map_or(stored, |(namespace, _)| namespace)
 }
 
+/// The namespace of the config or canary release whose content is at `path`.
+fn namespace_of_config(path: &str) -> &str {
+    path.strip_prefix(history::CONFIG_AREA_PATH)
+        .or_else(|| path.strip_prefix(history::CANARY_AREA_PATH))
+        .and_then(|names| names.split_once('/'))
+        .map_or(PUBLIC_NAMESPACE, |(namespace, _)| namespace)
+}
+
 /// The kind of a node without a lease.
 fn kind_of_node(path: &str, data: Option<&[u8]>) -> GrowthKind {
     let bytes = path.len() + data.map_or(0, <[u8]>::len);
@@ -231,11 +239,13 @@ impl State {
             }
         }
         for (path, versions) in self.histories().filter(|(path, _)| !self.stored_text(path).is_empty()) {
-            let names = path
-                .strip_prefix(Area::Configs.path_prefix())
-                .or_else(|| path.strip_prefix(history::CANARY_AREA_PATH))
-                .and_then(|names| names.split_once('/'));
-            add(names.map_or(PUBLIC_NAMESPACE, |(namespace, _)| namespace), versions);
+            add(namespace_of_config(path), versions);
+        }
+        if let Some(area) = self.system_node(&[Area::ConfigAttributes.name()]) {
+            for attributes in self.tree.children(area) {
+                let path = self.tree.node(attributes).system_name();
+                add(namespace_of_config(path), attributes);
+            }
         }
         sizes
     }

@@ -274,3 +274,14 @@ fn a_stale_write_keeps_a_data_key_only_for_the_same_content() {
         assert_eq!(fixture.config(&id).version().expect("a version").data_key, expected);
     }
 }
+
+#[test]
+fn attributes_count_toward_the_size_of_their_namespace() {
+    let mut fixture = Fixture::default();
+    let mut described = version("1", "").expect("a version");
+    described.attributes.description = "d".repeat(60_000);
+    // A release for a tag has no history, so its attributes are stored only once.
+    fixture.write(&id("dev", "G", "k"), Some(Audience::Tag("a".into())), Some(described));
+    let sizes = fixture.state.namespace_bytes();
+    assert!(sizes["dev"] > 60_000 && sizes["public"] < 60_000, "{sizes:?}");
+}
