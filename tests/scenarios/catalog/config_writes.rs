@@ -49,6 +49,7 @@ fn every_nacos_api_keeps_the_attributes_that_a_write_omits() {
             &format!("PUT /nacos/v3/admin/cs/config/metadata?{NAME}&desc=new"),
             "",
         )?;
+        nacos.expect(400, &format!("PUT /nacos/v3/admin/cs/config/metadata?{NAME}"), "")?;
         ensure_stored(&nacos, json!({"content": "2", "desc": "new", "configTags": "core"}))
     });
 }
@@ -171,5 +172,21 @@ fn a_promotion_is_rejected_if_the_canary_or_the_config_has_changed() {
         api.expect(409, &promote, "{}")?;
         api.expect(200, &promote, json!({"if_match": "*"}))?;
         ensure_stored(&nacos, json!({"content": "second", "desc": "later"}))
+    });
+}
+
+#[tier(basic)]
+fn publishing_the_ciphertext_of_the_canary_keeps_its_data_key() {
+    run_scenario("config-canary-ciphertext", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let nacos = AdminClient::new(cluster.ports[0].nacos);
+        for (content, data_key) in [("new", "new-key"), ("old", "old-key"), ("plain", "")] {
+            publish(&nacos, "content=old&encryptedDataKey=old-key")?;
+            publish(&nacos, "content=new&encryptedDataKey=new-key&betaIps=10.1.0.1")?;
+            api.expect(200, &format!("PUT /v1/{CONFIG}?if_match=*"), content)?;
+            ensure_stored(&nacos, json!({"content": content, "encryptedDataKey": data_key}))?;
+        }
+        Ok(())
     });
 }

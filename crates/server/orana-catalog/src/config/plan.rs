@@ -386,11 +386,11 @@ impl Catalog {
         let operation = if publication.patch.is_some() { "write" } else { "delete" };
         caller.require(Role::Client, operation, &id.data_id)?;
         // Dubbo providers do not wait for the leader, so that they can restart while quorum is lost.
-        let may_lag = self.member.has_other_members() && !publication.is_generated(id);
+        let may_lag = || self.member.has_other_members() && !publication.is_generated(id);
         for _ in 0..MAX_ATTEMPTS {
             let mut planned = self.plan_publication(caller, id, publication);
             // A lagging follower can mistake a write for a repetition, or reject a correct checksum.
-            if may_lag && matches!(planned, Ok(None) | Err(CatalogError::Replaced(_))) {
+            if matches!(planned, Ok(None) | Err(CatalogError::Replaced(_))) && may_lag() {
                 if self.member.has_lost_quorum() {
                     self.member.check_quorum()?;
                 }

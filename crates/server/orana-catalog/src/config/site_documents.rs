@@ -13,7 +13,7 @@ use orana_wire::discovery::{ApplicationNames, MetadataInfo};
 
 use super::dubbo::{MAX_MAPPED_APPLICATIONS, is_metadata_document};
 use super::id::{MAPPING_GROUP, MAPPING_ROOT, METADATA_ROOT};
-use super::{Config, ConfigId, ConfigPlan, ConfigWrite, Version};
+use super::{AttributePatch, Config, ConfigId, ConfigPlan, ConfigWrite, Version};
 use crate::{Author, CatalogError, ServiceId};
 
 /// The metadata in which an instance names its document.
@@ -162,7 +162,7 @@ impl SiteDocumentPlan {
                     content: content.into(),
                     ..Version::default()
                 }),
-                named: None,
+                named: Some(AttributePatch::default()),
                 expected: Some(changed),
             };
             plan.writes.add(state, &[], Author::Server, &write)?;

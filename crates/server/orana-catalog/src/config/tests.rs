@@ -1,8 +1,11 @@
 //! Plans, applied to a state, and what readers and the history then say.
 
+use std::collections::BTreeMap;
+
+use orana_access::AccessScopes;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Area, CommandAction, RecordWrite, WriteOp};
+use orana_state::{Area, CommandAction, RecordWrite, ServiceDirectory, WriteOp};
 
 use super::*;
 use crate::fixture::Fixture;
@@ -284,4 +287,20 @@ fn attributes_count_toward_the_size_of_their_namespace() {
     fixture.write(&id("dev", "G", "k"), Some(Audience::Tag("a".into())), Some(described));
     let sizes = fixture.state.namespace_bytes();
     assert!(sizes["dev"] > 60_000 && sizes["public"] < 60_000, "{sizes:?}");
+}
+
+#[test]
+fn a_site_link_keeps_the_attributes_of_a_mapping() {
+    let mut fixture = Fixture::default();
+    let id = id("dev", "mapping", "a.Cart");
+    fixture.write(&id, None, version("cart", "text"));
+    let plan = SiteDocumentPlan::new(
+        &fixture.state,
+        &AccessScopes::default(),
+        &ServiceDirectory::new("dev", "/services/shop"),
+        &["a.Cart".to_owned()],
+        &BTreeMap::new(),
+    );
+    fixture.apply(CommandAction::Audited(Box::new(plan.expect("a plan").writes.change)));
+    assert_eq!(fixture.config(&id).version(), version("cart,shop", "text").as_ref());
 }

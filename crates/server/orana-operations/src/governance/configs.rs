@@ -177,7 +177,15 @@ impl Operations {
             return Err(OperationError::missing("content"));
         }
         let config = Config::read(&snapshot.state, &id)?;
-        let write = PlannedWrite::new(&config, Some(requested_version(config.version(), &mut request)));
+        let mut version = requested_version(config.version(), &mut request);
+        // Publishing the canary's content is a manual promotion, and this request has no way to send a data key.
+        if let Some(release) = canary::open_release(&config)
+            && release.stored.version.content == version.content
+            && version.data_key.is_empty()
+        {
+            version.data_key.clone_from(&release.stored.version.data_key);
+        }
+        let write = PlannedWrite::new(&config, Some(version));
         match (&request.if_match, request.if_none_match.as_deref()) {
             (Some(known), _) => Precondition::Matches(known).check(&write, caller)?,
             (None, Some("*")) => Precondition::IsNew.check(&write, caller)?,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_state::audit::AuditNote;
+use orana_state::config_attributes::{AttributePatch, AttributeWrite};
 use orana_state::{
     AclEntry, Area, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome,
     InstanceKind, LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner,
@@ -239,7 +240,16 @@ fn unapplied_commands() -> Vec<Command> {
                 expected: vec![("/a".into(), Zxid(7))],
                 writes: vec![WriteOp::Reject(RejectionReason::NoNode)],
                 records: vec![RecordWrite::new(Area::Drains, &["h:1"], None)],
-                attributes: Vec::new(),
+                attributes: vec![AttributeWrite {
+                    path: "/a".into(),
+                    data_key: Some("key".into()),
+                    patch: AttributePatch {
+                        format: Some("yaml".into()),
+                        description: Some(String::new()),
+                        claimed_user: "ann".into(),
+                        ..AttributePatch::default()
+                    },
+                }],
                 drain_scope: orana_state::drain::DrainScope {
                     directories: [orana_state::ServiceDirectory::new("public", "/services/a")].into(),
                     searched: Some(Zxid(6)),

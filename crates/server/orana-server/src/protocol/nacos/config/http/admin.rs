@@ -135,6 +135,10 @@ async fn change_attributes(request: ConfigRequest) -> Response {
             tags: named("configTags"),
             ..AttributePatch::default()
         };
+        if attributes == AttributePatch::default() {
+            let reason = "Required parameter 'desc' or 'configTags' is missing; send an empty value to clear it";
+            return Err(ConfigError::Invalid(reason.to_owned()));
+        }
         let publication = Publication {
             audience: None,
             replaced_md5: None,
