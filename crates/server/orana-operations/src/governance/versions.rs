@@ -26,6 +26,9 @@ use crate::{OperationError, OperationResult, Operations};
 
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";
+/// How much live content one request compares with canary content. Each event compares the whole live version
+/// again, so hundreds of small canaries of one large config would otherwise occupy a thread for minutes.
+const MAX_CANARY_COMPARISON_BYTES: usize = 16 << 20;
 
 pub(super) fn etag(changed: Zxid) -> String {
     format!("\"{}\"", changed.0)
@@ -195,6 +198,18 @@ fn describe_canary_change(history: &[HistoryEntry], id: &ConfigId, change: Canar
     }
 }
 
+/// Lists every change, but summarizes only the newest ones if the config is large.
+fn describe_canary_changes(history: &[HistoryEntry], id: &ConfigId, changes: Vec<CanaryChange>) -> Vec<CanaryEvent> {
+    let largest = history.iter().map(|entry| content_size(entry.version.as_ref())).max();
+    let max_summaries = MAX_CANARY_COMPARISON_BYTES / largest.unwrap_or_default().max(1);
+    let mut events = Vec::new();
+    for change in changes {
+        let compared = if events.len() < max_summaries { history } else { &[] };
+        events.push(describe_canary_change(compared, id, change));
+    }
+    events
+}
+
 impl Operations {
     /// Lists the history of a configuration.
     pub async fn list_versions(
@@ -216,10 +231,7 @@ impl Operations {
         Ok(VersionList {
             page: selected.page,
             versions: selected.rows,
-            canary_events: canary_changes
-                .into_iter()
-                .map(|change| describe_canary_change(&history, &id, change))
-                .collect(),
+            canary_events: describe_canary_changes(&history, &id, canary_changes),
         })
     }
 
@@ -288,5 +300,38 @@ impl Operations {
         let (snapshot, id) = self.open_config(caller, path, Access::Read).await?;
         let history = history(&snapshot.state, &id)?;
         Ok((id, history))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_newest_canary_events_of_a_large_config_are_summarized() {
+        let version = |content: &str| Version {
+            content: content.into(),
+            ..Version::default()
+        };
+        let entry = |zxid: i64, content: &str| HistoryEntry {
+            number: zxid.unsigned_abs(),
+            zxid: Zxid(zxid),
+            at: 0,
+            version: Some(version(content)),
+            audit: None,
+        };
+        let history = [entry(2, "a: 1"), entry(1, &"x".repeat(MAX_CANARY_COMPARISON_BYTES / 2))];
+        let changes = [5, 4, 3].map(|zxid| CanaryChange {
+            kind: CanaryEventKind::Updated,
+            zxid: Zxid(zxid),
+            at: 0,
+            audience: Audience::Label("zone=a".into()),
+            version: version("a: 2"),
+            audit: None,
+        });
+        let id = ConfigId::new("public", "G", "a.yaml").unwrap();
+        let events = describe_canary_changes(&history, &id, changes.into());
+        let summarized: Vec<bool> = events.iter().map(|event| event.change.is_some()).collect();
+        assert_eq!(summarized, [true, true, false]);
     }
 }
