@@ -71,7 +71,7 @@ impl ConsumerArgs {
 
     /// The name and the host of the calling application.
     pub(crate) fn caller(&self) -> (&str, Option<&str>) {
-        match self.application.split_once('@') {
+        match self.application.rsplit_once('@') {
             Some((name, host)) => (name, self.host.as_deref().or(Some(host))),
             None => (&self.application, self.host.as_deref().or(self.default_host.as_deref())),
         }

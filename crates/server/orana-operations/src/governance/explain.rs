@@ -23,7 +23,9 @@ use crate::{OperationError, OperationResult, Operations};
 /// The registered consumer with this name or application, or else one that stands in.
 fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {
     let is_wanted = |consumer: &&RoutedConsumer| {
-        wanted.is_none_or(|wanted| consumer.name == wanted || consumer.name.split('@').next() == Some(wanted))
+        wanted.is_none_or(|wanted| {
+            consumer.name == wanted || describe_consumer_name(&consumer.name).application == wanted
+        })
     };
     let registered = service.consumers.iter().find(is_wanted).cloned();
     registered.unwrap_or_else(|| service.assumed_consumer(wanted.unwrap_or("any")))
@@ -184,5 +186,21 @@ impl Operations {
             candidate.site = remote.get(&candidate.address).and_then(|provider| provider.site());
         }
         Ok(described)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_application_name_can_contain_an_at_sign() {
+        let mut service = RoutedService::example(1, 1);
+        let subscriber = service.assumed_consumer("@shop/web@10.0.1.7");
+        service.consumers.push(subscriber);
+
+        let found = find_consumer(&service, Some("@shop/web"));
+        assert_eq!(found.name, "@shop/web@10.0.1.7");
+        assert_eq!(found.url.parameter("application"), Some("@shop/web"));
     }
 }

@@ -162,7 +162,7 @@ impl RoutedService {
 
     /// A consumer that is not registered. `name` is `APPLICATION` or `APPLICATION@HOST`.
     pub(super) fn assumed_consumer(&self, name: &str) -> RoutedConsumer {
-        let (application, host) = name.split_once('@').unwrap_or((name, "127.0.0.1"));
+        let (application, host) = name.rsplit_once('@').unwrap_or((name, "127.0.0.1"));
         let url = ServiceUrl::builder("consumer", host)
             .set("application", application)
             .build();
