@@ -7,8 +7,8 @@ use orana_access::Caller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberHandle, MemberQueryHandler};
-use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, Zxid};
-use tokio::sync::watch;
+use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, State, Zxid};
+use tokio::sync::{Semaphore, watch};
 
 use crate::deregistration::{self, WithdrawalHistory};
 use crate::feed::ChangeFeed;
@@ -25,6 +25,10 @@ const INDEX_INTERVAL: Duration = Duration::from_millis(50);
 /// After a round, the index rests this many times as long as the round took. So it has a tenth of one thread,
 /// however many writes arrive. A request updates what it needs at once.
 const INDEX_REST_FACTOR: u32 = 9;
+/// Limits the DNS lookups of health checks, because a lookup blocks a thread even after its check has timed out.
+const MAX_CONCURRENT_LOOKUPS: usize = 128;
+/// A search can read the content of every config in a namespace.
+const MAX_CONCURRENT_SEARCHES: usize = 2;
 
 /// The settings of the catalog.
 #[derive(Clone, Debug)]
@@ -54,6 +58,8 @@ pub struct Catalog {
     /// The HTTP clients that follow lists.
     pub list_reads: ListReads,
     fork_changes: watch::Sender<()>,
+    pub(crate) lookup_permits: Arc<Semaphore>,
+    search_permits: Arc<Semaphore>,
 }
 
 /// The party in whose name a write is made.
@@ -85,6 +91,8 @@ impl Catalog {
             changes: watch::Sender::new(()),
             list_reads: ListReads::default(),
             fork_changes: watch::Sender::new(()),
+            lookup_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LOOKUPS)),
+            search_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_SEARCHES)),
             member,
             config,
             feed,
@@ -184,6 +192,24 @@ impl Catalog {
         let catalog = self.clone();
         let done = spawn_blocking(move || work(&catalog)).await;
         done.map_err(|_| CatalogError::Overloaded("shutting down"))
+    }
+
+    /// Runs an expensive search over a copy of the state on a blocking thread. Waits while too many other searches are
+    /// running on this member.
+    ///
+    /// # Errors
+    /// The error of `search`, or [`CatalogError::Overloaded`] if the server is shutting down.
+    pub async fn search_blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        search: impl FnOnce(&State) -> Result<T, CatalogError> + Send + 'static,
+    ) -> Result<T, CatalogError> {
+        // The semaphore is never closed. The thread owns the permit, because it keeps running if the client disconnects.
+        let permit = self.search_permits.clone().acquire_owned().await;
+        let found = self.blocking(move |catalog| {
+            let _permit = permit;
+            search(&catalog.member.clone_state())
+        });
+        found.await?
     }
 
     /// Executes a command. `subject` names the path in a rejection by an ACL.

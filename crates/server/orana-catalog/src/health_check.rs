@@ -19,6 +19,7 @@ use ahash::RandomState;
 use orana_member::supervisor::Subtasks;
 use orana_state::setting::{CheckMethod, CheckOutcome, HealthCheck, InstanceKey, SettingWrite};
 use orana_state::{ClientProtocol, RejectionReason, ServiceDirectory};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use self::probe::CheckResult;
@@ -131,7 +132,7 @@ impl Catalog {
                         next_search = now + SEARCH_INTERVAL;
                         instances = self.own_share(instances).await;
                     }
-                    start_due_checks(&mut instances, &mut checks, now);
+                    start_due_checks(&mut instances, &mut checks, &self.lookup_permits, now);
                 }
                 Some((target, result)) = checks.join_next() => {
                     let Some(instance) = instances.get_mut(&target) else { continue };
@@ -268,7 +269,12 @@ impl Catalog {
     }
 }
 
-fn start_due_checks(instances: &mut CheckedInstances, checks: &mut Subtasks<(CheckTarget, CheckResult)>, now: Instant) {
+fn start_due_checks(
+    instances: &mut CheckedInstances,
+    checks: &mut Subtasks<(CheckTarget, CheckResult)>,
+    lookups: &Arc<Semaphore>,
+    now: Instant,
+) {
     for target in select_due(instances, MAX_RUNNING_CHECKS.saturating_sub(checks.count()), now) {
         let Some(instance) = instances.get_mut(&target) else {
             continue;
@@ -276,8 +282,9 @@ fn start_due_checks(instances: &mut CheckedInstances, checks: &mut Subtasks<(Che
         instance.schedule.is_running = true;
         let check = instance.check.clone();
         let reach = instance.reach.clone();
+        let lookups = lookups.clone();
         checks.spawn(async move {
-            let result = probe::run(&check, &target.instance.address(), &reach).await;
+            let result = probe::run(&check, &target.instance.address(), &reach, &lookups).await;
             (target, result)
         });
     }

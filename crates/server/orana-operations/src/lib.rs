@@ -23,6 +23,7 @@ mod expiry;
 mod fixture;
 mod governance;
 mod inventory;
+mod limits;
 mod masking;
 mod members;
 mod metric_history;

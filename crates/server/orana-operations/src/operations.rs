@@ -18,6 +18,7 @@ use tokio::sync::watch;
 use crate::drains::{DrainObservations, FollowerContacts, ShownCopies};
 use crate::events::EventLog;
 use crate::inventory::EvaluationCache;
+use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::monitor::SeriesStore;
 use crate::paging::PageSelector;
@@ -78,6 +79,7 @@ pub struct Operations {
     pub(crate) followers: FollowerContacts,
     pub(crate) shown_copies: Arc<ShownCopies>,
     pub(crate) evaluations: EvaluationCache,
+    pub(crate) limits: OperationLimits,
     pub(crate) stopping: watch::Receiver<bool>,
 }
 
@@ -102,6 +104,7 @@ impl Operations {
             followers: FollowerContacts::default(),
             shown_copies: Arc::new(ShownCopies::new(unix_ms())),
             evaluations: EvaluationCache::default(),
+            limits: OperationLimits::default(),
             catalog,
             access,
             config,

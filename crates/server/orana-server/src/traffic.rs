@@ -15,6 +15,10 @@ pub(crate) struct TrafficCounters {
     pub(crate) errors: AtomicU64,
     /// One duration for each push: from the change until the push leaves.
     pub(crate) pushes: DurationHistogram,
+    /// Pushed instance lists that need an acknowledgment. Only Nacos over gRPC counts these.
+    pub(crate) sent_lists: AtomicU64,
+    /// How many of the `sent_lists` clients have acknowledged.
+    pub(crate) acknowledged_lists: AtomicU64,
 }
 
 /// The counters of the protocol adapters that share the HTTP ports.

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Request, StatusCode, header};
@@ -16,9 +17,6 @@ use super::reach::AllowedTargets;
 
 /// Time for a connection, and then for an answer.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// A lookup blocks a thread beyond the timeout of its check.
-static LOOKUPS: Semaphore = Semaphore::const_new(128);
 
 /// The result of one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,10 +41,16 @@ pub(super) fn describe(check: &HealthCheck, address: &Address<'_>) -> String {
     }
 }
 
-/// Follows no redirect, so the only connection is the one to the instance.
-pub(super) async fn run(check: &HealthCheck, address: &Address<'_>, reach: &AllowedTargets) -> CheckResult {
+/// Follows no redirect, so the only connection is the one to the instance. Resolving a host name takes a permit from
+/// `lookups`; if none is free, the check is postponed.
+pub(super) async fn run(
+    check: &HealthCheck,
+    address: &Address<'_>,
+    reach: &AllowedTargets,
+    lookups: &Arc<Semaphore>,
+) -> CheckResult {
     let target = address.with_port(check.port.unwrap_or(address.port));
-    let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach)).await {
+    let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach, lookups)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(result)) => return result,
         Err(_) => return CheckResult::Unhealthy,
@@ -65,8 +69,12 @@ pub(super) async fn run(check: &HealthCheck, address: &Address<'_>, reach: &Allo
     }
 }
 
-async fn connect(target: &Address<'_>, reach: &AllowedTargets) -> Result<TcpStream, CheckResult> {
-    let mut addresses = resolve(target).await?;
+async fn connect(
+    target: &Address<'_>,
+    reach: &AllowedTargets,
+    lookups: &Arc<Semaphore>,
+) -> Result<TcpStream, CheckResult> {
+    let mut addresses = resolve(target, lookups).await?;
     addresses.retain(|address| reach.includes(address.ip()));
     if addresses.is_empty() {
         return Err(CheckResult::OutOfReach);
@@ -79,11 +87,14 @@ async fn connect(target: &Address<'_>, reach: &AllowedTargets) -> Result<TcpStre
         })
 }
 
-async fn resolve(target: &Address<'_>) -> Result<Vec<SocketAddr>, CheckResult> {
+async fn resolve(target: &Address<'_>, lookups: &Arc<Semaphore>) -> Result<Vec<SocketAddr>, CheckResult> {
     if let Ok(address) = target.host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, target.port)]);
     }
-    let permit = LOOKUPS.try_acquire().map_err(|_| CheckResult::Postponed)?;
+    let permit = lookups
+        .clone()
+        .try_acquire_owned()
+        .map_err(|_| CheckResult::Postponed)?;
     let name = (target.host.to_string(), target.port);
     let lookup = orana_member::panic_policy::spawn_blocking(move || {
         let _permit = permit;
@@ -141,6 +152,7 @@ mod tests {
                 let _ = stream.write_all(format!("HTTP/1.1 {status}\r\n\r\n").as_bytes()).await;
             }
         });
+        let lookups = Arc::new(Semaphore::new(1));
         let check = |method| HealthCheck { method, port: None };
         let tcp = check(CheckMethod::Tcp);
         let http = check(CheckMethod::Http {
@@ -148,30 +160,31 @@ mod tests {
             headers: Vec::new(),
         });
         assert_eq!(
-            run(&tcp, &address, &AllowedTargets::Everywhere).await,
+            run(&tcp, &address, &AllowedTargets::Everywhere, &lookups).await,
             CheckResult::Healthy
         );
         assert_eq!(
-            run(&http, &address, &AllowedTargets::Everywhere).await,
+            run(&http, &address, &AllowedTargets::Everywhere, &lookups).await,
             CheckResult::Healthy
         );
         assert_eq!(
-            run(&http, &address, &AllowedTargets::Everywhere).await,
+            run(&http, &address, &AllowedTargets::Everywhere, &lookups).await,
             CheckResult::Refused
         );
         assert_eq!(
-            run(&http, &address, &AllowedTargets::Everywhere).await,
+            run(&http, &address, &AllowedTargets::Everywhere, &lookups).await,
             CheckResult::Unhealthy
         );
         server.await.expect("the server ends");
         assert_eq!(
-            run(&tcp, &address, &AllowedTargets::Everywhere).await,
+            run(&tcp, &address, &AllowedTargets::Everywhere, &lookups).await,
             CheckResult::Refused
         );
     }
 
     #[tokio::test]
     async fn no_spelling_of_loopback_is_reached_for_a_remote_client() {
+        let lookups = Arc::new(Semaphore::new(1));
         let check = HealthCheck {
             method: CheckMethod::Tcp,
             port: None,
@@ -185,9 +198,17 @@ mod tests {
             "127.1",
         ] {
             let address = Address::new(host, 1);
-            let result = run(&check, &address, &AllowedTargets::Networks([].into())).await;
+            let result = run(&check, &address, &AllowedTargets::Networks([].into()), &lookups).await;
             assert_eq!(result, CheckResult::OutOfReach, "{host}");
         }
+    }
+
+    #[tokio::test]
+    async fn only_host_names_are_postponed_at_the_lookup_limit() {
+        let exhausted = Arc::new(Semaphore::new(0));
+        let by_name = resolve(&Address::parse("localhost:1"), &exhausted).await;
+        assert_eq!(by_name, Err(CheckResult::Postponed));
+        assert!(resolve(&Address::parse("127.0.0.1:1"), &exhausted).await.is_ok());
     }
 
     #[test]

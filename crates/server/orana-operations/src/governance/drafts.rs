@@ -11,7 +11,6 @@ use orana_member::unix_ms;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Semaphore;
 
 use crate::{OperationError, OperationResult, Operations};
 
@@ -21,8 +20,6 @@ const MAX_DRAFT_BYTES: usize = 128 << 10;
 const RETENTION_MS: i64 = 30 * 86_400_000;
 /// The author of a younger draft counts as editing. The console saves a draft while the user types.
 const EDITING_MS: i64 = 5 * 60_000;
-/// Concurrent saves would all pass the limits before the first one is applied.
-static SAVES: Semaphore = Semaphore::const_new(1);
 
 /// Stored as JSON.
 #[derive(Serialize, Deserialize)]
@@ -142,7 +139,12 @@ impl Operations {
                 ),
             ));
         }
-        let _permit = SAVES.acquire().await.map_err(OperationError::internal)?;
+        let _permit = self
+            .limits
+            .draft_saves
+            .acquire()
+            .await
+            .map_err(OperationError::internal)?;
         let name = self.member.read(|state| record_name(state, &id, &author_of(caller)));
         self.member.read(|state| check_room(state, &name))?;
         let outcome = self.member.propose(write(&name, Some(data))).await?;

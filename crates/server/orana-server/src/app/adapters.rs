@@ -112,6 +112,7 @@ impl Adapters {
             catalog,
             operations: operations.clone(),
             granted_leases: Default::default(),
+            limits: Default::default(),
             streams,
             traffic: connected.http_traffic.api.clone(),
             translators: CopyTranslators {

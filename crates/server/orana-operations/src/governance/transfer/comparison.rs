@@ -9,11 +9,10 @@ use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
 use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
 
-use super::RUNNING_TRANSFERS;
 use super::selection::{parse_name, visible_ids};
 use crate::governance::versions::{text_of, unified_diff};
 use crate::masking::sees_secrets;
-use crate::{OperationError, OperationResult, Operations};
+use crate::{OperationResult, Operations};
 
 /// After this time, the rows have no differences.
 const DIFF_TIME: Duration = Duration::from_secs(1);
@@ -92,7 +91,7 @@ impl Operations {
         }
         self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
-        let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
+        let permit = self.transfer_permit().await?;
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |_| {

@@ -25,7 +25,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, Snapshot};
 use orana_core::audit::AuditEvent;
 use orana_wire::nacos::archive::MAX_CONFIGS;
-use tokio::sync::Semaphore;
+use tokio::sync::OwnedSemaphorePermit;
 
 use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
 pub use self::preload::ConfigPreload;
@@ -36,8 +36,6 @@ use crate::{OperationError, OperationResult, Operations};
 /// A dry run asks all members for the listeners of this many configurations.
 const MAX_COUNTED_CONFIGS: usize = 200;
 const PARALLEL_COUNTS: usize = 8;
-/// A transfer holds its texts several times.
-static RUNNING_TRANSFERS: Semaphore = Semaphore::const_new(2);
 
 /// The entry in the audit log, and how to write.
 struct TransferRequest {
@@ -153,7 +151,7 @@ impl Operations {
         caller: &Caller,
         request: ExportConfigs,
     ) -> OperationResult<ExportedConfigs> {
-        let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
+        let permit = self.transfer_permit().await?;
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |_| {
@@ -171,13 +169,18 @@ impl Operations {
         .await
     }
 
+    async fn transfer_permit(&self) -> OperationResult<OwnedSemaphorePermit> {
+        let permit = self.limits.transfers.clone().acquire_owned().await;
+        permit.map_err(OperationError::internal)
+    }
+
     async fn transfer(
         self: &Arc<Self>,
         caller: &Caller,
         order: TransferRequest,
         load: impl FnOnce(&Snapshot, &Caller) -> OperationResult<TransferInput> + Send + 'static,
     ) -> OperationResult<TransferPlan> {
-        let permit = RUNNING_TRANSFERS.acquire().await.map_err(OperationError::internal)?;
+        let permit = self.transfer_permit().await?;
         let snapshot = self.catalog.snapshot().await?;
         let planner = caller.clone();
         let terms = order.terms;

@@ -21,14 +21,10 @@ use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, Prometheus
 use orana_api::processes::InstanceState;
 use orana_catalog::{Instance, Service};
 use orana_member::unix_ms;
-use tokio::sync::Semaphore;
 
 use crate::inventory::{describe_health, may_read_details, visible_services};
 use crate::{OperationError, OperationResult, Operations};
 use labels::LabelSet;
-
-/// One list at a time, so that many readers of a large registry take one thread.
-static LISTINGS: Semaphore = Semaphore::const_new(1);
 
 /// The services that a caller may read.
 struct ReadableServices {
@@ -146,7 +142,8 @@ impl Operations {
         namespace: Option<String>,
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> OperationResult<PrometheusTargetList> {
-        let permit = LISTINGS.acquire().await.map_err(OperationError::internal)?;
+        let permits = self.limits.target_listings.clone();
+        let permit = permits.acquire_owned().await.map_err(OperationError::internal)?;
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |_| {

@@ -103,7 +103,7 @@ pub(super) async fn subscribe_to_topics(
         .and_then(|id| id.to_str().ok()?.parse().ok());
     let names = query.topics.as_deref().unwrap_or_default();
     if !query.deltas && names.split(',').any(operator::events::has_topic) {
-        return operator::events::subscribe(&server.api.operations, server.caller.clone(), names, last);
+        return operator::events::subscribe(&server.api, server.caller.clone(), names, last);
     }
     server.catch_up_with(last).await?;
     let is_behind = server.is_behind(last);

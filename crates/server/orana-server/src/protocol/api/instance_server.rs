@@ -18,18 +18,20 @@ use tokio::sync::watch;
 
 use super::granted_leases::GrantedLeases;
 use super::imports::CopyTranslators;
+use super::limits::ApiLimits;
 use super::open_streams::OpenStreams;
 use crate::http::{ApiError, HttpConnection};
 use crate::traffic::TrafficCounters;
 
-/// The state of the routes for applications.
+/// The state of the routes for applications and of all streams. The HTTP ports of a server share it.
 pub(crate) struct InstanceApi {
     pub(crate) catalog: Arc<Catalog>,
-    /// For the topics of operators in `/v1/events`.
+    /// For the audit stream and the operator topics in `/v1/events`.
     pub(crate) operations: Arc<Operations>,
     pub(crate) translators: CopyTranslators,
     pub(crate) granted_leases: GrantedLeases,
     pub(crate) streams: Arc<OpenStreams>,
+    pub(crate) limits: ApiLimits,
     pub(crate) traffic: Arc<TrafficCounters>,
     pub(crate) stopping: watch::Receiver<bool>,
 }

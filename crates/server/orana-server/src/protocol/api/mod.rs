@@ -17,6 +17,7 @@ mod instance_list;
 mod instance_server;
 mod instances;
 mod interfaces;
+mod limits;
 mod new_instance;
 mod open_streams;
 mod operator;
@@ -111,17 +112,16 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
     let member = parts.instances.catalog.member().clone();
     let administrators = RouteAccess::AdminOrServerUser(parts.guard.clone());
     let backups = backup::BackupSource::new(member.clone());
-    let mut api = ApiRouter::new().add(&parts.status, route(Viewer, status)).add_handlers(
-        &backups,
-        administrators.clone(),
-        routes!(backup::get_backup),
-    );
+    let export_permits = parts.instances.limits.exports.clone();
+    let mut api = ApiRouter::new(export_permits)
+        .add(&parts.status, route(Viewer, status))
+        .add_handlers(&backups, administrators.clone(), routes!(backup::get_backup));
     api = cluster::add_routes(api, &member, &administrators);
     api = api.add(&member, route(administrators.clone(), imported_stats::import_stats));
     api = operator::add_routes(api, &parts.operations);
     api = sites::add_routes(api, &parts.operations, &parts.guard);
     api = api.add_handlers(
-        &parts.operations,
+        &parts.instances,
         RouteAccess::ViewerButNoGuest,
         routes!(operator::audit_stream::follow_audit),
     );

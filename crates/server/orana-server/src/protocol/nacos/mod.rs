@@ -21,7 +21,7 @@ use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_member::supervisor::Supervisor;
 use orana_operations::Operations;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 pub(crate) use naming::{heartbeat_interval, imported_registration};
 
@@ -30,6 +30,9 @@ use self::http::UdpPushes;
 use self::naming::NamingService;
 use crate::config::ServerConfig;
 use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read};
+
+/// Limits the memory that large config requests hold. Further requests wait.
+const MAX_CONCURRENT_LARGE_FORMS: usize = 16;
 
 /// A `POST` that only waits for changes.
 const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
@@ -58,6 +61,7 @@ pub(crate) struct NacosAdapter {
     access: Arc<AccessControl>,
     naming: Arc<NamingService>,
     udp_pushes: UdpPushes,
+    large_form_permits: Arc<Semaphore>,
     stopping: watch::Receiver<bool>,
     pub(crate) grpc: Arc<NacosGrpcAdapter>,
 }
@@ -80,6 +84,7 @@ impl NacosAdapter {
             access,
             naming,
             udp_pushes,
+            large_form_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LARGE_FORMS)),
             stopping: tasks.stopping(),
         });
         tasks.spawn_graceful("nacos-udp-push", push_task.run(tasks.stopping()));

@@ -14,14 +14,14 @@ use futures_util::{StreamExt, stream};
 use orana_access::Caller;
 use orana_operations::Operations;
 use serde::Deserialize;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::http::ApiError;
+use crate::protocol::api::InstanceApi;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// An empty line shows clients and proxies that the connection works.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
-static STREAMS: Semaphore = Semaphore::const_new(32);
 
 /// The parameters of the request.
 #[derive(Deserialize, utoipa::IntoParams)]
@@ -35,7 +35,7 @@ struct AuditStream {
     operations: Arc<Operations>,
     caller: Caller,
     after: i64,
-    _permit: SemaphorePermit<'static>,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl AuditStream {
@@ -82,17 +82,18 @@ impl AuditStream {
     )),
 )]
 pub(in crate::protocol::api) async fn follow_audit(
-    State(operations): State<Arc<Operations>>,
+    State(api): State<Arc<InstanceApi>>,
     Extension(caller): Extension<Caller>,
     query: Result<Query<AuditStreamQuery>, QueryRejection>,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let permit = STREAMS
-        .try_acquire()
+    let permits = api.limits.audit_streams.clone();
+    let permit = permits
+        .try_acquire_owned()
         .map_err(|_| ApiError::unavailable("too many streams of the audit log are open"))?;
     let entries = AuditStream {
-        after: query.after.unwrap_or_else(|| operations.revision()),
-        operations,
+        after: query.after.unwrap_or_else(|| api.operations.revision()),
+        operations: api.operations.clone(),
         caller,
         _permit: permit,
     };

@@ -14,16 +14,16 @@ use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
 use orana_operations::{OperationResult, Operations};
 use serde::Serialize;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::http::ApiError;
+use crate::protocol::api::InstanceApi;
 
 const MAX_TOPICS: usize = 16;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Statistics and subscribers change without a write. After this time, the stream reads its topics in any case.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-static STREAMS: Semaphore = Semaphore::const_new(500);
 
 #[derive(Clone, Debug, PartialEq)]
 enum Topic {
@@ -68,7 +68,7 @@ struct TopicStream {
     /// [`Operations::provisional_generation`] at that time.
     generation: Option<u64>,
     refreshed_at: Instant,
-    _permit: SemaphorePermit<'static>,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Topic {
@@ -200,7 +200,7 @@ pub(in crate::protocol::api) fn has_topic(name: &str) -> bool {
 /// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS` and `revision`, at most four events per
 /// second each. `last_id` is the `Last-Event-ID` of the client.
 pub(in crate::protocol::api) fn subscribe(
-    operations: &Arc<Operations>,
+    api: &InstanceApi,
     caller: Caller,
     topics: &str,
     last_id: Option<i64>,
@@ -217,17 +217,18 @@ pub(in crate::protocol::api) fn subscribe(
         let expected = "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`";
         return Err(ApiError::field("topics", expected));
     };
-    let permit = STREAMS
-        .try_acquire()
+    let permits = api.limits.topic_streams.clone();
+    let permit = permits
+        .try_acquire_owned()
         .map_err(|_| ApiError::unavailable("too many streams are open"))?;
     // A greater id is older than a backup that was restored.
-    let first = if last_id > Some(operations.revision()) {
+    let first = if last_id > Some(api.operations.revision()) {
         Event::default().event("reset").data("{}")
     } else {
         Event::default().retry(RETRY_DELAY)
     };
     let topics = TopicStream {
-        operations: operations.clone(),
+        operations: api.operations.clone(),
         caller,
         topics,
         revision: last_id,

@@ -25,8 +25,6 @@ use crate::http::{ApiError, read_limited_body, session_token, set_session_cookie
 
 /// The body limit for a client without any role.
 const MAX_LOGIN_BYTES: usize = 8 << 10;
-/// An export can take hundreds of megabytes, so only one runs at a time.
-static EXPORTS: Semaphore = Semaphore::const_new(1);
 
 /// What the handlers of some routes work on.
 pub(in crate::protocol::api) trait RouteContext: Send + Sync + 'static {
@@ -108,7 +106,7 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn into_methods(self) -> MethodRouter {
+    pub(super) fn into_methods(self, export_permits: Arc<Semaphore>) -> MethodRouter {
         // Only the fields tell whether a request is a dry run, so `read_input` checks the full role.
         let least_access = if self.spec.fields.has("dry_run") {
             Role::Viewer.into()
@@ -119,7 +117,7 @@ impl Route {
         let route = Arc::new(self);
         least_access.protect(on(filter, move |request: Request| async move {
             let (mut head, body) = request.into_parts();
-            let result = route.handle(&mut head, body).await;
+            let result = route.handle(&mut head, body, export_permits).await;
             let mut response = result.unwrap_or_else(|error| error.at(head.uri.path()).into_response());
             let headers = response.headers_mut();
             headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -128,7 +126,7 @@ impl Route {
         }))
     }
 
-    async fn handle(&self, head: &mut Parts, body: Body) -> Result<Response, ApiError> {
+    async fn handle(&self, head: &mut Parts, body: Body, export_permits: Arc<Semaphore>) -> Result<Response, ApiError> {
         let caller = caller_of(head)?.clone();
         let input = self.spec.read_input(&caller, head, body).await?;
         let mut scope = RequestScope::of_fields(&input.fields);
@@ -139,7 +137,7 @@ impl Route {
         self.operation.context().admit(&caller, &scope, is_change).await?;
 
         if call.is_export {
-            let permit = EXPORTS.acquire().await.map_err(ApiError::internal)?;
+            let permit = export_permits.acquire_owned().await.map_err(ApiError::internal)?;
             let output = call.output.await?;
             let file = spawn_blocking(move || {
                 let _permit = permit;

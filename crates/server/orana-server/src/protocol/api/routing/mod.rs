@@ -24,6 +24,7 @@ use axum::routing::{MethodRouter, any, get};
 use axum::{Json, Router};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_api::Endpoint;
+use tokio::sync::Semaphore;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use self::dispatch::Route;
@@ -52,7 +53,10 @@ pub(super) enum RouteAccess {
 }
 
 /// The routes so far, with their description.
-pub(super) struct ApiRouter(OpenApiRouter);
+pub(super) struct ApiRouter {
+    router: OpenApiRouter,
+    export_permits: Arc<Semaphore>,
+}
 
 impl From<Role> for RouteAccess {
     fn from(role: Role) -> RouteAccess {
@@ -134,8 +138,11 @@ fn reject_unknown(head: &Parts, error: ApiError) -> ApiError {
 }
 
 impl ApiRouter {
-    pub(super) fn new() -> ApiRouter {
-        ApiRouter(OpenApiRouter::with_openapi(document::frame()))
+    pub(super) fn new(export_permits: Arc<Semaphore>) -> ApiRouter {
+        ApiRouter {
+            router: OpenApiRouter::with_openapi(document::frame()),
+            export_permits,
+        }
     }
 
     /// Adds the route of a request of `orana-api`. Its handler gets `context`.
@@ -147,17 +154,17 @@ impl ApiRouter {
         let spec = &route.spec;
         let descriptions: Vec<_> = spec.paths.iter().map(|path| document::describe(spec, path)).collect();
         let role = spec.access.role();
-        let methods = route.into_methods();
+        let methods = route.into_methods(self.export_permits.clone());
         for (schemas, mut paths) in descriptions {
             document::complete(&mut paths, role);
-            self.0 = self.0.routes((schemas, paths, methods.clone()));
+            self.router = self.router.routes((schemas, paths, methods.clone()));
         }
         self
     }
 
     /// Adds handlers that read their requests themselves, and that `#[utoipa::path]` describes.
     pub(super) fn add_handlers<S>(
-        self,
+        mut self,
         state: &S,
         access: impl Into<RouteAccess>,
         handlers: UtoipaMethodRouter<S>,
@@ -169,13 +176,14 @@ impl ApiRouter {
         let (schemas, mut paths, methods) = handlers;
         document::complete(&mut paths, access.role());
         let methods = access.protect(methods.with_state(state.clone()));
-        ApiRouter(self.0.routes((schemas, paths, methods)))
+        self.router = self.router.routes((schemas, paths, methods));
+        self
     }
 
     /// Adds the document itself, and the answers to unknown paths and methods. Only viewers learn which exist.
     pub(super) fn finish(self) -> Router {
         let viewers = RouteAccess::Role(Role::Viewer);
-        let (router, mut description) = self.0.split_for_parts();
+        let (router, mut description) = self.router.split_for_parts();
         document::finish(&mut description, viewers.role());
         let description = Arc::new(description);
         let response = get(move || std::future::ready(Json(description)));

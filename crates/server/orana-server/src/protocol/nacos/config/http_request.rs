@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_catalog::{Catalog, Config, ConfigClient, ConfigId, MAX_CONFIG_BYTES};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::{ConfigError, Publisher, config_id};
 use crate::protocol::nacos::NacosAdapter;
@@ -19,14 +19,13 @@ const MAX_FORM_BYTES: usize = 3 * MAX_CONFIG_BYTES + (64 << 10);
 
 /// Requests above this size wait until few enough others are in memory.
 const LARGE_FORM_BYTES: u64 = 1 << 20;
-static LARGE_FORMS: Semaphore = Semaphore::const_new(16);
 
 /// Parameters and client of a request.
 pub(super) struct ConfigRequest {
     pub(super) adapter: Arc<NacosAdapter>,
     pub(super) caller: Caller,
     pub(super) parameters: RequestParameters,
-    _permit: Option<SemaphorePermit<'static>>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl ConfigRequest {
@@ -117,7 +116,7 @@ impl FromRequest<Arc<NacosAdapter>> for ConfigRequest {
         };
         // The semaphore is never closed.
         let permit = if is_large {
-            LARGE_FORMS.acquire().await.ok()
+            adapter.large_form_permits.clone().acquire_owned().await.ok()
         } else {
             None
         };

@@ -8,7 +8,6 @@ use orana_catalog::{Catalog, CatalogError, Config, ConfigId, StoredVersion};
 use orana_state::State;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::content_md5;
-use tokio::sync::Semaphore;
 
 use super::ConfigError;
 use super::publication::{config_id, format_of, namespace};
@@ -19,23 +18,6 @@ const MAX_PAGE_BYTES: usize = 16 << 20;
 
 /// Maximum size of all patterns and tags of a search. Each configuration is compared with each of them.
 const MAX_CRITERIA_BYTES: usize = 1024;
-
-/// A search reads every text of a namespace.
-static RUNNING_SEARCHES: Semaphore = Semaphore::const_new(2);
-
-/// Runs a search when it is its turn.
-async fn search_blocking<T: Send + 'static>(
-    catalog: &Arc<Catalog>,
-    search: impl FnOnce(&State) -> Result<T, CatalogError> + Send + 'static,
-) -> Result<T, ConfigError> {
-    // The semaphore is never closed. The work keeps the permit, because it goes on if the client leaves.
-    let permit = RUNNING_SEARCHES.acquire().await;
-    let found = catalog.blocking(move |catalog| {
-        let _permit = permit;
-        search(&catalog.member().clone_state())
-    });
-    Ok(found.await??)
-}
 
 /// What a client looks for. Empty texts match everything.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -117,7 +99,7 @@ pub(super) async fn list(
 ) -> Result<Vec<(ConfigId, StoredVersion)>, ConfigError> {
     let caller = caller.clone();
     let tenant = tenant.map(str::to_owned);
-    let found = search_blocking(catalog, move |state| {
+    let found = catalog.search_blocking(move |state| {
         let mut found = Vec::new();
         for id in searchable_ids(state, tenant.as_deref()) {
             if let Some(mut stored) = visible_version(state, &caller, &id)? {
@@ -127,7 +109,7 @@ pub(super) async fn list(
         }
         Ok(found)
     });
-    found.await
+    Ok(found.await?)
 }
 
 impl ConfigSearch {
@@ -146,7 +128,7 @@ impl ConfigSearch {
             return Err(ConfigError::Invalid(reason));
         }
         let caller = caller.clone();
-        search_blocking(catalog, move |state| self.page(state, &caller)).await
+        Ok(catalog.search_blocking(move |state| self.page(state, &caller)).await?)
     }
 
     fn page(&self, state: &State, caller: &Caller) -> Result<ConfigPage, CatalogError> {

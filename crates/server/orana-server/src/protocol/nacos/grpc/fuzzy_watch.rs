@@ -16,7 +16,6 @@ use orana_member::Reservation;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{FuzzyNotice, FuzzyPattern, FuzzyTarget, FuzzyWatchRequest, MAX_FUZZY_MATCHES, Payload};
-use tokio::sync::Semaphore;
 
 use super::NacosGrpcAdapter;
 use super::client_connection::ClientConnection;
@@ -36,9 +35,6 @@ const TOO_MANY_MATCHES: i64 = 50311;
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a long round, in multiples of its time.
 const PAUSE_PER_ROUND: u32 = 10;
-
-/// Limits the lists that requests read at the same time.
-static RUNNING_LISTS: Semaphore = Semaphore::const_new(2);
 
 /// One pattern of one connection.
 pub(super) struct FuzzyWatch {
@@ -200,7 +196,7 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: FuzzyWatchReq
         watches.entry(pattern.clone()).or_insert_with(new).clone()
     };
     // The semaphore is never closed.
-    let _permit = RUNNING_LISTS.acquire().await;
+    let _permit = adapter.fuzzy_list_permits.acquire().await;
     let revision = current_revision(adapter, pattern.target);
     let names = match list_names(adapter, pattern.target, namespace).await {
         Ok(listed) => select(pattern, listed).await,

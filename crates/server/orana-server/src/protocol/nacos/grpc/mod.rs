@@ -41,6 +41,7 @@ use orana_catalog::{Catalog, ClientSubscriptions, ConfigId, ConfigListener, Serv
 use orana_catalog::{ClientCollector, SubscriptionTarget};
 use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{LeaseId, ServiceDirectory};
+use tokio::sync::Semaphore;
 
 use super::naming::NamingService;
 use crate::config::ServerConfig;
@@ -49,9 +50,11 @@ use connection_table::ConnectionTable;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
 use previous_connections::PreviousConnections;
 use push_queue::Push;
-pub(crate) use push_queue::push_counts;
 pub(crate) use request::connection_id;
 use service_topics::ServiceTopics;
+
+/// Limits how many fuzzy watch requests list the names of a namespace at the same time.
+const MAX_CONCURRENT_FUZZY_LISTS: usize = 2;
 
 /// What all connections share.
 pub(crate) struct NacosGrpcAdapter {
@@ -63,6 +66,7 @@ pub(crate) struct NacosGrpcAdapter {
     previous: PreviousConnections,
     connections: Arc<ConnectionTable>,
     topics: Arc<ServiceTopics>,
+    fuzzy_list_permits: Semaphore,
     /// Of all Nacos clients, also those with HTTP.
     pub(crate) traffic: Arc<TrafficCounters>,
 }
@@ -93,6 +97,7 @@ impl NacosGrpcAdapter {
             connections: Arc::new(ConnectionTable::new(member.clone())),
             topics: ServiceTopics::new(naming.clone()),
             previous: PreviousConnections::default(),
+            fuzzy_list_permits: Semaphore::new(MAX_CONCURRENT_FUZZY_LISTS),
             traffic: Arc::default(),
             member,
             config,

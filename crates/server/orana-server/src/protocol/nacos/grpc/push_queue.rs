@@ -25,14 +25,6 @@ const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of requests in a row without an acknowledgment after which the connection is closed.
 const MAX_FAILURES: u32 = 50;
 
-static SENT_LISTS: AtomicU64 = AtomicU64::new(0);
-static ACKNOWLEDGED_LISTS: AtomicU64 = AtomicU64::new(0);
-
-/// The numbers of acknowledged and of sent lists of instances since the start of the process.
-pub(crate) fn push_counts() -> [u64; 2] {
-    [&ACKNOWLEDGED_LISTS, &SENT_LISTS].map(|count| count.load(Ordering::Relaxed))
-}
-
 /// A request to send.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Push {
@@ -197,7 +189,7 @@ impl PushQueue {
         let mut state = self.state.lock();
         match next {
             Push::Fuzzy(_) => state.push(next.clone(), now),
-            Push::Service(_) => _ = SENT_LISTS.fetch_add(1, Ordering::Relaxed),
+            Push::Service(_) => _ = self.traffic.sent_lists.fetch_add(1, Ordering::Relaxed),
             _ => {}
         }
         // An older request about the same thing needs no acknowledgment any more.
@@ -215,7 +207,7 @@ impl PushQueue {
             return;
         };
         if is_success && matches!(push, Push::Service(_)) {
-            ACKNOWLEDGED_LISTS.fetch_add(1, Ordering::Relaxed);
+            self.traffic.acknowledged_lists.fetch_add(1, Ordering::Relaxed);
         }
         if is_success {
             state.failures = 0

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -222,6 +223,20 @@ async fn each_new_subscriber_gets_the_list_as_a_push() {
         subscriber.call(subscribe).await.expect("subscribed");
         assert!(matches!(subscriber.push().await, ServerPush::Service(list) if ports(&list) == [8080]));
         subscribers.push(subscriber);
+    }
+}
+
+#[tokio::test]
+async fn each_server_counts_only_its_own_pushes() {
+    let dirs = [tempfile::tempdir(), tempfile::tempdir()].map(|dir| dir.expect("a directory"));
+    for dir in &dirs {
+        let adapter = adapter(dir.path()).await;
+        let mut client = TestClient::connect(&adapter, 1).await;
+        client.register(8080).await;
+        let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+        client.call(subscribe).await.expect("subscribed");
+        assert!(matches!(client.push().await, ServerPush::Service(_)));
+        assert_eq!(adapter.traffic.sent_lists.load(Ordering::Relaxed), 1);
     }
 }
 

@@ -1,6 +1,8 @@
 //! The state of the server as clients, scripts and consoles ask for it; logins; and the health of instances
 //! that an operator decides.
 
+use std::sync::atomic::Ordering;
+
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Role;
@@ -11,7 +13,6 @@ use serde_json::json;
 
 use super::instance::change_instance;
 use super::response::{HandlerResult, NamingRequest, Reply};
-use crate::protocol::nacos::grpc::push_counts;
 use crate::protocol::nacos::naming::{HeartbeatSchedule, NamingError};
 
 /// The version of Nacos whose behavior clients can expect.
@@ -51,8 +52,10 @@ pub(super) async fn switches(_request: NamingRequest) -> HandlerResult {
 }
 
 /// `GET /v1/ns/operator/push/state`: the pushes of this member over gRPC.
-pub(super) async fn push_state(_request: NamingRequest) -> HandlerResult {
-    let [acknowledged, sent] = push_counts();
+pub(super) async fn push_state(request: NamingRequest) -> HandlerResult {
+    let traffic = &request.adapter.grpc.traffic;
+    let acknowledged = traffic.acknowledged_lists.load(Ordering::Relaxed);
+    let sent = traffic.sent_lists.load(Ordering::Relaxed);
     let ratio = acknowledged as f64 / sent.max(1) as f64;
     Ok(Reply::Json(
         json!({"succeed": acknowledged, "total": sent, "ratio": ratio, "reset": false}),
