@@ -1,7 +1,7 @@
 //! Binds an account to namespaces, groups, services and paths. Every protocol maps its names to a namespace
 //! and a path of the tree, so one check serves all of them.
 
-use orana_core::{Category, percent};
+use orana_core::{Category, NamespaceId, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use serde::{Deserialize, Serialize};
 
@@ -182,8 +182,7 @@ impl ScopeSet<'_> {
         } else {
             ScopeSet { prefix: "", ..*self }
         };
-        // Services of Nacos that have no place in the tree are in `NAMESPACE@nacos`.
-        set.allows("namespace", namespace.trim_end_matches("@nacos"))
+        set.allows("namespace", NamespaceId::owner_of(namespace))
     }
 
     fn permit(&self, namespace: &str, path: &str) -> bool {

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::ServiceUrl;
-use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_core::{NamespaceId, ServiceUrl};
 use orana_state::{
     AclEntry, ClientProtocol, Command, CommandAction, InstanceRecord, LogEntry, NodeLifetime, RegistrationKey,
     RegistrationOwner, ServiceDirectory, State, WriteOp, kind_of_metadata,
@@ -54,7 +53,7 @@ impl Fixture {
         change(&mut record);
         self.apply(CommandAction::Register(orana_state::Registration {
             key: RegistrationKey {
-                namespace: PUBLIC_NAMESPACE.into(),
+                namespace: NamespaceId::public(),
                 directory: "/services/shop".into(),
                 name: name.into(),
                 protocol,
@@ -67,6 +66,6 @@ impl Fixture {
     }
 
     pub(crate) fn listing(&self, path: &str) -> Listing {
-        Listing::read(&self.state, &ServiceDirectory::new(PUBLIC_NAMESPACE, path), None)
+        Listing::read(&self.state, &ServiceDirectory::public(path), None)
     }
 }

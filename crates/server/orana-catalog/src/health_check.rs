@@ -326,7 +326,7 @@ mod tests {
         let start = Instant::now();
         let instance = |client: &str, port: u16, due: Instant| {
             let target = CheckTarget {
-                directory: ServiceDirectory::new("public", &format!("/services/{client}")),
+                directory: ServiceDirectory::public(&format!("/services/{client}")),
                 instance: InstanceKey::of_address(&orana_state::Address::parse(&format!("h:{port}"))),
             };
             let checked = CheckedInstance {

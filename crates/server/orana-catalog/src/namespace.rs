@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use orana_access::{Caller, ProtocolKind, Role};
 use orana_core::audit::AuditEvent;
+use orana_core::{InvalidNamespaceId, NamespaceId};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, State, Zxid};
@@ -15,7 +16,7 @@ use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, Snapshot};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Namespace {
     /// What clients name in their settings.
-    pub id: String,
+    pub id: NamespaceId,
     /// `None` for a namespace that clients use without having created it, and for `public` until it gets a name.
     pub label: Option<NamespaceLabel>,
 }
@@ -41,8 +42,8 @@ impl NamespaceLabel {
     pub const MAX_DESCRIPTION_CHARS: usize = 1_024;
 
     /// The write that creates the namespace `id` with this label. It is rejected if that was created before.
-    pub fn to_creation(&self, id: &str) -> RecordWrite {
-        self.put(&[id]).expecting(Zxid(0))
+    pub fn to_creation(&self, id: &NamespaceId) -> RecordWrite {
+        self.put(&[id.as_str()]).expecting(Zxid(0))
     }
 }
 
@@ -59,7 +60,7 @@ impl Namespace {
     pub fn created(state: &State) -> Result<Vec<Namespace>, CorruptRecord> {
         let read = |stored: orana_state::system::RecordRef<'_>| {
             Ok(Namespace {
-                id: stored.name.to_owned(),
+                id: NamespaceId::from_stored(stored.name),
                 label: Some(NamespaceLabel::from_bytes(&[stored.name], stored.data)?),
             })
         };
@@ -85,12 +86,18 @@ impl Namespace {
             .chain(of_configs)
             .chain(released.iter().map(|config| &*config.namespace));
         let used: std::collections::BTreeSet<&str> = used.chain([PUBLIC_NAMESPACE]).collect();
-        let mut labels: BTreeMap<String, Option<NamespaceLabel>> =
-            used.iter().map(|id| ((*id).to_owned(), None)).collect();
+        let mut labels: BTreeMap<NamespaceId, Option<NamespaceLabel>> =
+            used.iter().map(|id| (NamespaceId::from_stored(id), None)).collect();
         labels.extend(Namespace::created(state)?.into_iter().map(|one| (one.id, one.label)));
         let mut namespaces: Vec<_> = labels.into_iter().map(|(id, label)| Namespace { id, label }).collect();
-        namespaces.sort_by_key(|namespace| namespace.id != PUBLIC_NAMESPACE);
+        namespaces.sort_by_key(|namespace| !namespace.id.is_public());
         Ok(namespaces)
+    }
+}
+
+impl From<InvalidNamespaceId> for CatalogError {
+    fn from(error: InvalidNamespaceId) -> CatalogError {
+        CatalogError::Invalid(error.to_string())
     }
 }
 
@@ -103,18 +110,18 @@ impl Catalog {
     pub async fn create_namespace(
         &self,
         caller: &Caller,
-        id: &str,
+        id: &NamespaceId,
         label: &NamespaceLabel,
     ) -> Result<(), CatalogError> {
         let exists = || CatalogError::Conflict(format!("the namespace {id} already exists"));
-        if id == PUBLIC_NAMESPACE {
+        if id.is_public() {
             return Err(exists());
         }
         let is_on_open_port = caller.account().is_none() && caller.origin().protocol == ProtocolKind::Nacos;
         let role = if is_on_open_port { Role::Client } else { Role::Operator };
         let write = label.to_creation(id);
         let event = AuditEvent::NamespaceCreated {
-            namespace: id.to_owned(),
+            namespace: id.to_string(),
         };
         match self.write_namespace(caller, role, event, id, write).await {
             Err(CatalogError::Rejected(RejectionReason::BadVersion)) => Err(exists()),
@@ -126,10 +133,15 @@ impl Catalog {
     ///
     /// # Errors
     /// If the caller is no operator of all services, or this member cannot write.
-    pub async fn label_namespace(&self, caller: &Caller, id: &str, label: &NamespaceLabel) -> Result<(), CatalogError> {
-        let write = label.put(&[id]);
+    pub async fn label_namespace(
+        &self,
+        caller: &Caller,
+        id: &NamespaceId,
+        label: &NamespaceLabel,
+    ) -> Result<(), CatalogError> {
+        let write = label.put(&[id.as_str()]);
         let event = AuditEvent::NamespaceUpdated {
-            namespace: id.to_owned(),
+            namespace: id.to_string(),
         };
         self.write_namespace(caller, Role::Operator, event, id, write).await
     }
@@ -138,10 +150,10 @@ impl Catalog {
     ///
     /// # Errors
     /// If the caller is no operator of all services, or this member cannot write.
-    pub async fn delete_namespace(&self, caller: &Caller, id: &str) -> Result<(), CatalogError> {
-        let write = NamespaceLabel::delete(&[id]);
+    pub async fn delete_namespace(&self, caller: &Caller, id: &NamespaceId) -> Result<(), CatalogError> {
+        let write = NamespaceLabel::delete(&[id.as_str()]);
         let event = AuditEvent::NamespaceDeleted {
-            namespace: id.to_owned(),
+            namespace: id.to_string(),
         };
         match self.write_namespace(caller, Role::Operator, event, id, write).await {
             Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(()),

@@ -16,7 +16,6 @@ use crate::{DEFAULT_CLUSTER, DisabledCause, EntryRole, Health, Instance, Listing
 
 /// The metadata, or the parameter of a URL, with which Spring Cloud and Dubbo name a zone.
 const ZONE_KEY: &str = "zone";
-const MAX_NAMESPACE_BYTES: usize = 256;
 const MAX_HOST_BYTES: usize = 255;
 /// Below a root of Dubbo, these directories contain configurations.
 const CONFIG_DIRECTORIES: [&str; 3] = ["config", "mapping", "metadata"];
@@ -132,8 +131,7 @@ fn listed_registrations(instance: &Instance) -> impl Iterator<Item = &Registrati
 /// # Errors
 /// Why it cannot have copies.
 pub fn check_copy_directory(directory: &ServiceDirectory) -> Result<(), &'static str> {
-    let namespace = ServiceId::namespace_of(directory);
-    if directory.namespace.len() > MAX_NAMESPACE_BYTES || !path::is_valid_name(namespace) || namespace.contains('@') {
+    if !directory.namespace.is_valid() {
         return Err("its namespace is invalid");
     }
     if directory.path.len() > MAX_DIRECTORY_BYTES || !path::is_valid(&directory.path) {
@@ -259,7 +257,7 @@ mod tests {
     use super::*;
 
     fn public(path: &str) -> ServiceDirectory {
-        ServiceDirectory::new("public", path)
+        ServiceDirectory::public(path)
     }
 
     fn record(metadata: &[(&str, &str)]) -> InstanceRecord {
@@ -299,8 +297,8 @@ mod tests {
         ] {
             assert!(check_copy_directory(&public(path)).is_err(), "{path}");
         }
-        for namespace in ["", "a/b", "a@b"] {
-            assert!(check_copy_directory(&ServiceDirectory::new(namespace, "/services/shop")).is_err());
+        for namespace in ["", "a/b", "a@b", "a@nacos@nacos"] {
+            assert!(check_copy_directory(&ServiceDirectory::from_stored(namespace, "/services/shop")).is_err());
         }
     }
 

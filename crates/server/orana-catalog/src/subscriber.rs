@@ -15,7 +15,6 @@ use orana_core::registry::tree;
 use orana_member::MemberQueryHandler;
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -426,7 +425,7 @@ impl Catalog {
 
     fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let is_in_eureka_list = |directory: &ServiceDirectory| {
-            *directory.namespace == *PUBLIC_NAMESPACE && tree::is_application_directory(&directory.path) && {
+            directory.namespace.is_public() && tree::is_application_directory(&directory.path) && {
                 let listing = self.index.listing(directory);
                 // A drained instance was in the list until its clients have polled.
                 let is_plain = |instance: &Instance| instance.is_drained && !instance.is_dubbo_application();

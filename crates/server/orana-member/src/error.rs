@@ -4,6 +4,7 @@
 use std::fmt::Display;
 use std::path::PathBuf;
 
+use orana_core::NamespaceId;
 use orana_state::growth::MAX_CREATED_DEPTH;
 
 use crate::peer::{CallError, HandshakeRejection, PeerError};
@@ -49,7 +50,7 @@ pub enum MemberError {
     )]
     QuotaExceeded {
         /// Its id.
-        namespace: String,
+        namespace: NamespaceId,
         /// Its size, in bytes.
         used: u64,
         /// In bytes.

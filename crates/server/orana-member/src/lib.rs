@@ -34,7 +34,7 @@ pub use config::MemberConfig;
 pub use error::{EngineError, LeaderError, MemberError, MemberFailure, SizeViolation, StartError, UnknownOutcome};
 pub use leases::mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use leases::{LeaseDeadline, LeaseHolder};
-pub use limits::state_limit::{StateLimits, StateUsage};
+pub use limits::state_limit::{NamespaceQuotas, StateLimits, StateUsage};
 pub use limits::subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget};
 pub use local_member::MemberStatus;
 pub use member_handle::MemberHandle;

@@ -41,6 +41,7 @@ mod tree;
 pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
 pub use governance::ConfigPreload;
+pub use inventory::parse_namespace;
 pub use members::describe_member_role;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
 pub use monitor::serve_monitor;

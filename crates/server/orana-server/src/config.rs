@@ -13,7 +13,6 @@ mod source;
 mod tests;
 mod value;
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -151,8 +150,8 @@ pub struct ServerConfig {
     pub site: Option<String>,
     /// Size of the state from which new data is rejected; zero for a quarter of the memory.
     pub max_state_bytes: usize,
-    /// The same for single namespaces, by their ids. `*` stands for each other one.
-    pub namespace_quotas: BTreeMap<String, usize>,
+    /// The same for single namespaces.
+    pub namespace_quotas: orana_member::NamespaceQuotas,
     /// Memory for the watches and subscriptions of all clients; zero for a quarter of the memory.
     pub max_subscription_bytes: usize,
     /// Maximum length of a request frame, without the length prefix.
@@ -221,12 +220,9 @@ pub struct LoadedConfig {
 
 impl ServerConfig {
     pub(crate) fn state_limits(&self) -> orana_member::StateLimits {
-        let quotas = self.namespace_quotas.iter();
         orana_member::StateLimits {
             max_bytes: memory::or_quarter(self.max_state_bytes) as u64,
-            namespace_quotas: quotas
-                .map(|(namespace, bytes)| (namespace.clone(), *bytes as u64))
-                .collect(),
+            namespace_quotas: self.namespace_quotas.clone(),
         }
     }
 
@@ -473,7 +469,7 @@ impl Default for ServerConfig {
             provisional_registrations: true,
             site: None,
             max_state_bytes: 0,
-            namespace_quotas: BTreeMap::new(),
+            namespace_quotas: orana_member::NamespaceQuotas::default(),
             max_subscription_bytes: 0,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,

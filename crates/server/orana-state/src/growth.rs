@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::NamespaceId;
 use orana_core::registry::tree;
 
 use crate::command::{Command, CommandAction, NodeLifetime, WriteOp};
@@ -55,7 +56,7 @@ pub struct Growth<'c> {
 
 impl<'c> Growth<'c> {
     fn new(kind: GrowthKind, namespace: Option<&'c str>) -> Option<Growth<'c>> {
-        let namespace = namespace.map(owning_namespace);
+        let namespace = namespace.map(NamespaceId::owner_of);
         Some(Growth { kind, namespace })
     }
 
@@ -66,11 +67,6 @@ impl<'c> Growth<'c> {
             AreaGrowth::Global(kind) => Growth::new(kind, None),
         }
     }
-}
-
-/// Services whose names fit no path of the tree are stored under `NAMESPACE@…`.
-fn owning_namespace(stored: &str) -> &str {
-    stored.split_once('@').map_or(stored, |(namespace, _)| namespace)
 }
 
 /// The namespace of the config or canary release whose content is at `path`.
@@ -224,10 +220,11 @@ impl State {
 
     /// An estimate of the memory of each namespace, in bytes: its instances, settings and configurations with their
     /// history. `public` also has the tree. Visits all nodes.
-    pub fn namespace_bytes(&self) -> BTreeMap<String, u64> {
+    pub fn namespace_bytes(&self) -> BTreeMap<NamespaceId, u64> {
         let mut sizes = BTreeMap::new();
         let mut add = |namespace: &str, top: NodeSlot| {
-            *sizes.entry(owning_namespace(namespace).to_owned()).or_default() += self.bytes_below(top);
+            let owner = NamespaceId::from_stored(namespace).owner();
+            *sizes.entry(owner).or_default() += self.bytes_below(top);
         };
         add(PUBLIC_NAMESPACE, NodeSlot::ROOT);
         let by_namespace = Area::ALL

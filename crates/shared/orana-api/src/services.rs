@@ -13,7 +13,7 @@ use crate::rules::{ConsumerName, RuleClause};
 use crate::{Page, Protocol, Written};
 
 /// The namespace of clients that do not specify one.
-pub const DEFAULT_NAMESPACE: &str = "public";
+pub const DEFAULT_NAMESPACE: &str = orana_core::PUBLIC_NAMESPACE;
 /// The group of clients that do not specify one.
 pub const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 

@@ -18,6 +18,7 @@ mod invoker;
 mod key;
 mod log_throttle;
 mod message_stream;
+mod namespace;
 mod nearest_name;
 pub mod percent;
 pub mod registry;
@@ -39,6 +40,7 @@ pub use invoker::{BoxFuture, Connector, Filter, Invoker, ReplyFuture, build_filt
 pub use key::ServiceKey;
 pub use log_throttle::LogThrottle;
 pub use message_stream::{MessageStream, StreamAttachments, ValueEncoding};
+pub use namespace::{InvalidNamespaceId, NamespaceId, PUBLIC_NAMESPACE};
 pub use nearest_name::nearest_name;
 pub use registry::{Category, ProviderId, ServiceSelector};
 pub use reply::{ReplyLayout, RpcReply};

@@ -3,7 +3,7 @@
 //! `INTERFACE:VERSION:GROUP:SIDE:APP` is the node `/dubbo/metadata/INTERFACE/VERSION/GROUP/SIDE/APP`, without the
 //! parts that are empty.
 
-use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_core::NamespaceId;
 use orana_state::{NodeRef, State};
 use serde::Deserialize;
 
@@ -53,7 +53,7 @@ fn collect(directory: &NodeRef<'_>, names: &mut Vec<String>, found: &mut Vec<Con
         names.push(node.name().into_owned());
         let content = node.data().filter(|content| !content.is_empty());
         if let Some(data_id) = content.and_then(|content| definition_key(names, content)) {
-            found.push(ConfigId::of_names(PUBLIC_NAMESPACE, DUBBO_GROUP, &data_id));
+            found.push(ConfigId::of_names(&NamespaceId::public(), DUBBO_GROUP, &data_id));
         }
         if names.len() < MAX_DEPTH {
             collect(&node, names, found);

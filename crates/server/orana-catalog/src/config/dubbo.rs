@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use orana_core::ServiceKey;
 use orana_core::registry::tree;
+use orana_core::{NamespaceId, ServiceKey};
 use orana_state::{ServiceDirectory, State, path};
 use orana_wire::discovery::{ApplicationNames, MetadataInfo};
 use serde::Deserialize;
@@ -32,14 +32,14 @@ pub(crate) fn mapped_applications(state: &State, providers: &ServiceDirectory) -
 /// The services in the metadata document of a revision; `None` if the registry has no such document.
 pub(crate) fn provided_services(
     state: &State,
-    namespace: &str,
+    namespace: &NamespaceId,
     application: &str,
     revision: &str,
 ) -> Option<BTreeSet<ServiceKey>> {
     let id = ConfigId::new(namespace, revision, application).ok()?;
     // ZooKeeper clients can use any text as revision.
     let in_tree = state.node(&format!("/dubbo/metadata/{application}/{revision}"));
-    let content = match in_tree.filter(|_| namespace == orana_state::registration::PUBLIC_NAMESPACE) {
+    let content = match in_tree.filter(|_| namespace.is_public()) {
         Some(node) => String::from_utf8_lossy(node.data()?).into_owned(),
         None => read_text(state, &id)?,
     };

@@ -17,6 +17,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use orana_access::subject_of_key;
+use orana_core::NamespaceId;
 use orana_core::audit::ConfigName;
 use orana_state::history::{ATTRIBUTE_AREA_PATH, CANARY_AREA_PATH, CONFIG_AREA_PATH};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -41,7 +42,7 @@ const MAX_NAME_BYTES: usize = 512;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ConfigId {
     /// `public` by default.
-    pub namespace: Arc<str>,
+    pub namespace: NamespaceId,
     /// With `___` for `$`.
     pub group: Arc<str>,
     /// With `___` for `$`.
@@ -64,8 +65,8 @@ impl ConfigId {
     ///
     /// # Errors
     /// If a name is empty, has more than 512 bytes, or contains a slash or a control character.
-    pub fn new(namespace: &str, group: &str, data_id: &str) -> Result<ConfigId, CatalogError> {
-        for (field, name) in [("namespace", namespace), ("group", group), ("data_id", data_id)] {
+    pub fn new(namespace: &NamespaceId, group: &str, data_id: &str) -> Result<ConfigId, CatalogError> {
+        for (field, name) in [("group", group), ("data_id", data_id)] {
             let is_name = matches!(name, "." | "..") || path::is_valid_name(name);
             if !is_name || name.contains('/') || name.len() > MAX_NAME_BYTES {
                 return Err(CatalogError::Invalid(format!(
@@ -76,9 +77,21 @@ impl ConfigId {
         Ok(ConfigId::of_names(namespace, group, data_id))
     }
 
-    pub(crate) fn of_names(namespace: &str, group: &str, data_id: &str) -> ConfigId {
+    /// Parses the names that the API shows; the inverse of [`ConfigId::to_name`].
+    ///
+    /// # Errors
+    /// As [`NamespaceId::parse`] and [`ConfigId::new`].
+    pub fn from_name(name: &ConfigName) -> Result<ConfigId, CatalogError> {
+        ConfigId::new(&NamespaceId::parse(&name.namespace)?, &name.group, &name.data_id)
+    }
+
+    fn from_stored(namespace: &str, group: &str, data_id: &str) -> ConfigId {
+        ConfigId::of_names(&NamespaceId::from_stored(namespace), group, data_id)
+    }
+
+    pub(crate) fn of_names(namespace: &NamespaceId, group: &str, data_id: &str) -> ConfigId {
         ConfigId {
-            namespace: namespace.into(),
+            namespace: namespace.clone(),
             group: to_config_name(group).into(),
             data_id: to_config_name(data_id).into(),
         }
@@ -88,7 +101,7 @@ impl ConfigId {
     ///
     /// # Errors
     /// As [`ConfigId::new`].
-    pub fn of_rule(namespace: &str, data_id: &str) -> Result<ConfigId, CatalogError> {
+    pub fn of_rule(namespace: &NamespaceId, data_id: &str) -> Result<ConfigId, CatalogError> {
         ConfigId::new(namespace, rule_group(data_id), data_id)
     }
 
@@ -144,7 +157,7 @@ impl ConfigId {
     }
 
     pub(super) fn location(&self) -> ConfigLocation {
-        if *self.namespace != *PUBLIC_NAMESPACE || !path::is_valid(&self.path()) {
+        if !self.namespace.is_public() || !path::is_valid(&self.path()) {
             return ConfigLocation::Record;
         }
         self.generated_path()
@@ -236,14 +249,14 @@ impl ConfigId {
             let [namespace, group, data_id] = names.split('/').collect::<Vec<_>>()[..] else {
                 return None;
             };
-            return Some(ConfigId::of_names(namespace, group, data_id));
+            return Some(ConfigId::from_stored(namespace, group, data_id));
         }
         let (group, data_id) = match path.split('/').collect::<Vec<_>>()[..] {
             ["", "dubbo", "mapping", data_id] => (MAPPING_GROUP, data_id),
             ["", "dubbo", "config", group, data_id] | ["", "dubbo", "metadata", data_id, group] => (group, data_id),
             _ => return None,
         };
-        Some(ConfigId::of_names(PUBLIC_NAMESPACE, group, data_id))
+        Some(ConfigId::of_names(&NamespaceId::public(), group, data_id))
     }
 
     /// The configurations that people write, in one namespace or in all, sorted. Their texts are not read.
@@ -253,7 +266,7 @@ impl ConfigId {
         for namespace in state.record_names(Area::Configs, &[]).filter(|name| is_wanted(name)) {
             for group in state.record_names(Area::Configs, &[namespace]) {
                 let records = state.records(Area::Configs, &[namespace, group]);
-                let found = records.map(|record| ConfigId::of_names(namespace, group, record.name));
+                let found = records.map(|record| ConfigId::from_stored(namespace, group, record.name));
                 ids.extend(found.filter(|id| id.location() == ConfigLocation::Record));
             }
         }
@@ -262,7 +275,7 @@ impl ConfigId {
                 let keys = names_with_content(state, &format!("{CONFIG_ROOT}/{group}"));
                 let found = keys
                     .iter()
-                    .map(|data_id| ConfigId::of_names(PUBLIC_NAMESPACE, &group, data_id));
+                    .map(|data_id| ConfigId::of_names(&NamespaceId::public(), &group, data_id));
                 ids.extend(found.filter(|id| id.location() == ConfigLocation::Node));
             }
         }
@@ -290,7 +303,7 @@ impl ConfigId {
                         .next()
                         .is_some()
                     {
-                        ids.push(ConfigId::of_names(namespace, group, data_id));
+                        ids.push(ConfigId::from_stored(namespace, group, data_id));
                     }
                 }
             }
@@ -309,12 +322,12 @@ impl ConfigId {
     /// them as configurations.
     pub fn generated(state: &State) -> Vec<ConfigId> {
         let mut ids = ConfigId::mappings(state);
-        ids.retain(|id| *id.namespace == *PUBLIC_NAMESPACE);
+        ids.retain(|id| id.namespace.is_public());
         for data_id in child_names(state, METADATA_ROOT) {
             let revisions = names_with_content(state, &format!("{METADATA_ROOT}/{data_id}"));
             let found = revisions
                 .iter()
-                .map(|group| ConfigId::of_names(PUBLIC_NAMESPACE, group, &data_id));
+                .map(|group| ConfigId::of_names(&NamespaceId::public(), group, &data_id));
             ids.extend(found.filter(ConfigId::may_be_metadata_document));
         }
         ids
@@ -331,11 +344,11 @@ impl ConfigId {
         let keys = names_with_content(state, MAPPING_ROOT);
         let mut ids: Vec<_> = keys
             .iter()
-            .map(|data_id| ConfigId::of_names(PUBLIC_NAMESPACE, MAPPING_GROUP, data_id))
+            .map(|data_id| ConfigId::of_names(&NamespaceId::public(), MAPPING_GROUP, data_id))
             .collect();
         for namespace in state.record_names(Area::Configs, &[]) {
             let records = state.records(Area::Configs, &[namespace, MAPPING_GROUP]);
-            ids.extend(records.map(|record| ConfigId::of_names(namespace, MAPPING_GROUP, record.name)));
+            ids.extend(records.map(|record| ConfigId::from_stored(namespace, MAPPING_GROUP, record.name)));
         }
         ids
     }
@@ -415,7 +428,7 @@ mod tests {
     use super::*;
 
     fn id(group: &str, data_id: &str) -> ConfigId {
-        ConfigId::new(PUBLIC_NAMESPACE, group, data_id).expect("a valid id")
+        ConfigId::new(&NamespaceId::public(), group, data_id).expect("a valid id")
     }
 
     #[test]

@@ -63,7 +63,7 @@ fn is_interface_name(name: &str) -> bool {
 fn local_services(state: &State, namespace: &str) -> Vec<ServiceId> {
     let mut services = Vec::new();
     for directory in state.directories_with_site_policies() {
-        if ServiceId::namespace_of(&directory) != namespace {
+        if directory.namespace.owner_name() != namespace {
             continue;
         }
         for (key, policy) in state.site_policies(&directory) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use orana_access::AccessScopes;
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Area, CommandAction, RecordWrite, ServiceDirectory, WriteOp};
@@ -12,7 +13,7 @@ use crate::fixture::Fixture;
 use crate::{Author, CatalogError};
 
 fn id(namespace: &str, group: &str, data_id: &str) -> ConfigId {
-    ConfigId::new(namespace, group, data_id).expect("an id")
+    ConfigId::new(&NamespaceId::from_stored(namespace), group, data_id).expect("an id")
 }
 
 fn version(content: &str, format: &str) -> Option<Version> {
@@ -297,7 +298,7 @@ fn a_site_link_keeps_the_attributes_of_a_mapping() {
     let plan = SiteDocumentPlan::new(
         &fixture.state,
         &AccessScopes::default(),
-        &ServiceDirectory::new("dev", "/services/shop"),
+        &ServiceDirectory::from_stored("dev", "/services/shop"),
         &["a.Cart".to_owned()],
         &BTreeMap::new(),
     );

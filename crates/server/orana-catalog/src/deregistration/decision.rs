@@ -156,6 +156,8 @@ pub(super) fn decide<'h>(
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
+
     use super::*;
 
     fn holder(name: &str) -> Holder {
@@ -175,7 +177,7 @@ mod tests {
         let lease = lease.map(LeaseId);
         Holder {
             key: protocol.map(|protocol| RegistrationKey {
-                namespace: "public".into(),
+                namespace: NamespaceId::public(),
                 directory: "/services/shop".into(),
                 name: "h:1".into(),
                 protocol,

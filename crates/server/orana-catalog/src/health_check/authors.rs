@@ -56,7 +56,7 @@ impl Catalog {
             .filter(|record| now - record.changed_at > RETENTION_MS)
         {
             let (namespace, path) = record.name.split_at(record.name.find('/').unwrap_or_default());
-            let directory = ServiceDirectory::new(namespace, path);
+            let directory = ServiceDirectory::from_stored(namespace, path);
             let is_used = self.index.listing(&directory).has_persistent
                 || state.settings(&directory).next().is_some()
                 || !ServiceSettings::services_in(&state, &directory).is_empty();

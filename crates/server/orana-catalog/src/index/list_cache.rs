@@ -70,7 +70,7 @@ impl Catalog {
     /// else that the encoding depends on.
     pub fn encoded(&self, listing: &Listing, format: &str, encode: impl FnOnce() -> Vec<u8>) -> Bytes {
         let directory = &listing.directory;
-        let key = [&directory.namespace, &directory.path, "\0", format].concat();
+        let key = [directory.namespace.as_str(), &directory.path, "\0", format].concat();
         self.lists.get_or_encode(&key, listing.serial, encode)
     }
 

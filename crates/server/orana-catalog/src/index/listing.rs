@@ -9,7 +9,6 @@ use ahash::RandomState;
 use indexmap::IndexMap;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::{
     Address, ClientProtocol, EntryVersion, InstanceRef, Permission, ServiceDirectory, State, drain,
@@ -100,7 +99,7 @@ impl Listing {
     /// Reads a directory. `previous` saves parsing the entries that have not changed.
     pub fn read(state: &State, directory: &ServiceDirectory, previous: Option<&Listing>) -> Listing {
         let changed = state.directory_changed(directory);
-        let is_protected = *directory.namespace == *PUBLIC_NAMESPACE
+        let is_protected = directory.namespace.is_public()
             && (state.node(&directory.path)).is_some_and(|node| !node.permits(Permission::Read, &[]));
         let mut revision = changed.unwrap_or_default();
         let mut has_persistent = false;

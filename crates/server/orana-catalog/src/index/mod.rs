@@ -12,11 +12,10 @@ use std::time::Instant;
 
 use ahash::RandomState;
 use orana_access::Caller;
-use orana_core::Category;
 use orana_core::registry::tree;
+use orana_core::{Category, NamespaceId};
 use orana_member::panic_policy::{Mutex, MutexGuard};
 use orana_member::{ClientShare, MemberHandle, Reservation};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State, path};
 use tokio::sync::watch;
 
@@ -45,7 +44,7 @@ type EntriesByPath = HashMap<Arc<str>, Arc<IndexEntry>, RandomState>;
 #[derive(Default)]
 struct IndexTable {
     /// By namespace and path.
-    entries: HashMap<Arc<str>, EntriesByPath, RandomState>,
+    entries: HashMap<NamespaceId, EntriesByPath, RandomState>,
     /// The paths of the applications that all clients see, by their names in capitals.
     by_capitals: HashMap<String, BTreeSet<Arc<str>>, RandomState>,
     /// The entries that the background task must look at.
@@ -132,9 +131,7 @@ impl Catalog {
     pub fn applications_named(&self, name: &str) -> Vec<ServiceDirectory> {
         let table = self.index.complete();
         let paths = table.by_capitals.get(&name.to_uppercase()).into_iter().flatten();
-        paths
-            .map(|path| ServiceDirectory::new(PUBLIC_NAMESPACE, path))
-            .collect()
+        paths.map(|path| ServiceDirectory::public(path)).collect()
     }
 
     /// The listings of all applications in the namespace `public` without a group. The caller of this function
@@ -260,7 +257,7 @@ impl DirectoryIndex {
         for mark in marks.iter() {
             let entry = match table.get(mark.namespace, mark.path) {
                 Some(entry) => entry,
-                None if mark.is_service => table.insert(ServiceDirectory::new(mark.namespace, mark.path)),
+                None if mark.is_service => table.insert(ServiceDirectory::from_stored(mark.namespace, mark.path)),
                 None => continue,
             };
             if mark.is_service {
@@ -421,7 +418,7 @@ pub(crate) fn service_directories(state: &State) -> Vec<ServiceDirectory> {
 }
 
 fn is_public_application(directory: &ServiceDirectory) -> bool {
-    *directory.namespace == *PUBLIC_NAMESPACE && tree::is_application_directory(&directory.path)
+    directory.namespace.is_public() && tree::is_application_directory(&directory.path)
 }
 
 fn name_in_capitals(directory: &ServiceDirectory) -> Option<String> {

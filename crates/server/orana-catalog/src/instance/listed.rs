@@ -330,7 +330,7 @@ mod tests {
                     .metadata
                     .extend(set.map(|weight| ("weight".to_owned(), weight.to_owned())));
                 let write = SettingWrite {
-                    directory: ServiceDirectory::new("public", "/services/shop"),
+                    directory: ServiceDirectory::public("/services/shop"),
                     instance: InstanceKey::of_address(&Address::new("h", 1)),
                     setting,
                     expected: Zxid(0),

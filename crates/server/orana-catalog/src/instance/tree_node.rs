@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use orana_core::registry::tree;
 use orana_core::{ServiceUrl, spring_metadata};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::setting::InstanceKey;
 use orana_state::{
     ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State, path,
@@ -72,7 +71,7 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
         _ => PayloadKind::Other,
     };
     let is_spring_reader = reader.is_some_and(|session| is_spring_session(state, session));
-    let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(path));
+    let directory = ServiceDirectory::public(path::parent(path));
     let instance = InstanceKey::of_address(&record.normalized_address());
     if let Some(setting) = state.setting(&directory, &instance).and_then(|stored| stored.setting) {
         setting.apply_to(&mut record);

@@ -15,8 +15,7 @@ use std::sync::Arc;
 
 use orana_core::audit::{AuditedInstance, AuditedService};
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, percent};
-use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_core::{Category, NamespaceId, ServiceKey, percent};
 use orana_state::setting::InstanceKey;
 use orana_state::{Address, ServiceDirectory, path};
 use orana_wire::nacos::ServiceName;
@@ -25,8 +24,6 @@ use orana_wire::nacos::ServiceName;
 pub const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 /// The directory of the applications in the default group.
 const SERVICES_ROOT: &str = "/services";
-/// Appended to a namespace: its services that have no place in a tree. No namespace of a client contains an `@`.
-const APART: &str = "@nacos";
 /// Top-level directories that belong to the default group, or to ZooKeeper.
 const RESERVED_GROUPS: [&str; 3] = ["dubbo", "services", "zookeeper"];
 /// Directories of a group that contain no instances.
@@ -37,7 +34,7 @@ const RESERVED_NAMES: [&str; 3] = ["config", "mapping", "metadata"];
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServiceId {
     /// `public` by default.
-    pub namespace: Arc<str>,
+    pub namespace: NamespaceId,
     /// The group in the registry; [`DEFAULT_GROUP`] by default.
     pub group: Arc<str>,
     /// The name of an application, or `providers:INTERFACE:VERSION:GROUP`.
@@ -48,13 +45,12 @@ pub struct ServiceId {
 
 /// The directory of an application that the clients of all protocols see.
 pub fn application_directory(name: &str) -> ServiceDirectory {
-    ServiceDirectory::new(PUBLIC_NAMESPACE, &[SERVICES_ROOT, "/", name].concat())
+    ServiceDirectory::public(&[SERVICES_ROOT, "/", name].concat())
 }
 
 impl ServiceId {
     /// The service with these names. The protocol adapter has checked them by the rules of its protocol.
-    pub fn new(namespace: &str, group: &str, name: &str) -> ServiceId {
-        let namespace = Arc::<str>::from(namespace);
+    pub fn new(namespace: &NamespaceId, group: &str, name: &str) -> ServiceId {
         let (path, key) = match parse_interface(name) {
             Some((category, key)) => (interface_path(group, key.interface(), category), Some(key)),
             None => (application_path(group, name), None),
@@ -69,11 +65,11 @@ impl ServiceId {
             }
             None => {
                 let path = format!("/{}/{}", node_name(group), node_name(name));
-                (ServiceDirectory::new(&format!("{namespace}{APART}"), &path), None)
+                (ServiceDirectory::new(&namespace.apart(), &path), None)
             }
         };
         ServiceId {
-            namespace,
+            namespace: namespace.clone(),
             group: group.into(),
             name: name.into(),
             directory,
@@ -94,7 +90,7 @@ impl ServiceId {
             };
             group.to_owned().into()
         };
-        let (group, name) = if directory.namespace.ends_with(APART) {
+        let (group, name) = if directory.namespace.is_apart() {
             (decode(parent.trim_start_matches('/')), decode(last))
         } else if let Some((category, key)) = tree::category_of_directory(&directory.path).zip(key) {
             let name = ServiceName::new(category, key.interface(), key.version(), key.group());
@@ -106,22 +102,12 @@ impl ServiceId {
             (group_of(parent, SERVICES_ROOT), last.into())
         };
         ServiceId {
-            namespace: ServiceId::namespace_of(directory).into(),
+            namespace: directory.namespace.owner(),
             group: group.into(),
             name: name.into(),
             directory: directory.clone(),
             key: key.cloned(),
         }
-    }
-
-    /// The namespace of the services in a directory.
-    pub fn namespace_of(directory: &ServiceDirectory) -> &str {
-        ServiceId::client_namespace(&directory.namespace)
-    }
-
-    /// The namespace of a directory in the words of clients.
-    pub fn client_namespace(stored: &str) -> &str {
-        stored.trim_end_matches(APART)
     }
 
     /// Whether its names lead to its directory. ZooKeeper clients can use other directories, too.
@@ -188,7 +174,7 @@ impl ServiceId {
 impl fmt::Display for ServiceId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.short_name())?;
-        if *self.group == *DEFAULT_GROUP && *self.namespace == *PUBLIC_NAMESPACE {
+        if *self.group == *DEFAULT_GROUP && self.namespace.is_public() {
             return Ok(());
         }
         write!(f, "@{}@{}", self.group, self.namespace)
@@ -265,7 +251,7 @@ mod tests {
             (DEFAULT_GROUP, "a/b", "public@nacos/DEFAULT_GROUP/a%2Fb", "a/b"),
             (DEFAULT_GROUP, "..", "public@nacos/DEFAULT_GROUP/%2E%2E", ".."),
         ] {
-            let service = ServiceId::new(PUBLIC_NAMESPACE, group, name);
+            let service = ServiceId::new(&NamespaceId::public(), group, name);
             assert_eq!(
                 [&*service.directory.namespace, &*service.directory.path].concat(),
                 place
@@ -281,7 +267,7 @@ mod tests {
             group in "DEFAULT_GROUP|dubbo|services|config|[a-zA-Z0-9_.:-]{1,8}",
             name in "config|providers|(providers|consumers):[a-zA-Z_$.x0-9/%]{1,9}:[a-z0-9._]{0,4}:[a-z_$]{0,4}|[!-~é]{1,12}|[.]{1,3}",
         ) {
-            let service = ServiceId::new(&namespace, &group, &name);
+            let service = ServiceId::new(&NamespaceId::parse(&namespace).unwrap(), &group, &name);
             prop_assert_eq!(ServiceId::of_directory(service.directory(), service.key()), service);
         }
     }

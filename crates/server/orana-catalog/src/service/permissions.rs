@@ -2,7 +2,6 @@
 //! for them.
 
 use orana_access::{AccessDenied, Caller, Role};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Permission, ServiceDirectory};
 
 use crate::{Catalog, CatalogError};
@@ -23,7 +22,7 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         caller.require(Role::Client, action, &directory.path)?;
         caller.check_path(&directory.namespace, &directory.path)?;
-        if *directory.namespace != *PUBLIC_NAMESPACE || caller.overrides_acls() {
+        if !directory.namespace.is_public() || caller.overrides_acls() {
             return Ok(());
         }
         let is_open = self.member.read(|state| {

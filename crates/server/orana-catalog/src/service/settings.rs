@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_access::Caller;
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
@@ -189,7 +190,7 @@ impl ServiceSettings {
 
 fn service_of_record(namespace: &str, grouped_name: &str) -> Option<ServiceId> {
     let (group, name) = grouped_name.split_once("@@")?;
-    Some(ServiceId::new(namespace, group, name))
+    Some(ServiceId::new(&NamespaceId::from_stored(namespace), group, name))
 }
 
 impl Catalog {

@@ -174,6 +174,7 @@ impl InstanceCounter<'_> {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
     use orana_state::{
         ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, Registration, RegistrationKey,
         RegistrationOwner,
@@ -219,7 +220,7 @@ mod tests {
                 for service in services {
                     let registration = Registration {
                         key: RegistrationKey {
-                            namespace: "public".into(),
+                            namespace: NamespaceId::public(),
                             directory: format!("/services/{service}").into(),
                             name: lease.to_string().into(),
                             protocol: ClientProtocol::Http,
@@ -282,7 +283,7 @@ mod tests {
         registry.disconnect(&lost);
         let decision = registry.evaluate(lost[0]);
         assert!(decision.is_needed);
-        assert_eq!(decision.removable, [ServiceDirectory::new("public", "/services/shop")]);
+        assert_eq!(decision.removable, [ServiceDirectory::public("/services/shop")]);
     }
 
     #[test]

@@ -167,6 +167,7 @@ impl MassExpiryDetector {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
     use orana_state::{
         ClientProtocol, Command, CommandAction, InstanceKind, Registration, RegistrationKey, RegistrationOwner,
     };
@@ -184,7 +185,7 @@ mod tests {
         for (service, process, renewed_ms) in instances {
             let action = CommandAction::Register(Registration {
                 key: RegistrationKey {
-                    namespace: "public".into(),
+                    namespace: NamespaceId::public(),
                     directory: format!("/services/{service}").into(),
                     name: process.to_string().into(),
                     protocol: ClientProtocol::Http,

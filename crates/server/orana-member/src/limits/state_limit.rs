@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use orana_core::NamespaceId;
 use orana_state::growth::{Growth, GrowthKind};
 use orana_state::{Command, CommandAction, State};
 
@@ -23,8 +24,6 @@ use crate::runtime::panic_policy::Mutex;
 
 const WARNING_PERCENT: u64 = 80;
 const CLEANUP_PERCENT: u64 = 90;
-/// The name in [`StateLimits::namespace_quotas`] that stands for each namespace without a quota of its own.
-const ANY_NAMESPACE: &str = "*";
 const MIN_REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a review is this many times as long as the review.
 const REVIEW_PAUSE_FACTOR: u32 = 19;
@@ -35,15 +34,34 @@ const MAX_FORGOTTEN_PER_REVIEW: usize = 10_000;
 pub struct StateLimits {
     /// The size from which new data is rejected, in bytes.
     pub max_bytes: u64,
-    /// The same for single namespaces, by their ids. `*` stands for each other one.
-    pub namespace_quotas: BTreeMap<String, u64>,
+    /// The same for single namespaces.
+    pub namespace_quotas: NamespaceQuotas,
+}
+
+/// The sizes, in bytes, at which namespaces reject new data.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NamespaceQuotas {
+    /// The quotas of specific namespaces.
+    pub by_namespace: BTreeMap<NamespaceId, u64>,
+    /// The quota of each other namespace, or `None` for no limit.
+    pub default: Option<u64>,
+}
+
+impl NamespaceQuotas {
+    fn is_empty(&self) -> bool {
+        self.by_namespace.is_empty() && self.default.is_none()
+    }
+
+    fn get(&self, namespace: &str) -> Option<u64> {
+        self.by_namespace.get(namespace).copied().or(self.default)
+    }
 }
 
 impl Default for StateLimits {
     fn default() -> StateLimits {
         StateLimits {
             max_bytes: u64::MAX,
-            namespace_quotas: BTreeMap::new(),
+            namespace_quotas: NamespaceQuotas::default(),
         }
     }
 }
@@ -67,7 +85,7 @@ impl StateUsage {
 pub(crate) struct StateGuard {
     limits: StateLimits,
     /// The last measurement of each namespace, and what this member has admitted since.
-    namespace_bytes: Mutex<BTreeMap<String, u64>>,
+    namespace_bytes: Mutex<BTreeMap<NamespaceId, u64>>,
     is_nearly_full: AtomicBool,
     /// Whether a rejection was logged since the last warning ended.
     has_rejected: AtomicBool,
@@ -121,17 +139,16 @@ impl StateGuard {
         let Some(namespace) = growth.namespace else {
             return Ok(());
         };
-        let quotas = &self.limits.namespace_quotas;
-        let Some(quota) = quotas.get(namespace).or(quotas.get(ANY_NAMESPACE)).copied() else {
+        let Some(quota) = self.limits.namespace_quotas.get(namespace) else {
             return Ok(());
         };
         let mut sizes = self.namespace_bytes.lock();
         let used = sizes.get(namespace).copied().unwrap_or(0);
         if used + bytes > allowed_bytes(quota, growth.kind) {
-            let namespace = namespace.to_owned();
+            let namespace = NamespaceId::from_stored(namespace);
             return Err(MemberError::QuotaExceeded { namespace, used, quota });
         }
-        sizes.insert(namespace.to_owned(), used + bytes);
+        sizes.insert(NamespaceId::from_stored(namespace), used + bytes);
         Ok(())
     }
 
@@ -236,7 +253,10 @@ mod tests {
     #[test]
     fn each_namespace_has_its_own_quota() {
         let limits = StateLimits {
-            namespace_quotas: [("dev".to_owned(), 100), ("*".to_owned(), 200)].into(),
+            namespace_quotas: NamespaceQuotas {
+                by_namespace: [(NamespaceId::from_stored("dev"), 100)].into(),
+                default: Some(200),
+            },
             ..StateLimits::default()
         };
         let guard = StateGuard::new(limits, Instant::now());

@@ -3,6 +3,7 @@
 mod moving_clients;
 mod shared_leases;
 
+use orana_core::NamespaceId;
 use orana_state::status::Liveness;
 use orana_state::{
     ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
@@ -63,7 +64,7 @@ impl Quorum {
 
 fn key(port: u16) -> RegistrationKey {
     RegistrationKey {
-        namespace: "public".into(),
+        namespace: NamespaceId::public(),
         directory: "/services/shop".into(),
         name: port.to_string().into(),
         protocol: ClientProtocol::Http,
@@ -105,7 +106,7 @@ fn review(overlay: &mut Overlay, now: i64, others_may_lead: bool) {
 }
 
 fn listed(state: &State) -> Vec<String> {
-    let directory = ServiceDirectory::new("public", "/services/shop");
+    let directory = ServiceDirectory::public("/services/shop");
     let entries = state
         .instances(&directory)
         .filter(|entry| entry.liveness() != Liveness::Hidden);

@@ -177,7 +177,7 @@ impl<'s> SubjectResolver<'s> {
 
     fn node(&self, path: &str) -> Vec<ResolvedSubject> {
         if lists_instances(path) {
-            return self.lists(&ServiceDirectory::new(PUBLIC_NAMESPACE, path), None);
+            return self.lists(&ServiceDirectory::public(path), None);
         }
         if let Some(id) = permissions::config_at(path) {
             return Vec::from_iter(self.config(&id));

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use orana_access::Caller;
 use orana_api::drains::Drain;
-use orana_catalog::{CorruptRecord, ServiceId, application_directory};
+use orana_catalog::{CorruptRecord, application_directory};
+use orana_core::NamespaceId;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid, drain};
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,7 @@ pub(crate) struct DrainRecord {
     pub(crate) address: String,
     /// The only namespace in which it holds. It is a part of the name of the record.
     #[serde(skip)]
-    pub(super) namespace: Option<String>,
+    pub(super) namespace: Option<NamespaceId>,
     /// The name of this site, if the drain empties all of it.
     pub(super) whole_site: Option<String>,
     /// The other site to which all of its instances belong.
@@ -70,7 +71,7 @@ impl DrainRecord {
         let (address, namespace) = drain::split_name(record.name);
         Ok(DrainRecord {
             address: address.to_owned(),
-            namespace: namespace.map(str::to_owned),
+            namespace: namespace.map(NamespaceId::from_stored),
             created: record.created,
             changed: record.changed,
             at: record.changed_at,
@@ -160,13 +161,16 @@ impl DrainRecord {
     }
 
     fn namespaces(&self) -> BTreeSet<&str> {
-        self.directories.iter().map(ServiceId::namespace_of).collect()
+        self.directories
+            .iter()
+            .map(|directory| directory.namespace.owner_name())
+            .collect()
     }
 
     pub(crate) fn describe(&self) -> Drain {
         Drain {
             id: self.id(),
-            namespace: self.namespace.clone(),
+            namespace: self.namespace.as_deref().map(str::to_owned),
             address: self.address.clone(),
             whole_site: self.whole_site.clone(),
             remote_site: self.remote_site.clone(),

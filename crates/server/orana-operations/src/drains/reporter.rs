@@ -256,7 +256,7 @@ impl DrainReporter {
     fn follow(&mut self, open: OpenDrains) {
         let reported = BTreeSet::from_iter(open.reported);
         self.drains.retain(|revision, _| reported.contains(revision));
-        let to_directory = |one: &DrainedDirectory| ServiceDirectory::new(&one.namespace, &one.path);
+        let to_directory = |one: &DrainedDirectory| ServiceDirectory::from_stored(&one.namespace, &one.path);
         for new in open.new.iter().take(MAX_OPEN_DRAINS.saturating_sub(self.drains.len())) {
             let drain = FollowedDrain {
                 directories: new

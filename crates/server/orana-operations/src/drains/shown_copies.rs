@@ -46,7 +46,7 @@ impl ShownCopies {
 impl InstanceObserver for ShownCopies {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
         if change.origin == ChangeOrigin::OtherSite {
-            let directory = ServiceDirectory::new(change.namespace, change.directory);
+            let directory = ServiceDirectory::from_stored(change.namespace, change.directory);
             self.0.lock().changed_at.insert(directory, change.at);
         }
     }

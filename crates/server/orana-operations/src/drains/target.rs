@@ -5,36 +5,34 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::message;
 use orana_catalog::{Instance, Service, Snapshot};
+use orana_core::NamespaceId;
 use orana_state::{Address, Area, State, drain};
 
 use super::DrainRecord;
-use crate::inventory::parse_address;
+use crate::inventory::{parse_address, parse_namespace};
 use crate::{OperationError, OperationResult};
-
-/// The longest id of a namespace in Nacos.
-const MAX_NAMESPACE_BYTES: usize = 128;
 
 #[derive(Clone)]
 pub(super) struct DrainTarget {
     /// Its host is [`drain::WHOLE_SITE`] for the whole site.
     pub(super) address: Address<'static>,
     /// `None` for all.
-    pub(super) namespace: Option<String>,
+    pub(super) namespace: Option<NamespaceId>,
 }
 
 impl DrainTarget {
     /// `text` is an address, or the id of a drain, whose namespace wins over `namespace`.
     pub(super) fn parse(text: &str, namespace: Option<&str>) -> OperationResult<DrainTarget> {
         let (address, in_id) = drain::split_name(text.trim());
-        let namespace = in_id.or(namespace);
-        if let Some(id) = namespace
-            && (id.is_empty() || id.len() > MAX_NAMESPACE_BYTES || id.contains('@'))
-        {
-            return Err(OperationError::field("namespace", "expected a namespace ID"));
-        }
+        let namespace = match in_id.or(namespace) {
+            // An empty name could mean `public` or all namespaces, and a drain must not guess.
+            Some("") => return Err(OperationError::field("namespace", "expected a namespace ID")),
+            Some(id) => Some(parse_namespace("namespace", id)?),
+            None => None,
+        };
         Ok(DrainTarget {
             address: parse_address("address", address)?,
-            namespace: namespace.map(str::to_owned),
+            namespace,
         })
     }
 
@@ -72,7 +70,7 @@ impl DrainTarget {
     }
 
     pub(super) fn includes(&self, service: &Service) -> bool {
-        self.namespace.as_deref().is_none_or(|id| *service.id.namespace == *id)
+        self.namespace.as_ref().is_none_or(|id| service.id.namespace == *id)
     }
 
     /// The providers that the drain covers, in the order of the services.

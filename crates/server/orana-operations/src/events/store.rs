@@ -9,9 +9,8 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use orana_catalog::ServiceId;
 use orana_core::registry::tree;
-use orana_core::{LogThrottle, percent};
+use orana_core::{LogThrottle, NamespaceId, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
 use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
@@ -263,7 +262,7 @@ impl<T: AsRef<str>> StoredEvent<T> {
 
     /// The namespace in the words of clients.
     pub(super) fn client_namespace(&self) -> &str {
-        ServiceId::client_namespace(self.namespace.as_ref())
+        NamespaceId::owner_of(self.namespace.as_ref())
     }
 
     /// The encoded interface, or the application.

@@ -174,6 +174,8 @@ impl ChangedLines {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
+
     use super::*;
 
     #[test]
@@ -190,7 +192,7 @@ mod tests {
             old: "a: 1, b: 1".into(),
             new: "a: 2, c: 2".into(),
         };
-        let id = ConfigId::new("public", "G", "a.yaml").unwrap();
+        let id = ConfigId::new(&NamespaceId::public(), "G", "a.yaml").unwrap();
         for (before, after, expected) in [
             ("a: 1", "a: 1", vec![]),
             ("hold: 10m", "hold: 15m", vec![value("hold", "10m", "15m")]),
@@ -216,7 +218,7 @@ mod tests {
     #[test]
     fn a_summary_says_that_a_secret_has_changed_but_not_how() {
         let mut lines = ChangedLines::default();
-        let id = ConfigId::new("public", "G", "a.yaml").unwrap();
+        let id = ConfigId::new(&NamespaceId::public(), "G", "a.yaml").unwrap();
         lines.add(
             &id,
             "password: old\nsize: 1\nsame: 1",

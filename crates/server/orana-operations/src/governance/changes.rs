@@ -7,6 +7,7 @@ use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChan
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_member::unix_ms;
 use orana_state::audit::AuditEntry;
@@ -29,7 +30,7 @@ const MAX_SERVICES: usize = 1_000;
 
 /// The services that an intent concerns. All are Dubbo interfaces of one namespace.
 struct RuleTemplateScope {
-    namespace: Arc<str>,
+    namespace: NamespaceId,
     services: Vec<Arc<Service>>,
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use orana_api::rules::{RuleAction, RuleClause};
 use orana_api::services::BlockingRule;
 use orana_catalog::{ConfigId, history};
+use orana_core::NamespaceId;
 use orana_state::State;
 
 use super::RuleIndex;
@@ -21,7 +22,7 @@ const MAX_SEARCHED_BYTES: usize = 256 << 10;
 /// The clauses of all rules that can apply to one service.
 pub(crate) struct ServiceClauses<'a> {
     book: &'a RuleIndex,
-    namespace: &'a str,
+    namespace: &'a NamespaceId,
     service: &'a RoutedService,
     clauses: Vec<PlacedClause>,
 }
@@ -53,7 +54,11 @@ pub(super) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
 }
 
 impl<'a> ServiceClauses<'a> {
-    pub(crate) fn read(book: &'a RuleIndex, namespace: &'a str, service: &'a RoutedService) -> ServiceClauses<'a> {
+    pub(crate) fn read(
+        book: &'a RuleIndex,
+        namespace: &'a NamespaceId,
+        service: &'a RoutedService,
+    ) -> ServiceClauses<'a> {
         let texts = book.texts(namespace);
         let mut clauses = clauses::of_urls(&service.rule_urls);
         for subject in service.rule_subjects() {

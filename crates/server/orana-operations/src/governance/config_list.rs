@@ -111,7 +111,7 @@ impl Operations {
             .await?;
         if let Some(details) = &mut list.details {
             for row in &list.configs {
-                let activity = match ConfigId::new(&row.name.namespace, &row.name.group, &row.name.data_id) {
+                let activity = match ConfigId::from_name(&row.name) {
                     Ok(id) => self.activity_of(caller, &id).await,
                     // A ZooKeeper client can create a node with a longer name than other clients can use.
                     Err(_) => ConfigActivity::default(),

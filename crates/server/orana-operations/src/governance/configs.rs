@@ -8,16 +8,17 @@ use orana_api::changes::ChangeResult;
 use orana_api::configs::{
     self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{
     Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Snapshot, Version, check_permissions,
 };
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
 use super::{canary, validation};
+use crate::inventory::parse_namespace;
 use crate::masking::sees_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -70,8 +71,8 @@ impl Precondition<'_> {
 
 fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
     match path {
-        ConfigPath::Config(name) => Ok(ConfigId::new(&name.namespace, &name.group, &name.data_id)?),
-        ConfigPath::Rule(data_id) => Some(ConfigId::of_rule(DEFAULT_NAMESPACE, data_id)?)
+        ConfigPath::Config(name) => Ok(ConfigId::from_name(name)?),
+        ConfigPath::Rule(data_id) => Some(ConfigId::of_rule(&NamespaceId::public(), data_id)?)
             .filter(ConfigId::is_rule)
             .ok_or_else(|| {
                 let expected = "expected `APPLICATION` or `INTERFACE:VERSION:GROUP`, then `.configurators`, \
@@ -247,12 +248,13 @@ impl Operations {
             );
             return Err(OperationError::invalid("configs", cause));
         }
+        let namespace = parse_namespace("namespace", &request.namespace)?;
         let mut ids = BTreeSet::new();
         for name in &request.configs {
             let Some((group, data_id)) = name.split_once('/') else {
                 return Err(OperationError::field("configs", "expected `GROUP/DATA_ID`"));
             };
-            ids.insert(ConfigId::new(&request.namespace, group, data_id)?);
+            ids.insert(ConfigId::new(&namespace, group, data_id)?);
         }
         let snapshot = self.catalog.snapshot().await?;
         let event = AuditEvent::ConfigsDeleted(ids.iter().map(ConfigId::to_name).collect());

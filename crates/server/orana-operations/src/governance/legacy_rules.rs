@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use orana_catalog::{ConfigId, Listing};
 use orana_core::registry::{RuleProtocol, tree};
 use orana_core::{ServiceKey, ServiceUrl, UrlBuilder, percent, split_host_port};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, NodeLifetime, ServiceDirectory, State, WriteOp};
 
 use super::routed_service::is_before_dubbo_27;
@@ -130,7 +129,7 @@ pub(super) fn update_copies(state: &State, id: &ConfigId, text: &str) -> Vec<Wri
     let key = id.dubbo_key();
     let (subject, kind) = rule_subject_of(&key);
     let category = match kind {
-        _ if !id.is_rule() || *id.namespace != *PUBLIC_NAMESPACE => return Vec::new(),
+        _ if !id.is_rule() || !id.namespace.is_public() => return Vec::new(),
         "configurators" => "configurators",
         "condition-router" => "routers",
         _ => return Vec::new(),
@@ -141,7 +140,7 @@ pub(super) fn update_copies(state: &State, id: &ConfigId, text: &str) -> Vec<Wri
     let service = ServiceKey::new(interface, Some(group), Some(version));
     let read = |category| {
         let path = tree::category_path(tree::DEFAULT_ROOT, interface, category);
-        Listing::read(state, &ServiceDirectory::new(PUBLIC_NAMESPACE, &path), None)
+        Listing::read(state, &ServiceDirectory::public(&path), None)
     };
     let rules = read(category);
     let is_copy = |url: &ServiceUrl| url.parameter(MARK).is_some() && url.service_key().as_ref() == Some(&service);
@@ -175,13 +174,15 @@ pub(super) fn update_copies(state: &State, id: &ConfigId, text: &str) -> Vec<Wri
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
+
     use super::*;
     use crate::fixture::snapshot_of;
 
     #[test]
     fn a_rule_is_copied_only_for_consumers_before_dubbo_27() {
         let text = "configs:\n- addresses: [a, b]\n  parameters: {timeout: 5}\n- enabled: false\n";
-        let id = ConfigId::of_rule("public", "a.B::.configurators").unwrap();
+        let id = ConfigId::of_rule(&NamespaceId::public(), "a.B::.configurators").unwrap();
         for (version, expected) in [("dubbo=2.0.2", 2), ("dubbo=2.0.2&release=2.7.23", 0)] {
             let snapshot = snapshot_of(&[&format!("consumer://c/a.B?category=consumers&{version}")]);
             assert_eq!(update_copies(&snapshot.state, &id, text).len(), expected, "{version}");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
-use orana_core::ServiceUrl;
+use orana_core::{NamespaceId, ServiceUrl};
 use orana_member::unix_ms;
 use orana_state::{ServiceDirectory, State, path};
 
@@ -21,7 +21,7 @@ const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
 pub(crate) struct RuleIndex {
     pub(super) state: State,
     /// By namespace, and by key as Dubbo spells it.
-    rules: BTreeMap<Arc<str>, BTreeMap<String, StoredRule>>,
+    rules: BTreeMap<NamespaceId, BTreeMap<String, StoredRule>>,
     /// The rules that cannot be read.
     pub(crate) corrupt: Vec<CorruptRecord>,
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{ConfigId, Service};
+use orana_core::NamespaceId;
 
 use super::clause_origins::add_authors;
 use super::routed_service::rule_subject;
@@ -95,7 +95,7 @@ pub(crate) fn summarize_rules(
         });
     }
     for key in ConfigId::misplaced_keys(&book.state) {
-        if let Ok(id) = ConfigId::of_rule(DEFAULT_NAMESPACE, &key)
+        if let Ok(id) = ConfigId::of_rule(&NamespaceId::public(), &key)
             && id.is_rule()
             && is_wanted(&id)
         {
@@ -120,7 +120,7 @@ pub(crate) fn summarize_rules(
 /// Adds the clauses, unless an ACL hides the text from the caller.
 fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
     let name = &rule.config.name;
-    let Ok(id) = ConfigId::of_rule(&name.namespace, &name.data_id) else {
+    let Ok(id) = ConfigId::of_rule(&NamespaceId::from_stored(&name.namespace), &name.data_id) else {
         return;
     };
     let Some(text) = book.texts(&name.namespace)(&name.data_id) else {
@@ -160,7 +160,8 @@ impl Operations {
             let book = RuleIndex::read(snapshot.state);
             let words = SearchWords::new(request.q.as_deref());
             let is_in_scope = |rule: &RuleSummary, scope: &[Arc<Service>]| {
-                let id = ConfigId::of_rule(&rule.config.name.namespace, &rule.config.name.data_id);
+                let namespace = NamespaceId::from_stored(&rule.config.name.namespace);
+                let id = ConfigId::of_rule(&namespace, &rule.config.name.data_id);
                 id.is_ok_and(|id| scope.iter().any(|service| governs(&id, service)))
             };
             let mut rules = summarize_rules(&book, &services, &caller, request.namespace.as_deref());

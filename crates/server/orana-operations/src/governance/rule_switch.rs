@@ -6,7 +6,6 @@ use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::message;
 use orana_api::rules::SwitchRule;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{Access, Config, ConfigId, check_permissions};
 use orana_core::audit::AuditEvent;
 
@@ -16,6 +15,7 @@ use super::rule_editor::set_field;
 use super::rule_index::ROUTING_KINDS;
 use super::rule_subject_of;
 use super::versions::editable_text;
+use crate::inventory::parse_namespace;
 use crate::{OperationError, OperationResult, Operations};
 
 impl Operations {
@@ -25,7 +25,8 @@ impl Operations {
     /// If there is no such override, route or tag rule, or if its layout allows no safe edit.
     pub async fn switch_rule(self: &Arc<Self>, caller: &Caller, request: SwitchRule) -> OperationResult<ChangeResult> {
         let key = &request.data_id;
-        let id = ConfigId::of_rule(request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), key)?;
+        let namespace = parse_namespace("namespace", request.namespace.as_deref().unwrap_or_default())?;
+        let id = ConfigId::of_rule(&namespace, key)?;
         let snapshot = self.catalog.snapshot().await?;
         check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
         let config = Config::read(&snapshot.state, &id)?;

@@ -114,6 +114,7 @@ pub(crate) fn plan_undo(
 #[cfg(test)]
 mod tests {
     use orana_catalog::{ConfigAttributes, ConfigId};
+    use orana_core::NamespaceId;
 
     use super::*;
 
@@ -168,7 +169,7 @@ mod tests {
             ),
         ] {
             let made = RecordedWrite {
-                id: ConfigId::new("public", "dubbo", data_id).unwrap(),
+                id: ConfigId::new(&NamespaceId::public(), "dubbo", data_id).unwrap(),
                 before,
                 after,
             };

@@ -305,6 +305,8 @@ impl Operations {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
+
     use super::*;
 
     #[test]
@@ -329,7 +331,7 @@ mod tests {
             version: version("a: 2"),
             audit: None,
         });
-        let id = ConfigId::new("public", "G", "a.yaml").unwrap();
+        let id = ConfigId::new(&NamespaceId::public(), "G", "a.yaml").unwrap();
         let events = describe_canary_changes(&history, &id, changes.into());
         let summarized: Vec<bool> = events.iter().map(|event| event.change.is_some()).collect();
         assert_eq!(summarized, [true, true, false]);

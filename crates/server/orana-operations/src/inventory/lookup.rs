@@ -46,7 +46,7 @@ impl<'a> ServiceRef<'a> {
             .id
             .rsplit_once('@')
             .is_some_and(|(_, last)| *last == *found.namespace);
-        self.namespace.is_some() || is_in_id || *found.namespace == *DEFAULT_NAMESPACE
+        self.namespace.is_some() || is_in_id || found.namespace.is_public()
     }
 
     /// The services that fit best: by their id, by their name or `GROUP/INTERFACE:VERSION`, or by their
@@ -70,7 +70,7 @@ impl<'a> ServiceRef<'a> {
             } else {
                 return None;
             };
-            Some((fit, *id.namespace != *DEFAULT_NAMESPACE, *id.group != *DEFAULT_GROUP))
+            Some((fit, !id.namespace.is_public(), *id.group != *DEFAULT_GROUP))
         };
         let ranked: Vec<_> = services
             .iter()

@@ -24,6 +24,7 @@ mod urgency;
 
 pub(crate) use addresses::{parse_address, runs_at};
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};
-pub(crate) use namespaces::{check_label, check_namespace_id};
+pub(crate) use namespaces::check_label;
+pub use namespaces::parse_namespace;
 pub(crate) use processes::{describe_health, describe_protocol_kind};
 pub(crate) use service_health::EvaluationCache;

@@ -10,16 +10,14 @@ use orana_access::{Caller, Role, random_text};
 use orana_api::message;
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::service_id::ServiceIdParts;
-use orana_api::services::{self as api, DEFAULT_NAMESPACE, ListNamespaces, NamespaceList};
+use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
+use orana_core::NamespaceId;
 use orana_state::{Area, State, drain};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
 use crate::{OperationError, OperationResult, Operations, shorten};
-
-/// The limit of Nacos, in bytes.
-const MAX_ID_BYTES: usize = 128;
 
 fn unknown_namespace(id: &str) -> OperationError {
     OperationError::not_found(message!(
@@ -29,18 +27,16 @@ fn unknown_namespace(id: &str) -> OperationError {
     ))
 }
 
-/// Nacos clients reject other ids.
-pub(crate) fn check_namespace_id(id: &str) -> OperationResult<()> {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
-    if (1..=MAX_ID_BYTES).contains(&id.len()) && id.chars().all(is_legal) {
-        return Ok(());
-    }
-    let reason = message!(
-        NamespaceId,
-        "a namespace ID can contain up to {limit} letters, digits, hyphens and underscores",
-        limit = MAX_ID_BYTES
-    );
-    Err(OperationError::invalid("id", reason))
+/// Parses the namespace ID in the request field `field`, with an error that the console can translate.
+///
+/// # Errors
+/// As [`NamespaceId::parse`], with the code `namespace-id`.
+pub fn parse_namespace(field: &str, id: &str) -> OperationResult<NamespaceId> {
+    NamespaceId::parse(id).map_err(|error| {
+        let mut reason = message!(NamespaceId, "{limit}", limit = NamespaceId::MAX_BYTES);
+        reason.text = error.to_string();
+        OperationError::invalid(field, reason)
+    })
 }
 
 /// A name must tell its namespace from the others, because commands accept names and ids alike.
@@ -113,7 +109,7 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
             .scopes()
             .is_none_or(|scopes| scopes.permit_writing_in(&namespace.id));
         let mut row = api::Namespace {
-            id: namespace.id.clone(),
+            id: namespace.id.to_string(),
             name: name_of(&namespace).to_owned(),
             description: namespace.label.clone().unwrap_or_default().description,
             services: services.len(),
@@ -193,7 +189,7 @@ impl Operations {
             "" => content_md5(&random_text().map_err(OperationError::internal)?),
             id => id.to_owned(),
         };
-        check_namespace_id(&id)?;
+        let id = parse_namespace("id", &id)?;
         check_label(&id, &label, &Namespace::all(&self.catalog.snapshot().await?)?)?;
         match self.catalog.create_namespace(caller, &id, &label).await {
             Ok(()) => self.find_namespace(caller, &id).await,
@@ -215,15 +211,15 @@ impl Operations {
         caller.check_path("*", "/")?;
         let id = &request.id;
         let all = Namespace::all(&self.catalog.snapshot().await?)?;
-        let present = all.iter().find(|namespace| namespace.id == *id);
-        let present = present.ok_or_else(|| unknown_namespace(id))?.label.clone();
-        let NamespaceLabel { name, description } = present.unwrap_or_default();
+        let present = all.iter().find(|namespace| namespace.id == id.as_str());
+        let present = present.ok_or_else(|| unknown_namespace(id))?;
+        let NamespaceLabel { name, description } = present.label.clone().unwrap_or_default();
         let label = NamespaceLabel {
             name: request.name.unwrap_or(name).trim().to_owned(),
             description: request.description.unwrap_or(description).trim().to_owned(),
         };
         check_label(id, &label, &all)?;
-        self.catalog.label_namespace(caller, id, &label).await?;
+        self.catalog.label_namespace(caller, &present.id, &label).await?;
         self.find_namespace(caller, id).await
     }
 
@@ -235,7 +231,8 @@ impl Operations {
     ) -> OperationResult<api::Namespace> {
         caller.check_path("*", "/")?;
         let namespace = self.find_namespace(caller, &request.id).await?;
-        if namespace.id == DEFAULT_NAMESPACE {
+        let id = NamespaceId::from_stored(&namespace.id);
+        if id.is_public() {
             return Err(OperationError::conflict(message!(
                 NamespaceDefault,
                 "`{namespace}` is the namespace of all clients that do not specify one, so it cannot be deleted",
@@ -264,7 +261,7 @@ impl Operations {
         }
         // What a client writes in the meantime stays, and keeps the namespace in the list.
         if !request.dry_run {
-            self.catalog.delete_namespace(caller, &namespace.id).await?;
+            self.catalog.delete_namespace(caller, &id).await?;
         }
         Ok(namespace)
     }

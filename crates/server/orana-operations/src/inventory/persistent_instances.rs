@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::instance_details::{AddInstance, GetInstance, InstanceDetails, RemoveInstance};
-use orana_api::services::{ChangeInstance, DEFAULT_NAMESPACE};
+use orana_api::services::ChangeInstance;
 use orana_api::{Written, message};
 use orana_catalog::{
     Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
@@ -17,6 +17,7 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
 
 use super::instances::{owner_of, provider_at, reject_remote, setting_change};
+use super::namespaces::parse_namespace;
 use super::{ServiceRef, find_service, may_read_details, parse_address};
 use crate::{OperationError, OperationResult, Operations};
 
@@ -54,11 +55,8 @@ fn service_for(
         let group = request.group.as_deref().unwrap_or(DEFAULT_GROUP);
         check_name("service", &request.id, "-_.:", MAX_SERVICE_BYTES)?;
         check_name("group", group, "-_.:", MAX_GROUP_BYTES)?;
-        ServiceId::new(
-            request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
-            group,
-            &request.id,
-        )
+        let namespace = parse_namespace("namespace", request.namespace.as_deref().unwrap_or_default())?;
+        ServiceId::new(&namespace, group, &request.id)
     };
     caller.check_path(&id.directory().namespace, &id.directory().path)?;
     let existing = snapshot.services.iter().find(|service| {

@@ -144,7 +144,7 @@ impl CopyPlanner {
         let mut plan = CopyPlan::default();
         let mut planned = HashSet::new();
         for offered in directories {
-            let directory = ServiceDirectory::new(&offered.namespace, &offered.path);
+            let directory = ServiceDirectory::from_stored(&offered.namespace, &offered.path);
             check_copy_directory(&directory).map_err(|reason| format!("{}: {reason}", location(&directory)))?;
             if !self.filter.permit_reading(&directory.namespace, &directory.path) {
                 return Err(format!("{}: the link does not include it", location(&directory)));

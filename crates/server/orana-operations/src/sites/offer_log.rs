@@ -261,7 +261,7 @@ mod tests {
     fn listings(hosts: &[&str]) -> Vec<Arc<Listing>> {
         let urls: Vec<String> = hosts.iter().map(|host| format!("dubbo://{host}:1/a.B")).collect();
         let state = snapshot_of(&urls.iter().map(String::as_str).collect::<Vec<_>>()).state;
-        let directory = ServiceDirectory::new("public", "/dubbo/a.B/providers");
+        let directory = ServiceDirectory::public("/dubbo/a.B/providers");
         vec![Arc::new(Listing::read(&state, &directory, None))]
     }
 

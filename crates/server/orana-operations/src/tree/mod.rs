@@ -161,8 +161,8 @@ impl<'s> OpenNode<'s> {
     /// The id of the service that the node lists, or those of service and instance that it stands for.
     fn service(&self, snapshot: &Snapshot, data: &[u8], caller: &Caller) -> Option<(String, Option<String>)> {
         let in_tree = snapshot.services.iter();
-        let mut in_tree = in_tree
-            .filter(|service| *service.id.directory().namespace == *PUBLIC_NAMESPACE && service.is_visible(caller));
+        let mut in_tree =
+            in_tree.filter(|service| service.id.directory().namespace.is_public() && service.is_visible(caller));
         let (directory, name) = path::split(&self.path)?;
         let is_registration = self.node.registration().is_some()
             || is_instance_node(directory, name, data, lease_of(self.node).is_some());

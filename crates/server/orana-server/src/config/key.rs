@@ -59,7 +59,7 @@ pub(super) enum SettingField {
     ClientAuthentication(Field<ClientAuthentication>),
     FourLetterWords(Field<FourLetterWords>),
     /// A secret, which is never printed.
-    Quotas(Field<std::collections::BTreeMap<String, usize>>),
+    Quotas(Field<orana_member::NamespaceQuotas>),
     SuperDigest(Field<Option<String>>),
 }
 

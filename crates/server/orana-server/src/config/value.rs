@@ -2,7 +2,6 @@
 //!
 //! A `parse_…` function that rejects the text returns a description of the accepted values.
 
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -10,6 +9,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use orana_access::ProtocolKind;
+use orana_core::NamespaceId;
+use orana_member::NamespaceQuotas;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -171,24 +172,29 @@ pub(super) fn parse_size(text: &str, limits: &RangeInclusive<usize>) -> Result<u
     }
 }
 
-pub(super) fn parse_quotas(text: &str) -> Result<BTreeMap<String, usize>, String> {
-    let parse = |quota: &str| {
-        let (namespace, size) = quota.split_once('=').filter(|(namespace, _)| !namespace.is_empty())?;
-        Some((
-            namespace.trim().to_owned(),
-            parse_size(size.trim(), &(1..=usize::MAX)).ok()?,
-        ))
-    };
-    let quotas = text.split(',').map(str::trim).filter(|quota| !quota.is_empty());
-    let quotas: Option<_> = quotas.map(parse).collect();
-    quotas.ok_or_else(|| "a comma-separated list of namespaces with sizes, such as `dev=100MiB,*=1GiB`".to_owned())
+pub(super) fn parse_quotas(text: &str) -> Result<NamespaceQuotas, String> {
+    let expected = || "a comma-separated list of namespaces with sizes, such as `dev=100MiB,*=1GiB`".to_owned();
+    let mut quotas = NamespaceQuotas::default();
+    for quota in text.split(',').map(str::trim).filter(|quota| !quota.is_empty()) {
+        let (name, size) = quota.split_once('=').ok_or_else(expected)?;
+        let bytes = parse_size(size.trim(), &(1..=usize::MAX)).map_err(|_| expected())? as u64;
+        match name.trim() {
+            "" => return Err(expected()),
+            "*" => quotas.default = Some(bytes),
+            name => {
+                let namespace = NamespaceId::parse(name).map_err(|error| format!("{} ({error})", expected()))?;
+                quotas.by_namespace.insert(namespace, bytes);
+            }
+        }
+    }
+    Ok(quotas)
 }
 
-pub(super) fn format_quotas(quotas: &BTreeMap<String, usize>) -> String {
-    let quotas = quotas
-        .iter()
-        .map(|(namespace, bytes)| format!("{namespace}={}", format_size(*bytes)));
-    quotas.collect::<Vec<_>>().join(",")
+pub(super) fn format_quotas(quotas: &NamespaceQuotas) -> String {
+    let named = quotas.by_namespace.iter().map(|(id, bytes)| (id.as_str(), *bytes));
+    let all = named.chain(quotas.default.map(|bytes| ("*", bytes)));
+    let texts = all.map(|(name, bytes)| format!("{name}={}", format_size(bytes as usize)));
+    texts.collect::<Vec<_>>().join(",")
 }
 
 /// Formats a size with the largest unit that leaves a whole number.
@@ -329,5 +335,20 @@ pub(super) fn parse_protocols(text: &str) -> Result<Option<Vec<ProtocolKind>>, S
             .collect::<Result<_, _>>()
             .map(Some)
             .map_err(|known| format!("a list of {known}, or `none`")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quotas_name_valid_namespaces() {
+        let quotas = parse_quotas("dev = 100MiB, *=1GiB").unwrap();
+        assert_eq!(quotas.default, Some(1 << 30));
+        assert_eq!(format_quotas(&quotas), "dev=100MiB,*=1GiB");
+        for text in ["dev", "=1GiB", "dev*=1GiB", "dev@nacos=1GiB"] {
+            assert!(parse_quotas(text).is_err(), "{text}");
+        }
     }
 }

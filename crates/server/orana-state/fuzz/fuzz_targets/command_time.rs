@@ -95,7 +95,7 @@ impl Directory {
     }
 
     fn service(self) -> ServiceDirectory {
-        ServiceDirectory::new("public", &self.path())
+        ServiceDirectory::public(&self.path())
     }
 }
 
@@ -153,7 +153,7 @@ impl Write {
 fn register(directory: Directory, is_dubbo: bool, number: usize) -> CommandAction {
     CommandAction::Register(Registration {
         key: RegistrationKey {
-            namespace: "public".into(),
+            namespace: orana_state::registration::NamespaceId::public(),
             directory: directory.path().into(),
             name: format!("instance-{number}").into(),
             protocol: ClientProtocol::Nacos,

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction};
@@ -58,7 +59,7 @@ impl<'n> DrainCoverage<'n> {
 
     fn includes_namespace(&self, stored: &str) -> bool {
         self.namespace
-            .is_none_or(|namespace| namespace == client_namespace(stored))
+            .is_none_or(|namespace| namespace == NamespaceId::owner_of(stored))
     }
 
     fn includes_entry(&self, address: &Address<'_>, protocol: Option<ClientProtocol>) -> bool {
@@ -88,11 +89,6 @@ pub fn split_name(name: &str) -> (&str, Option<&str>) {
         Some((address, namespace)) => (address, Some(namespace)),
         None => (name, None),
     }
-}
-
-/// The stored namespace of a directory can have a suffix after `@`, which clients do not know.
-fn client_namespace(stored: &str) -> &str {
-    stored.split_once('@').map_or(stored, |(namespace, _)| namespace)
 }
 
 /// The name of the drain that a write starts or ends.
@@ -140,7 +136,8 @@ impl State {
             let coverage = DrainCoverage::of_name(name);
             (coverage.includes_namespace(namespace) && coverage.includes_entry(address, protocol)).then_some(slot)
         };
-        let find = |target: &str| named(target).or_else(|| named(&name(target, Some(client_namespace(namespace)))));
+        let find =
+            |target: &str| named(target).or_else(|| named(&name(target, Some(NamespaceId::owner_of(namespace)))));
         let of_address = find(&address.host).or_else(|| find(&address.to_string()));
         self.record_ref(of_address.or_else(|| find(WHOLE_SITE))?)
     }

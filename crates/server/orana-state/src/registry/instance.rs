@@ -9,7 +9,7 @@ use orana_core::registry::tree;
 use crate::id::{LeaseId, Zxid};
 use crate::registry::classify::instance_address;
 use crate::registry::instance_record::InstanceRecord;
-use crate::registry::registration::{ClientProtocol, InstanceKind, PUBLIC_NAMESPACE, RegistrationName};
+use crate::registry::registration::{ClientProtocol, InstanceKind, RegistrationName};
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
 use crate::tree::StoredName;
@@ -183,7 +183,7 @@ impl State {
         while let Some((parent, path)) = unvisited.pop() {
             let is_instance = |slot| self.tree.node(slot).class.is_some();
             if is_service_directory(&path) || (has_two_levels(&path) && self.tree.children(parent).any(is_instance)) {
-                found.push(ServiceDirectory::new(PUBLIC_NAMESPACE, &path));
+                found.push(ServiceDirectory::public(&path));
                 // Any directory with two levels can also be a Dubbo interface, with `providers` below it.
                 if !has_two_levels(&path) {
                     continue;
@@ -197,7 +197,7 @@ impl State {
         }
         for namespace in self.registration_namespaces() {
             let paths = self.registration_directories(namespace);
-            found.extend(paths.map(|path| ServiceDirectory::new(namespace, &path)));
+            found.extend(paths.map(|path| ServiceDirectory::from_stored(namespace, &path)));
         }
         found.sort_unstable();
         found.dedup();

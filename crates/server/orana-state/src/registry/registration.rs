@@ -34,9 +34,8 @@ use crate::tree::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::tree::query::NodeRef;
 
 pub(crate) use node_name::{RegistrationName, instance_name};
+pub use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
 
-/// The namespace whose registrations ZooKeeper clients see.
-pub const PUBLIC_NAMESPACE: &str = "public";
 /// The area of the system part that contains the registrations.
 const AREA: &str = Area::Registrations.name();
 
@@ -139,8 +138,8 @@ pub struct Registration {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "node_name::LoggedKey", into = "node_name::LoggedKey")]
 pub struct RegistrationKey {
-    /// [`PUBLIC_NAMESPACE`], or the id of a namespace that only its own clients see.
-    pub namespace: Arc<str>,
+    /// `public`, or the ID of a namespace that only its own clients see.
+    pub namespace: NamespaceId,
     /// The directory of the service, such as `/services/shop`.
     pub directory: Arc<str>,
     /// The name of the node that ZooKeeper clients see in the directory.

@@ -252,7 +252,7 @@ impl State {
         let mut directories = Vec::new();
         for namespace in self.record_names(Area::InstanceSettings, &[]) {
             for path in self.record_names(Area::InstanceSettings, &[namespace]) {
-                directories.push(ServiceDirectory::new(namespace, &format!("/{path}")));
+                directories.push(ServiceDirectory::from_stored(namespace, &format!("/{path}")));
             }
         }
         directories

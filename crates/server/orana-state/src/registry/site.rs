@@ -245,7 +245,7 @@ impl State {
         let mut directories = Vec::new();
         for namespace in self.record_names(area, &[]) {
             for path in self.record_names(area, &[namespace]) {
-                directories.push(ServiceDirectory::new(namespace, &format!("/{path}")));
+                directories.push(ServiceDirectory::from_stored(namespace, &format!("/{path}")));
             }
         }
         directories

@@ -11,6 +11,7 @@ mod providers;
 
 use std::sync::Arc;
 
+use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
@@ -45,19 +46,29 @@ pub enum SuspicionCause {
 /// The directory of a service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ServiceDirectory {
-    /// [`PUBLIC_NAMESPACE`], or the id of another namespace.
-    pub namespace: Arc<str>,
+    /// `public`, or the ID of another namespace.
+    pub namespace: NamespaceId,
     /// The path, such as `/services/shop`.
     pub path: Arc<str>,
 }
 
 impl ServiceDirectory {
     /// The directory at `path` in a namespace.
-    pub fn new(namespace: &str, path: &str) -> ServiceDirectory {
+    pub fn new(namespace: &NamespaceId, path: &str) -> ServiceDirectory {
         ServiceDirectory {
-            namespace: namespace.into(),
+            namespace: namespace.clone(),
             path: path.into(),
         }
+    }
+
+    /// The directory at `path` in the namespace `public`.
+    pub fn public(path: &str) -> ServiceDirectory {
+        ServiceDirectory::new(&NamespaceId::public(), path)
+    }
+
+    /// Restores a directory from names that a server wrote; see [`NamespaceId::from_stored`].
+    pub fn from_stored(namespace: &str, path: &str) -> ServiceDirectory {
+        ServiceDirectory::new(&NamespaceId::from_stored(namespace), path)
     }
 }
 
@@ -99,7 +110,7 @@ impl State {
             let namespace = self.namespace_of(slot)?;
             let registration = self.registration_ref(slot)?;
             Some(RegistrationKey {
-                namespace: namespace.into(),
+                namespace: NamespaceId::from_stored(namespace),
                 directory: format!("/{}", self.tree.node(directory).system_name()).into(),
                 name: registration.name.into(),
                 protocol: registration.protocol,
@@ -228,12 +239,12 @@ impl State {
         let node = self.tree.node(slot);
         if let Some(namespace) = self.namespace_of(slot) {
             return (!self.registration_ref(slot)?.protocol.is_copy()).then(|| ServiceDirectory {
-                namespace: namespace.into(),
+                namespace: NamespaceId::from_stored(namespace),
                 path: format!("/{}", self.tree.node(node.parent).system_name()).into(),
             });
         }
         node.class.map(|_| ServiceDirectory {
-            namespace: PUBLIC_NAMESPACE.into(),
+            namespace: NamespaceId::public(),
             path: PathBuilder::new().of(&self.tree, node.parent),
         })
     }

@@ -127,7 +127,7 @@ fn a_drain_reads_the_directories_of_its_scope_and_those_that_have_changed_since(
         change
             .drain_scope
             .directories
-            .insert(orana_state::ServiceDirectory::new("public", "/dubbo/a/providers"));
+            .insert(orana_state::ServiceDirectory::public("/dubbo/a/providers"));
     }
     apply(state, CommandAction::Write(create(&later, "")))?;
     assert_eq!(

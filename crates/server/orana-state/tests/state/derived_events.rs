@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 use orana_state::audit::AuditedChange;
 use orana_state::registration::KindSet;
 use orana_state::setting::{CheckOutcome, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride};
@@ -67,7 +67,7 @@ enum Step {
 impl Entry {
     fn directory(self) -> ServiceDirectory {
         let is_interface = self.kind == InstanceKind::DubboProvider;
-        ServiceDirectory::new("public", if is_interface { PROVIDERS } else { APPLICATION })
+        ServiceDirectory::public(if is_interface { PROVIDERS } else { APPLICATION })
     }
 
     fn name(self) -> String {
@@ -117,7 +117,7 @@ impl Entry {
 
     fn key(self, protocol: ClientProtocol) -> RegistrationKey {
         RegistrationKey {
-            namespace: "public".into(),
+            namespace: NamespaceId::public(),
             directory: self.directory().path,
             name: self.name().into(),
             protocol,
@@ -221,7 +221,7 @@ impl Step {
                 write_copies(entry, vec![copy], Vec::new())
             }
             Step::RemoveCopy(entry) => write_copies(entry, Vec::new(), vec![entry.name().into()]),
-            Step::Policy(policy) => audited(vec![policy.write(&ServiceDirectory::new("public", APPLICATION), None)]),
+            Step::Policy(policy) => audited(vec![policy.write(&ServiceDirectory::public(APPLICATION), None)]),
             Step::Disconnect => CommandAction::ReportDisconnection,
             Step::Preserve => CommandAction::Preserve { lease, term: 0 },
             Step::Hide => CommandAction::Hide {
@@ -244,7 +244,7 @@ fn toggle_drain(state: &State, target: &str) -> RecordWrite {
 }
 
 fn directories() -> [ServiceDirectory; 2] {
-    [APPLICATION, PROVIDERS].map(|path| ServiceDirectory::new("public", path))
+    [APPLICATION, PROVIDERS].map(ServiceDirectory::public)
 }
 
 /// Applies a step for one of the clients, and returns the events of the entries in the two directories.

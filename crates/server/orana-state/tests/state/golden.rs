@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_state::audit::AuditNote;
 use orana_state::config_attributes::{AttributePatch, AttributeWrite};
@@ -251,7 +252,7 @@ fn unapplied_commands() -> Vec<Command> {
                     },
                 }],
                 drain_scope: orana_state::drain::DrainScope {
-                    directories: [orana_state::ServiceDirectory::new("public", "/services/a")].into(),
+                    directories: [orana_state::ServiceDirectory::public("/services/a")].into(),
                     searched: Some(Zxid(6)),
                 },
             })),
@@ -269,7 +270,7 @@ fn audit_note() -> AuditNote {
 
 fn registration_key(protocol: ClientProtocol) -> RegistrationKey {
     RegistrationKey {
-        namespace: "public".into(),
+        namespace: NamespaceId::public(),
         directory: "/services/shop".into(),
         name: "a1".into(),
         protocol,
@@ -370,7 +371,7 @@ fn the_encoding_of_commands_is_stable() {
 
 fn setting_commands() -> Vec<Command> {
     use orana_state::setting::*;
-    let directory = orana_state::ServiceDirectory::new("public", "/services/shop");
+    let directory = orana_state::ServiceDirectory::public("/services/shop");
     let statuses = [
         OverrideStatus::Up,
         OverrideStatus::OutOfService,
@@ -426,7 +427,7 @@ fn setting_commands() -> Vec<Command> {
 fn maintenance_commands() -> Vec<Command> {
     let hide = CommandAction::Hide {
         lease: LEASE,
-        directories: vec![orana_state::ServiceDirectory::new("dev", "/services/shop")],
+        directories: vec![orana_state::ServiceDirectory::from_stored("dev", "/services/shop")],
     };
     let forget = CommandAction::ForgetDeletedConfig("/dubbo/config/dubbo/a".into());
     [CommandAction::ReportDisconnection, hide, forget]
@@ -457,7 +458,7 @@ fn site_commands() -> Vec<Command> {
     use orana_state::site::*;
     let write = CopyWrite {
         lease: LeaseId(1),
-        directory: orana_state::ServiceDirectory::new("dev", "/services/shop"),
+        directory: orana_state::ServiceDirectory::from_stored("dev", "/services/shop"),
         copies: vec![SiteCopy {
             name: "a".into(),
             kind: InstanceKind::DubboApplication,

@@ -3,7 +3,6 @@
 use orana_core::registry::tree::category_of_directory;
 use orana_core::{Category, percent};
 use orana_state::audit::AuditedChange;
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{
     AclEntry, Area, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, RecordWrite, RejectionReason,
     ServiceDirectory, State, WriteOp, drain, path,
@@ -64,7 +63,7 @@ fn create(state: &mut State, session: LeaseId, node: &str, data: &str) -> Result
 }
 
 fn treatment_of(node: &str, data: &str) -> Result<Treatment, RejectionReason> {
-    let directory = ServiceDirectory::new(PUBLIC_NAMESPACE, path::parent(node));
+    let directory = ServiceDirectory::public(path::parent(node));
     let is_listed = |state: &State| {
         state
             .node(&directory.path)

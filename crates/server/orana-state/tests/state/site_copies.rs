@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orana_core::{ServiceKey, percent};
+use orana_core::{NamespaceId, ServiceKey, percent};
 use orana_state::audit::AuditedChange;
 use orana_state::site::{CopyWrite, SiteCopy, SitePolicy};
 use orana_state::{
@@ -72,7 +72,7 @@ impl Service {
         } else {
             PROVIDERS
         };
-        ServiceDirectory::new("public", path)
+        ServiceDirectory::public(path)
     }
 
     fn kind(self) -> InstanceKind {
@@ -130,7 +130,7 @@ impl Entry {
         }
         CommandAction::Register(Registration {
             key: RegistrationKey {
-                namespace: "public".into(),
+                namespace: NamespaceId::public(),
                 directory: self.service.directory().path,
                 name: self.name().into(),
                 protocol: ClientProtocol::Nacos,
@@ -370,7 +370,7 @@ fn a_copy_needs_its_lease_a_directory_of_its_kind_and_the_acl() {
     let mut site = Site::default();
     let valid = Entry::new(Service::Application, "link", 0).copy_write(site.lease("link0"));
     let in_directory = |path: &str| CopyWrite {
-        directory: ServiceDirectory::new("public", path),
+        directory: ServiceDirectory::public(path),
         ..valid.clone()
     };
     site.order(CommandAction::Write(WriteOp::Create {

@@ -43,7 +43,7 @@ impl FollowingSite {
     fn copy(&mut self, directory: &str, name: &str, kind: InstanceKind, record: &InstanceRecord) {
         let write = CopyWrite {
             lease: self.link,
-            directory: ServiceDirectory::new("public", directory),
+            directory: ServiceDirectory::public(directory),
             copies: vec![SiteCopy {
                 name: name.into(),
                 kind,

@@ -11,6 +11,7 @@ use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
 
 use super::selection::{parse_name, visible_ids};
 use crate::governance::versions::{text_of, unified_diff};
+use crate::inventory::parse_namespace;
 use crate::masking::sees_secrets;
 use crate::{OperationResult, Operations};
 
@@ -29,9 +30,11 @@ fn state_of(first: Option<&ContentBytes>, second: Option<&ContentBytes>) -> Opti
 
 /// Leaves out a name unless the caller may read it in both namespaces. Blocks.
 fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) -> OperationResult<Vec<ComparedConfig>> {
+    let namespace = parse_namespace("namespace", &request.namespace)?;
+    let other = parse_namespace("with", &request.with)?;
     let ids = match &request.config {
-        Some(name) => vec![parse_name(&request.namespace, name)?],
-        None => [&request.namespace, &request.with]
+        Some(name) => vec![parse_name(&namespace, name)?],
+        None => [&namespace, &other]
             .into_iter()
             .flat_map(|namespace| visible_ids(snapshot, caller, namespace, request.group.as_deref()))
             .collect(),
@@ -44,8 +47,8 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
     let mut diff_bytes = 0;
     let mut rows = Vec::new();
     for (group, data_id) in names {
-        let first = ConfigId::new(&request.namespace, &group, &data_id)?;
-        let second = ConfigId::new(&request.with, &group, &data_id)?;
+        let first = ConfigId::new(&namespace, &group, &data_id)?;
+        let second = ConfigId::new(&other, &group, &data_id)?;
         if !is_readable(&first) || !is_readable(&second) {
             continue;
         }

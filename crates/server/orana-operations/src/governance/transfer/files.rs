@@ -3,9 +3,9 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use orana_api::message;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, SkipReason, SkippedFile, TransferFile};
 use orana_catalog::ConfigId;
+use orana_core::NamespaceId;
 use orana_wire::nacos::archive::{
     self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, ArchivedDataKey, FileDefect,
 };
@@ -13,6 +13,7 @@ use orana_wire::nacos::archive::{
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
 use super::selection::{Selection, skipped};
 use super::{dump, too_large};
+use crate::inventory::parse_namespace;
 use crate::{OperationError, OperationResult, shorten};
 
 /// The metadata of the new and of the old form.
@@ -42,7 +43,8 @@ impl From<ArchiveError> for OperationError {
 /// What an import request brings. Blocks.
 pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<TransferInput> {
     let ImportConfigs { namespace, files, .. } = request;
-    if request.all_namespaces && namespace != DEFAULT_NAMESPACE {
+    let namespace = parse_namespace("namespace", &namespace)?;
+    if request.all_namespaces && !namespace.is_public() {
         return Err(OperationError::field(
             "namespace",
             "must be `public` with `all_namespaces`",
@@ -53,7 +55,7 @@ pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<Transf
         Some(encoded) => {
             let bytes = BASE64_STANDARD.decode(encoded);
             let bytes = bytes.map_err(|_| OperationError::field("archive", "expected Base64 without line breaks"))?;
-            file_to_input(&bytes, (!request.all_namespaces).then_some(namespace.as_str()))
+            file_to_input(&bytes, (!request.all_namespaces).then_some(&namespace))
         }
         None if files.len() > archive::MAX_ENTRIES => Err(too_large()),
         None => {
@@ -67,11 +69,11 @@ pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<Transf
 }
 
 /// Reads a ZIP file or a SQL dump. Without a `target`, a dump keeps its namespaces, and a ZIP file goes to `public`.
-pub(super) fn file_to_input(file: &[u8], target: Option<&str>) -> OperationResult<TransferInput> {
+pub(super) fn file_to_input(file: &[u8], target: Option<&NamespaceId>) -> OperationResult<TransferInput> {
     if dump::is_dump(file) {
         return dump::to_input(file, target);
     }
-    to_input(target.unwrap_or(DEFAULT_NAMESPACE), archive::unzip(file)?)
+    to_input(target.unwrap_or(&NamespaceId::public()), archive::unzip(file)?)
 }
 
 /// The folder with its `/`, if it holds the metadata and all other files. Without metadata, it could be a group.
@@ -101,7 +103,7 @@ fn is_named_like_metadata(config: &ArchivedConfig) -> bool {
 }
 
 /// The configurations that these files bring to a namespace.
-pub(super) fn to_input(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<TransferInput> {
+pub(super) fn to_input(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> OperationResult<TransferInput> {
     let content = archive::to_configs(without_wrapping(files))?;
     let mut input = TransferInput::default();
     let mut defects = content.defects;

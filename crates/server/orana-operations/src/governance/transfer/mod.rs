@@ -23,6 +23,7 @@ use orana_api::transfers::{
 };
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, Snapshot};
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_wire::nacos::archive::MAX_CONFIGS;
 use tokio::sync::OwnedSemaphorePermit;
@@ -31,6 +32,7 @@ use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy,
 pub use self::preload::ConfigPreload;
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
+use crate::inventory::parse_namespace;
 use crate::{OperationError, OperationResult, Operations};
 
 /// A dry run asks all members for the listeners of this many configurations.
@@ -56,6 +58,7 @@ fn too_large() -> OperationError {
 /// The name of the copy of `source`.
 fn clone_target(
     source: &ConfigId,
+    to: &NamespaceId,
     renames: &BTreeMap<ConfigId, ConfigId>,
     request: &CloneConfigs,
 ) -> OperationResult<ConfigId> {
@@ -63,7 +66,7 @@ fn clone_target(
         Some(renamed) => renamed.clone(),
         None => {
             let group = request.to_group.as_deref().filter(|group| !group.is_empty());
-            ConfigId::new(&request.to, group.unwrap_or(&source.group), &source.data_id)?
+            ConfigId::new(to, group.unwrap_or(&source.group), &source.data_id)?
         }
     };
     if target == *source {
@@ -75,19 +78,18 @@ fn clone_target(
 
 /// Reads the originals. Blocks.
 fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> OperationResult<TransferInput> {
+    let from = parse_namespace("namespace", &request.namespace)?;
+    let to = parse_namespace("to", &request.to)?;
     let mut renames = BTreeMap::new();
     for (source, target) in &request.renames {
-        renames.insert(
-            parse_name(&request.namespace, source)?,
-            parse_name(&request.to, target)?,
-        );
+        renames.insert(parse_name(&from, source)?, parse_name(&to, target)?);
     }
     let group = request.group.as_deref();
-    let selection = Selection::read(snapshot, caller, &request.namespace, group, &request.configs)?;
+    let selection = Selection::read(snapshot, caller, &from, group, &request.configs)?;
     let mut configs = Vec::new();
     for original in selection.configs {
         configs.push(IncomingConfig {
-            id: clone_target(&original.id, &renames, request)?,
+            id: clone_target(&original.id, &to, &renames, request)?,
             content: IncomingContent::Copy {
                 version: original.version,
                 changed: original.changed,
@@ -157,11 +159,12 @@ impl Operations {
         self.blocking(move |_| {
             let _permit = permit;
             let group = request.group.as_deref();
-            let selection = Selection::read(&snapshot, &caller, &request.namespace, group, &request.configs)?;
+            let namespace = parse_namespace("namespace", &request.namespace)?;
+            let selection = Selection::read(&snapshot, &caller, &namespace, group, &request.configs)?;
             let exported = files::export(selection, &request, snapshot.revision)?;
             if !request.dry_run {
                 caller.audit(AuditEvent::ConfigsExported {
-                    namespace: request.namespace.clone(),
+                    namespace: namespace.to_string(),
                 });
             }
             Ok(exported)
@@ -211,10 +214,9 @@ impl Operations {
 
         if order.options.dry_run {
             let touched = plan.rows.iter().filter(|row| row.status != TransferStatus::Same);
-            let ids = touched.take(MAX_COUNTED_CONFIGS).map(|row| {
-                let name = &row.name;
-                ConfigId::new(&name.namespace, &name.group, &name.data_id)
-            });
+            let ids = touched
+                .take(MAX_COUNTED_CONFIGS)
+                .map(|row| ConfigId::from_name(&row.name));
             let ids = ids.collect::<Result<Vec<_>, _>>()?;
             for (row, count) in plan.rows.iter_mut().zip(self.count_listeners_of(ids).await) {
                 row.listeners = Some(count);
@@ -223,7 +225,7 @@ impl Operations {
         Ok(TransferPlan {
             change,
             configs: plan.rows,
-            new_namespaces: plan.new_namespaces.into_keys().collect(),
+            new_namespaces: plan.new_namespaces.keys().map(NamespaceId::to_string).collect(),
             skipped: plan.skipped,
         })
     }

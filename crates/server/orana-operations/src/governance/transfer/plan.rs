@@ -10,6 +10,7 @@ use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
     Snapshot, Version, check_permissions,
 };
+use orana_core::NamespaceId;
 use orana_state::Zxid;
 use orana_wire::nacos::archive::ArchivedConfig;
 
@@ -30,7 +31,7 @@ const DIFF_TIME: Duration = Duration::from_secs(10);
 pub(super) struct TransferInput {
     pub(super) configs: Vec<IncomingConfig>,
     /// Namespaces to create unless they exist, by ID.
-    pub(super) namespaces: BTreeMap<String, NamespaceLabel>,
+    pub(super) namespaces: BTreeMap<NamespaceId, NamespaceLabel>,
     pub(super) skipped: Vec<SkippedFile>,
 }
 
@@ -64,7 +65,7 @@ pub(super) struct PlannedTransfer {
     /// Sorted by status.
     pub(super) rows: Vec<PlannedConfig>,
     pub(super) writes: Vec<PlannedWrite>,
-    pub(super) new_namespaces: BTreeMap<String, NamespaceLabel>,
+    pub(super) new_namespaces: BTreeMap<NamespaceId, NamespaceLabel>,
     pub(super) skipped: Vec<SkippedFile>,
 }
 
@@ -165,8 +166,8 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
 fn new_namespaces(
     snapshot: &Snapshot,
     caller: &Caller,
-    mut wanted: BTreeMap<String, NamespaceLabel>,
-) -> OperationResult<BTreeMap<String, NamespaceLabel>> {
+    mut wanted: BTreeMap<NamespaceId, NamespaceLabel>,
+) -> OperationResult<BTreeMap<NamespaceId, NamespaceLabel>> {
     // A namespace outside the caller's scope counts as missing, so that the response does not reveal whether it exists.
     wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(&snapshot.state, id));
     if !wanted.is_empty() {

@@ -12,7 +12,7 @@ use super::files::{file_to_input, to_input};
 use super::plan::TransferInput;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
 use crate::governance::validation::check_encoding;
-use crate::inventory::check_namespace_id;
+use crate::inventory::parse_namespace;
 use crate::{OperationResult, Operations};
 
 /// Parsed configs that are written as one change. Parsing is a separate step, so that the server can reject a malformed
@@ -25,13 +25,13 @@ impl ConfigPreload {
     /// # Errors
     /// If the namespace ID or the metadata is invalid, or there are no configs or too many.
     pub fn from_directory(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<ConfigPreload> {
-        check_namespace_id(namespace)?;
-        let mut input = to_input(namespace, files)?;
+        let id = parse_namespace("namespace", namespace)?;
+        let mut input = to_input(&id, files)?;
         let label = NamespaceLabel {
             name: namespace.to_owned(),
             description: String::new(),
         };
-        input.namespaces.insert(namespace.to_owned(), label);
+        input.namespaces.insert(id, label);
         Ok(ConfigPreload(input))
     }
 

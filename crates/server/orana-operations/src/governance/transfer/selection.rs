@@ -4,6 +4,7 @@ use orana_access::Caller;
 use orana_api::message;
 use orana_api::transfers::{SkipReason, SkippedFile};
 use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_permissions};
+use orana_core::NamespaceId;
 use orana_state::Zxid;
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
@@ -25,7 +26,7 @@ pub(super) struct SelectedConfig {
 }
 
 /// The configuration `GROUP/DATA_ID`.
-pub(super) fn parse_name(namespace: &str, name: &str) -> OperationResult<ConfigId> {
+pub(super) fn parse_name(namespace: &NamespaceId, name: &str) -> OperationResult<ConfigId> {
     let (group, data_id) = name
         .split_once('/')
         .ok_or_else(|| OperationError::field("configs", "expected `GROUP/DATA_ID`"))?;
@@ -51,7 +52,7 @@ impl Selection {
     pub(super) fn read(
         snapshot: &Snapshot,
         caller: &Caller,
-        namespace: &str,
+        namespace: &NamespaceId,
         group: Option<&str>,
         names: &[String],
     ) -> OperationResult<Selection> {
@@ -99,7 +100,7 @@ impl Selection {
             return Err(OperationError::not_found(message!(
                 TransferNothingSelected,
                 "`{scope}` has no configurations",
-                scope = shorten(&group.unwrap_or(namespace))
+                scope = shorten(&group.unwrap_or(namespace.as_str()))
             )));
         }
         Ok(selection)

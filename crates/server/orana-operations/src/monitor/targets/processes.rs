@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use ahash::RandomState;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, TargetKind};
 use orana_api::processes::InstanceState;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_state::InstanceRecord;
 use orana_wire::spring::{ManagementMetadata, is_management_key};
 
@@ -180,7 +179,7 @@ impl Target {
         let mut labels = LabelSet::of_process(entry, entry.state);
         labels.set("application", entry.instance.application());
         // The charts of the console select by this label.
-        if *entry.service.id.namespace != *DEFAULT_NAMESPACE {
+        if !entry.service.id.namespace.is_public() {
             labels.set("orana_namespace", &entry.service.id.namespace);
         }
         let is_secure = record.metadata.get("secure").is_some_and(|secure| secure == "true");

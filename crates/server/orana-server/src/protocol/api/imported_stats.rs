@@ -4,6 +4,7 @@
 use orana_access::Caller;
 use orana_api::imports::{ConfigTimes, ImportStats, ImportedStats, NodeStatCopy, RejectedCopy};
 use orana_catalog::{CatalogError, ConfigId};
+use orana_core::NamespaceId;
 use orana_member::MemberHandle;
 use orana_state::stat_import::{ImportedStat, ImportedTimes, ImportedVersions, StatImport};
 use orana_state::{CommandAction, CommandEffect, RejectionReason, State, Zxid};
@@ -103,7 +104,8 @@ fn of_config(state: &State, config: &ConfigTimes) -> Result<Option<ImportedStat>
         created_at: config.created_at,
         modified_at: config.modified_at,
     };
-    ConfigId::new(&config.namespace, &config.group, &config.data_id)?.import_times(state, &config.md5, times)
+    let namespace = NamespaceId::parse(&config.namespace)?;
+    ConfigId::new(&namespace, &config.group, &config.data_id)?.import_times(state, &config.md5, times)
 }
 
 fn describe(rejection: RejectionReason) -> String {

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
 use orana_api::imports::{CopyRequest, CopyResponse, RegistrationCopy, RejectedCopy};
 use orana_catalog::{Author, CatalogError, NewRegistration, copied_node_details, read_tree_node};
-use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_core::NamespaceId;
 use orana_state::{
     Area, ClientProtocol, CommandAction, LeaseId, RecordWrite, RegistrationKey, RegistrationOwner, RejectionReason,
     path,
@@ -122,7 +122,7 @@ fn node_registration(node: &str, data: &str, lease: LeaseId) -> Option<NewRegist
     record.details = Some(copied_node_details(data));
     Some(NewRegistration {
         key: RegistrationKey {
-            namespace: PUBLIC_NAMESPACE.into(),
+            namespace: NamespaceId::public(),
             directory: directory.into(),
             name: name.into(),
             protocol: ClientProtocol::Import,

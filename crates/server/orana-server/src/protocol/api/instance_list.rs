@@ -271,6 +271,7 @@ fn fill_template(template: &[u8], remaining: impl Fn(LeaseId) -> Option<Duration
 #[cfg(test)]
 mod tests {
     use orana_catalog::application_directory;
+    use orana_core::NamespaceId;
     use orana_state::{
         ClientProtocol, Command, CommandAction, InstanceRecord, Registration, RegistrationKey, RegistrationOwner, State,
     };
@@ -284,7 +285,7 @@ mod tests {
         };
         let registration = Registration {
             key: RegistrationKey {
-                namespace: "public".into(),
+                namespace: NamespaceId::public(),
                 directory: "/services/shop".into(),
                 name: port.to_string().into(),
                 protocol: ClientProtocol::Http,

@@ -7,7 +7,6 @@ use orana_api::instances::InstanceRequest;
 use orana_catalog::{application_directory, read_tree_node};
 use orana_core::registry::tree;
 use orana_core::{Address, split_host_port};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metadata, path};
 
 use super::shared_lease::LeaseToken;
@@ -43,7 +42,7 @@ fn dubbo_directory(field: &str, directory: &str) -> Result<ServiceDirectory, Api
         let expected = "expected a name without `/`, or a directory such as `/dubbo/INTERFACE/providers`";
         return Err(ApiError::field(field, expected));
     }
-    Ok(ServiceDirectory::new(PUBLIC_NAMESPACE, directory))
+    Ok(ServiceDirectory::public(directory))
 }
 
 /// Names are parts of paths that ZooKeeper clients can read.

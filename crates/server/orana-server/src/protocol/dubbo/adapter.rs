@@ -16,7 +16,6 @@ use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 use orana_rpc::dubbo::CallerConnection;
 use orana_state::ServiceDirectory;
-use orana_state::registration::PUBLIC_NAMESPACE;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -168,7 +167,7 @@ impl SubscriberSource for DubboAdapter {
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let mut positions: HashMap<String, Vec<usize>> = HashMap::new();
         for (position, directory) in directories.iter().enumerate() {
-            if *directory.namespace == *PUBLIC_NAMESPACE
+            if directory.namespace.is_public()
                 && let Some(interface) = tree::interface_in_path(tree::DEFAULT_ROOT, &directory.path)
             {
                 positions.entry(interface.to_string()).or_default().push(position);

@@ -9,7 +9,6 @@ use orana_access::ProtocolKind;
 use orana_catalog::{ClientCollector, ClientScope, SubscriptionTarget};
 use orana_catalog::{ClientLabel, ClientSubscriptions, ConfigId, ConfigListener, Subscriber, SubscriberSource};
 use orana_member::{WatchHandle, WatchKind};
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ServiceDirectory, State, drain, path};
 use orana_wire::zookeeper::ClientRequest;
 
@@ -121,7 +120,7 @@ impl SubscriberSource for ZooKeeperAdapter {
         let now = Instant::now();
         let in_tree = directories.iter().enumerate();
         let in_tree: Vec<_> = in_tree
-            .filter(|(_, directory)| *directory.namespace == *PUBLIC_NAMESPACE)
+            .filter(|(_, directory)| directory.namespace.is_public())
             .collect();
         let mut found = Vec::new();
         for connection in self.all_connections() {

@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 
 use super::{ClientProtocol, InstanceKind, RegistrationKey};
@@ -40,7 +41,7 @@ pub(crate) struct RegistrationName<'n> {
 /// A [`RegistrationKey`] in the log, where the client is a part of the name.
 #[derive(Serialize, Deserialize)]
 pub(super) struct LoggedKey {
-    namespace: Arc<str>,
+    namespace: NamespaceId,
     directory: Arc<str>,
     name: String,
     protocol: ClientProtocol,
@@ -143,7 +144,7 @@ mod tests {
     fn the_name_of_the_node_and_the_log_keep_the_client() {
         for client in [None, Some(LeaseId(7)), Some(LeaseId(-7))] {
             let key = RegistrationKey {
-                namespace: "public".into(),
+                namespace: NamespaceId::public(),
                 directory: "/services/shop".into(),
                 name: "h:1".into(),
                 protocol: ClientProtocol::Nacos,

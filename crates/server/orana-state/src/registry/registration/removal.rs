@@ -1,7 +1,6 @@
 //! Removes the directories of a service without instances. A directory that a ZooKeeper client has made or used
 //! stays, because that client relies on it.
 
-use super::PUBLIC_NAMESPACE;
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
@@ -63,7 +62,7 @@ impl State {
     }
 
     pub(crate) fn directory_in_tree(&self, directory: &ServiceDirectory) -> Option<NodeSlot> {
-        if *directory.namespace != *PUBLIC_NAMESPACE {
+        if !directory.namespace.is_public() {
             return None;
         }
         self.tree.find(&directory.path)

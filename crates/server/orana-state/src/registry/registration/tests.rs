@@ -1,5 +1,7 @@
 //! Registrations of other protocols, and how ZooKeeper clients see them.
 
+use orana_core::NamespaceId;
+
 use super::*;
 use crate::records::system::SYSTEM_PREFIX;
 use crate::{
@@ -115,7 +117,7 @@ fn delete(path: &str) -> CommandAction {
 
 fn key(protocol: ClientProtocol, name: &str) -> RegistrationKey {
     RegistrationKey {
-        namespace: PUBLIC_NAMESPACE.into(),
+        namespace: NamespaceId::public(),
         directory: "/services/shop".into(),
         name: name.into(),
         protocol,
@@ -290,7 +292,7 @@ fn other_namespaces_have_no_place_in_the_tree() {
     else {
         unreachable!();
     };
-    other.key.namespace = "dev".into();
+    other.key.namespace = NamespaceId::from_stored("dev");
     let (result, changes) = registry.apply(None, CommandAction::Register(other.clone()));
     assert!(result.is_ok() && changes.is_empty());
     assert!(registry.state.node("/services").is_none());
@@ -494,7 +496,7 @@ fn a_suspect_keeps_its_registrations_and_loses_its_locks() {
 fn hide(lease: LeaseId) -> CommandAction {
     CommandAction::Hide {
         lease,
-        directories: vec![crate::ServiceDirectory::new(PUBLIC_NAMESPACE, "/services/shop")],
+        directories: vec![crate::ServiceDirectory::public("/services/shop")],
     }
 }
 

@@ -34,7 +34,7 @@ impl State {
         if key.protocol == ClientProtocol::Import && self.is_registered_by_client(key) {
             return Err(RejectionReason::NodeExists);
         }
-        if *key.namespace == *PUBLIC_NAMESPACE {
+        if key.namespace.is_public() {
             match self.tree.find(&key.directory) {
                 // Otherwise another protocol would be a way around the ACL.
                 Some(directory) => self.check_permission(directory, Permission::Create, &by.identities)?,
@@ -119,7 +119,7 @@ impl State {
 
     /// Whether the client of an instance has registered it here, through any protocol.
     fn is_registered_by_client(&self, key: &RegistrationKey) -> bool {
-        let is_public = *key.namespace == *PUBLIC_NAMESPACE;
+        let is_public = key.namespace.is_public();
         let directory = self.registration_directory(&key.namespace, &key.directory);
         let is_own = |found: &RegistrationRef<'_>, _| !found.protocol.is_copy();
         (is_public && self.tree_child(&key.directory, &key.name).is_some())

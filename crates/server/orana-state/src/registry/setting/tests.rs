@@ -1,7 +1,8 @@
 //! Settings, as ZooKeeper clients see them, and their ends.
 
+use orana_core::NamespaceId;
+
 use super::*;
-use crate::registry::registration::PUBLIC_NAMESPACE;
 use crate::{
     AclEntry, ChangeKind, Command, CommandAction, InstanceKind, LogEntry, NodeLifetime, Registration, RegistrationKey,
     RegistrationOwner, RejectionReason, WriteOp,
@@ -16,7 +17,7 @@ struct Fixture {
 }
 
 fn directory() -> ServiceDirectory {
-    ServiceDirectory::new(PUBLIC_NAMESPACE, SHOP)
+    ServiceDirectory::public(SHOP)
 }
 
 fn instance() -> InstanceKey {
@@ -25,7 +26,7 @@ fn instance() -> InstanceKey {
 
 fn key(protocol: ClientProtocol, name: &str) -> RegistrationKey {
     RegistrationKey {
-        namespace: PUBLIC_NAMESPACE.into(),
+        namespace: NamespaceId::public(),
         directory: SHOP.into(),
         name: name.into(),
         protocol,

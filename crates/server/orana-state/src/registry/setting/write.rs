@@ -141,7 +141,7 @@ impl State {
             node.into()
         };
         let instance = InstanceKey::of_entry(directory, &name, &address);
-        Some((ServiceDirectory::new(namespace, directory), instance))
+        Some((ServiceDirectory::from_stored(namespace, directory), instance))
     }
 
     fn entries_of<'s>(

@@ -49,7 +49,7 @@ impl State {
                 .system_node(&[COPY_AREA, namespace, path.trim_start_matches('/')])
                 .is_some()
             {
-                touched.insert(ServiceDirectory::new(namespace, path));
+                touched.insert(ServiceDirectory::from_stored(namespace, path));
             }
         }
         match (&command.action, result) {
@@ -62,7 +62,7 @@ impl State {
                     if let [namespace, path, _] = &write.key[..]
                         && write.area == Area::SitePolicies
                     {
-                        touched.insert(ServiceDirectory::new(namespace, &format!("/{path}")));
+                        touched.insert(ServiceDirectory::from_stored(namespace, &format!("/{path}")));
                     }
                 }
             }

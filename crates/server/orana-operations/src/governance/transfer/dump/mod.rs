@@ -17,11 +17,12 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{MAX_IMPORT_FILE_BYTES, SkipReason, SkippedFile};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{AttributePatch, ConfigId, MAX_CONFIG_BYTES};
+use orana_core::NamespaceId;
 use orana_wire::nacos::archive::{ArchivedConfig, ArchivedDataKey, MAX_CONFIGS};
 
 use self::tables::{ConfigRow, NacosTables, RowKey};
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
-use crate::inventory::{check_label, check_namespace_id};
+use crate::inventory::check_label;
 use crate::{OperationError, OperationResult, shorten};
 
 const MAX_NAMESPACES: usize = 1_000;
@@ -73,7 +74,7 @@ fn is_utf16(file: &[u8]) -> bool {
 }
 
 /// The configs and namespaces of a dump. With a `target`, nothing outside that namespace is written. Blocks.
-pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<TransferInput> {
+pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationResult<TransferInput> {
     if dump.len() > MAX_IMPORT_FILE_BYTES {
         return Err(too_large());
     }
@@ -94,7 +95,11 @@ pub(super) fn to_input(dump: &[u8], target: Option<&str>) -> OperationResult<Tra
         return Err(too_large());
     }
     for (key, row) in tables.configs {
-        let id = ConfigId::new(target.unwrap_or(namespace_of(&key)), &key.group, &key.data_id);
+        let namespace = match target {
+            Some(target) => target.clone(),
+            None => parse_tenant(&key.tenant, row.line)?,
+        };
+        let id = ConfigId::new(&namespace, &key.group, &key.data_id);
         let id = id.map_err(|error| DumpError::new(row.line, error))?;
         let tags = tables.tags.get(&key).map(|tags| tags.join(","));
         match to_content(&key, row, tags) {
@@ -122,11 +127,11 @@ fn too_large() -> OperationError {
 }
 
 fn namespace_of(key: &RowKey) -> &str {
-    if key.tenant.is_empty() {
-        DEFAULT_NAMESPACE
-    } else {
-        &key.tenant
-    }
+    NamespaceId::name_or_public(&key.tenant)
+}
+
+fn parse_tenant(tenant: &str, line: usize) -> Result<NamespaceId, DumpError> {
+    NamespaceId::parse(tenant).map_err(|error| DumpError::new(line, error))
 }
 
 fn skipped(key: &RowKey, reason: SkipReason) -> SkippedFile {
@@ -154,15 +159,14 @@ fn select_namespace(tables: &mut NacosTables, target: &str) -> OperationResult<(
 /// Adds the namespaces of `tenant_info`, and unnamed ones for configs whose tenant is not listed there.
 fn add_namespaces(tables: &NacosTables, input: &mut TransferInput) -> Result<(), DumpError> {
     for (id, row) in tables.tenants.iter().filter(|(id, _)| !id.is_empty()) {
+        let id = parse_tenant(id, row.line)?;
         // As in Nacos, names do not have to be unique.
-        let checked = check_namespace_id(id).and_then(|()| check_label(id, &row.label, &[]));
-        checked.map_err(|error| DumpError::new(row.line, error))?;
-        input.namespaces.insert(id.clone(), row.label.clone());
+        check_label(&id, &row.label, &[]).map_err(|error| DumpError::new(row.line, error))?;
+        input.namespaces.insert(id, row.label.clone());
     }
     for (key, row) in &tables.configs {
-        let id = namespace_of(key);
-        check_namespace_id(id).map_err(|error| DumpError::new(row.line, error))?;
-        input.namespaces.entry(id.to_owned()).or_default();
+        let id = parse_tenant(&key.tenant, row.line)?;
+        input.namespaces.entry(id).or_default();
     }
     Ok(())
 }

@@ -14,7 +14,8 @@ fn only_content(script: impl AsRef<[u8]>) -> Vec<u8> {
 }
 
 fn ids(script: &str, target: Option<&str>) -> Vec<String> {
-    let configs = to_input(script.as_bytes(), target).unwrap().configs;
+    let target = target.map(NamespaceId::from_stored);
+    let configs = to_input(script.as_bytes(), target.as_ref()).unwrap().configs;
     configs.iter().map(|config| config.id.to_string()).collect()
 }
 
@@ -199,7 +200,7 @@ fn a_target_namespace_confines_the_import() {
     assert_eq!(ids(&two, Some("public")), ["public/G/a"]);
     assert_eq!(ids(&two, Some("dev")), ["dev/G/b"]);
     assert_eq!(ids(&one, Some("test")), ["test/G/a"]);
-    assert!(to_input(two.as_bytes(), Some("test")).is_err());
+    assert!(to_input(two.as_bytes(), Some(&NamespaceId::from_stored("test"))).is_err());
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use orana_api::PathValues;
 use orana_catalog::ConfigId;
-use orana_operations::OperationError;
+use orana_operations::{OperationError, parse_namespace};
 
 use crate::http::ApiError;
 
@@ -20,7 +20,8 @@ pub(super) fn place_rule(values: &mut PathValues, namespace: Option<String>) -> 
     let (Some(namespace), Some(key)) = (namespace, values.get("data_id")) else {
         return Ok(());
     };
-    let id = ConfigId::of_rule(&namespace, key).map_err(OperationError::from)?;
+    let parsed = parse_namespace(NAMESPACE, &namespace)?;
+    let id = ConfigId::of_rule(&parsed, key).map_err(OperationError::from)?;
     if id.is_rule() {
         values.insert("group".to_owned(), id.group.to_string());
         values.insert(NAMESPACE.to_owned(), namespace);

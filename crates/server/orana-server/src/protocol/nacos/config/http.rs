@@ -274,9 +274,10 @@ fn describe(id: &ConfigId, stored: &StoredVersion) -> Value {
 
 /// In lists, Nacos 2.x writes nothing for `public`.
 fn tenant(id: &ConfigId) -> &str {
-    match &*id.namespace {
-        orana_state::registration::PUBLIC_NAMESPACE => "",
-        namespace => namespace,
+    if id.namespace.is_public() {
+        ""
+    } else {
+        id.namespace.as_str()
     }
 }
 

@@ -7,6 +7,7 @@ use orana_catalog::{
     AttributePatch, Audience, Catalog, Config, ConfigClient, ConfigId, ConfigPatch, NewContent, Publication, Release,
     Version,
 };
+use orana_core::NamespaceId;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::ConfigPublication;
 use orana_wire::nacos::config::NacosConfigKey;
@@ -16,7 +17,6 @@ use super::ConfigError;
 /// Nacos' limits.
 const MAX_DATA_ID_BYTES: usize = 256;
 const MAX_GROUP_BYTES: usize = 128;
-const MAX_TENANT_BYTES: usize = 128;
 /// The types that Nacos knows.
 const FORMATS: [&str; 8] = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
 
@@ -45,9 +45,9 @@ pub(crate) fn config_id(tenant: &str, group: &str, data_id: &str) -> Result<Conf
     };
     check("dataId", data_id, MAX_DATA_ID_BYTES)?;
     check("group", group, MAX_GROUP_BYTES)?;
-    let namespace = namespace(tenant);
-    check("tenant", namespace, MAX_TENANT_BYTES)?;
-    Ok(ConfigId::new(namespace, group, data_id)?)
+    let namespace = NamespaceId::parse(namespace(tenant))
+        .map_err(|error| ConfigError::Invalid(format!("Param 'tenant' is illegal, {error}.")))?;
+    Ok(ConfigId::new(&namespace, group, data_id)?)
 }
 
 pub(crate) fn config_id_of_key(key: &NacosConfigKey) -> Result<ConfigId, ConfigError> {
@@ -57,8 +57,8 @@ pub(crate) fn config_id_of_key(key: &NacosConfigKey) -> Result<ConfigId, ConfigE
 /// The namespace of a tenant. Older clients write nothing for `public`.
 pub(super) fn namespace(tenant: &str) -> &str {
     match tenant.trim() {
-        "" | "null" => PUBLIC_NAMESPACE,
-        tenant => tenant,
+        "null" => PUBLIC_NAMESPACE,
+        tenant => NamespaceId::name_or_public(tenant),
     }
 }
 
@@ -165,13 +165,20 @@ mod tests {
         for tenant in ["", " ", "public", "null"] {
             assert_eq!(
                 config_id(tenant, "g", "d").map(|id| id.namespace),
-                Ok(PUBLIC_NAMESPACE.into())
+                Ok(NamespaceId::public())
             );
         }
         for (group, data_id) in [("", "d"), ("g", ""), ("g", "a/b"), ("g", "\u{6e2c}"), ("a b", "d")] {
             assert!(config_id("", group, data_id).is_err(), "{group} {data_id}");
         }
         assert!(config_id("", "g", &"a".repeat(257)).is_err());
+    }
+
+    #[test]
+    fn a_tenant_must_be_a_namespace_id() {
+        for tenant in ["a.b", "a:b", "..", "dev@nacos"] {
+            assert!(config_id(tenant, "g", "d").is_err(), "{tenant}");
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Caller;
+use orana_core::NamespaceId;
 use orana_member::Reservation;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
@@ -64,7 +65,7 @@ struct ListedName {
 }
 
 /// Namespace and path for the patterns of accounts.
-type AccessPath = [Arc<str>; 2];
+type AccessPath = (NamespaceId, Arc<str>);
 /// The names that match a pattern, by their keys.
 type MatchingNames = BTreeMap<Arc<str>, AccessPath>;
 
@@ -89,7 +90,7 @@ impl WatchedKeys {
     /// Replaces the matching keys. Returns false if there are too many; those that the client knows stay.
     fn update(&mut self, names: &MatchingNames, revision: u64) -> bool {
         let is_visible =
-            |[namespace, path]: &AccessPath| self.caller.as_ref().is_some_and(|caller| caller.sees(namespace, path));
+            |(namespace, path): &AccessPath| self.caller.as_ref().is_some_and(|caller| caller.sees(namespace, path));
         let known = self.known.iter().filter_map(|key| names.get_key_value(key));
         let others = names.iter().filter(|(key, _)| !self.known.contains(*key));
         let mut visible = known.chain(others).filter(|(_, path)| is_visible(path));
@@ -298,7 +299,7 @@ async fn list_names(
         FuzzyTarget::Services => {
             let services = adapter.naming.all_services(namespace).await?.into_iter();
             let listed = services.map(|service| ListedName {
-                access_path: [service.directory().namespace.clone(), service.directory().path.clone()],
+                access_path: (service.directory().namespace.clone(), service.directory().path.clone()),
                 group: service.group,
                 name: service.name,
             });
@@ -310,7 +311,7 @@ async fn list_names(
                 .catalog
                 .blocking(move |catalog| config_ids(&catalog.member().clone_state(), Some(&namespace)));
             let listed = ids.await?.into_iter().map(|id| ListedName {
-                access_path: [id.namespace.clone(), id.path().into()],
+                access_path: (id.namespace.clone(), id.path().into()),
                 group: id.group,
                 name: id.data_id,
             });

@@ -1,14 +1,14 @@
 //! The namespaces that were created, for consoles.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel};
+use orana_core::NamespaceId;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use serde_json::{Value, json};
 
 use super::response::{HandlerResult, NamingRequest, Reply};
-use crate::protocol::nacos::naming::{NamingError, check_namespace};
+use crate::protocol::nacos::naming::{NamingError, namespace_id};
 
 /// The number that consoles show.
 const QUOTA: u32 = 200;
@@ -77,7 +77,7 @@ fn created(request: &NamingRequest) -> Result<Vec<Namespace>, NamingError> {
 async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Value>, NamingError> {
     let caller = request.caller.clone();
     let counts = request.catalog().blocking(move |catalog| {
-        let mut counts: HashMap<Arc<str>, usize> = HashMap::new();
+        let mut counts: HashMap<NamespaceId, usize> = HashMap::new();
         let configs = ConfigId::all(&catalog.member().clone_state(), None);
         for config in configs.into_iter().filter(|config| config.is_visible(&[], &caller)) {
             *counts.entry(config.namespace).or_default() += 1;
@@ -85,10 +85,10 @@ async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Valu
         counts
     });
     let counts = counts.await?;
-    let describe = |id: &str, name: &str, description: Option<&str>| {
-        let is_public = id == PUBLIC_NAMESPACE;
+    let describe = |id: &NamespaceId, name: &str, description: Option<&str>| {
+        let is_public = id.is_public();
         json!({
-            "namespace": if is_public { public_id } else { id },
+            "namespace": if is_public { public_id } else { id.as_str() },
             "namespaceShowName": name,
             "namespaceDesc": description,
             "quota": QUOTA,
@@ -96,13 +96,17 @@ async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Valu
             "type": if is_public { GLOBAL_TYPE } else { CUSTOM_TYPE },
         })
     };
-    let mut namespaces = vec![describe(PUBLIC_NAMESPACE, PUBLIC_NAMESPACE, None)];
+    let mut namespaces = vec![describe(&NamespaceId::public(), PUBLIC_NAMESPACE, None)];
     for Namespace { id, label } in created(request)? {
         let label = label.unwrap_or_default();
-        let name = if label.name.is_empty() { &id } else { &label.name };
+        let name = if label.name.is_empty() {
+            id.as_str()
+        } else {
+            &label.name
+        };
         let row = describe(&id, name, Some(&label.description));
         match namespaces.first_mut() {
-            Some(public) if id == PUBLIC_NAMESPACE => *public = row,
+            Some(public) if id.is_public() => *public = row,
             _ => namespaces.push(row),
         }
     }
@@ -134,13 +138,13 @@ pub(super) async fn create(request: NamingRequest) -> HandlerResult {
         .unwrap_or_default()
         .trim()
     {
-        "" => format!("{:032x}", rand::random::<u128>()),
-        id => check_namespace(id)?.to_owned(),
+        "" => namespace_id(&format!("{:032x}", rand::random::<u128>()))?,
+        id => namespace_id(id)?,
     };
     let label = checked_label(name, parameters.text("namespaceDesc"))?;
     match request.catalog().create_namespace(&request.caller, &id, &label).await {
         Ok(()) => Ok(Reply::Json(true.into())),
-        Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceExists(id)),
+        Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceExists(id.to_string())),
         Err(error) => Err(error.into()),
     }
 }
@@ -172,14 +176,14 @@ pub(super) async fn update(request: NamingRequest) -> HandlerResult {
     let label = checked_label(name, parameters.text("namespaceDesc"))?;
     request
         .catalog()
-        .label_namespace(&request.caller, check_namespace(id)?, &label)
+        .label_namespace(&request.caller, &namespace_id(id)?, &label)
         .await?;
     Ok(Reply::Json(true.into()))
 }
 
 /// The services and configurations of the namespace stay.
 pub(super) async fn delete(request: NamingRequest) -> HandlerResult {
-    let id = check_namespace(request.parameters.required("namespaceId")?)?;
-    request.catalog().delete_namespace(&request.caller, id).await?;
+    let id = namespace_id(request.parameters.required("namespaceId")?)?;
+    request.catalog().delete_namespace(&request.caller, &id).await?;
     Ok(Reply::Json(true.into()))
 }

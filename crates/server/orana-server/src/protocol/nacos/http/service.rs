@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orana_catalog::{CatalogError, ClusterSettings, DEFAULT_CLUSTER, ServiceId, ServiceMetadata, ServiceSettings};
+use orana_core::NamespaceId;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -235,10 +236,7 @@ pub(super) async fn names(request: NamingRequest) -> HandlerResult {
     let services = request.all_services().await?;
     let names = services.iter().map(ServiceId::grouped_name);
     let names: Vec<String> = names.filter(|name| name.contains(&expression)).collect();
-    let namespace = match request.namespace() {
-        "" => "public",
-        namespace => namespace,
-    };
+    let namespace = NamespaceId::name_or_public(request.namespace());
     // Since 2.2.1, the list has another name by mistake.
     let services = json!({namespace: names});
     Ok(Reply::Json(

@@ -24,7 +24,7 @@ use crate::protocol::gzip;
 pub(super) use beat::HeartbeatSchedule;
 pub(crate) use beat::heartbeat_interval;
 pub(super) use error::NamingError;
-pub(super) use names::{check_group, check_namespace, service_id};
+pub(super) use names::{check_group, namespace_id, service_id};
 pub(super) use publication::PublishedInstance;
 pub(crate) use registration::imported_registration;
 pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
@@ -249,7 +249,7 @@ impl NamingService {
     /// The services that have instances or settings, sorted by group and name. The consumers of an interface are
     /// a service of their own for Nacos clients.
     pub(super) async fn all_services(&self, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
-        let Ok(namespace) = check_namespace(namespace).map(str::to_owned) else {
+        let Ok(namespace) = namespace_id(namespace) else {
             return Ok(Vec::new());
         };
         let listing = self.catalog.blocking(move |catalog| {
@@ -258,7 +258,7 @@ impl NamingService {
             for service in snapshot
                 .services
                 .iter()
-                .filter(|service| *service.id.namespace == *namespace)
+                .filter(|service| service.id.namespace == namespace)
             {
                 let id = &service.id;
                 if !service_id(&namespace, &id.group, &id.name).is_ok_and(|named| named == *id) {

@@ -1,7 +1,7 @@
 //! The rules of Nacos for the names of namespaces, groups and services.
 
 use orana_catalog::{DEFAULT_GROUP, ServiceId};
-use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_core::NamespaceId;
 
 use super::NamingError;
 
@@ -10,7 +10,7 @@ const SEPARATOR: &str = "@@";
 
 /// An empty namespace is `public`, an empty group [`DEFAULT_GROUP`]. `GROUP@@NAME` in `name` names the group.
 pub(crate) fn service_id(namespace: &str, group: &str, name: &str) -> Result<ServiceId, NamingError> {
-    let namespace = check_namespace(namespace)?;
+    let namespace = namespace_id(namespace)?;
     let name = name.trim();
     let (group, name) = match split_group(name) {
         Some((group, name)) if !group.is_empty() => (group, name),
@@ -37,20 +37,13 @@ pub(crate) fn service_id(namespace: &str, group: &str, name: &str) -> Result<Ser
             "the param length should not exceed 512.",
         ));
     }
-    Ok(ServiceId::new(namespace, group, name))
+    Ok(ServiceId::new(&namespace, group, name))
 }
 
-/// Checks the id of a namespace. An empty one is `public`.
-pub(crate) fn check_namespace(namespace: &str) -> Result<&str, NamingError> {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
-    match namespace.trim() {
-        "" => Ok(PUBLIC_NAMESPACE),
-        namespace if namespace.len() <= 128 && namespace.chars().all(is_legal) => Ok(namespace),
-        _ => {
-            let reason = "illegal characters should not appear in the param.";
-            Err(NamingError::illegal("namespaceId/tenant", reason))
-        }
-    }
+/// Parses a namespace ID, and words the error as Nacos does.
+pub(crate) fn namespace_id(namespace: &str) -> Result<NamespaceId, NamingError> {
+    let reason = "illegal characters should not appear in the param.";
+    NamespaceId::parse(namespace.trim()).map_err(|_| NamingError::illegal("namespaceId/tenant", reason))
 }
 
 pub(super) fn group_or_default(group: &str) -> &str {
@@ -91,7 +84,7 @@ mod tests {
     fn the_name_can_have_the_group() {
         assert_eq!(
             service_id("", "east", "west@@shop").ok(),
-            Some(ServiceId::new("public", "west", "shop"))
+            Some(ServiceId::new(&NamespaceId::public(), "west", "shop"))
         );
     }
 

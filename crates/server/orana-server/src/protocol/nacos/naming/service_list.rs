@@ -182,6 +182,8 @@ pub(crate) fn instance_id(instance: &NamedInstance, grouped_name: &str) -> Strin
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
+
     use super::*;
 
     fn respond(healthy: &[bool], protect_threshold: Option<f64>, filter: &InstanceFilter) -> serde_json::Value {
@@ -195,7 +197,7 @@ mod tests {
             ..NamedInstance::default()
         });
         let list = ServiceList {
-            service: &ServiceId::new("public", "g", "shop"),
+            service: &ServiceId::new(&NamespaceId::public(), "g", "shop"),
             instances: instances.collect(),
             protect_threshold,
             read_at: 0,
