@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_api::cluster::{GetClusterHealth, GetMetricHistory};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind};
+use orana_core::Timestamp;
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::http;
 use orana_tests::clients::nacos_connection::NacosConnection;
@@ -197,7 +198,7 @@ fn certificates_backups_and_a_nearly_full_state_are_reported() {
         let scrape = Scrape::of(ports)?;
         let expiry = scrape.get("orana_certificate_expiry_timestamp_seconds{certificate=\"member\"}")?;
         let member = clients.operate(&GetClusterHealth {})?.members.remove(0);
-        ensure!(expiry > 2e9 && member.load.certificate_expires_at <= Some(expiry as i64 * 1_000));
+        ensure!(expiry > 2e9 && member.load.certificate_expires_at <= Some(Timestamp::from_secs(expiry as i64)));
         ensure!(
             scrape.get("orana_last_backup_age_seconds").is_err(),
             "there was no backup"

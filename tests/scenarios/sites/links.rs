@@ -182,7 +182,10 @@ fn copies_outlive_a_cut_for_the_stated_time_and_no_longer() {
         link.relay.cut();
         let cut = east.wait_for_link("west", |link| link.state == LinkState::NoResponse)?;
         let responded_at = cut.responded_at.context("the time of the last answer")?;
-        ensure!(cut.copies_end_at == Some(responded_at + 600_000), "{cut:?}");
+        ensure!(
+            cut.copies_end_at == Some(responded_at + Duration::from_mins(10)),
+            "{cut:?}"
+        );
         let problems = json!(east.operate(&GetOverview::default())?.problems).to_string();
         ensure!(problems.contains("site_link_down"), "{problems}");
         let metrics = east.admin().expect(200, "GET /metrics", "")?;

@@ -5,11 +5,12 @@ use std::time::Duration;
 use chrono::DateTime;
 use orana_api::changes::CallTimeout;
 use orana_api::{InvalidTime, PointInTime, TimeSpan};
-use orana_core::Address;
+use orana_core::{Address, Timestamp};
 
 /// In the year 2001.
-const EARLIEST_TIME_MS: i64 = 1_000_000_000_000;
+const EARLIEST_TIME: Timestamp = Timestamp::from_millis(1_000_000_000_000);
 
+const TIME_FORMS: &str = "expected a duration such as `30m` or `7d`, or a time such as `2026-01-31T08:00:00Z`";
 const ADDRESS_FORMS: &str = "expected HOST or HOST:PORT, such as 10.0.0.9, shop-1:20880 or [::1]:20880";
 
 /// Reads a number with its unit, as the API does: `500ms`, `90s`, `30m`, `12h` or `7d`.
@@ -28,14 +29,13 @@ pub(crate) fn parse_call_timeout(text: &str) -> Result<Duration, InvalidTime> {
 /// Reads a duration for the time that long ago, or a time as tables and JSON show it.
 pub(crate) fn parse_time(text: &str) -> Result<PointInTime, &'static str> {
     if let Ok(time) = DateTime::parse_from_rfc3339(&text.replace(" UTC", "Z")) {
-        return Ok(PointInTime::At(time.timestamp_millis()));
+        return Ok(PointInTime::At(Timestamp::from_millis(time.timestamp_millis())));
     }
     match text.parse() {
         // A small number is a duration without its unit.
-        Ok(PointInTime::At(..EARLIEST_TIME_MS)) | Err(_) => {
-            Err("expected a duration such as `30m` or `7d`, or a time such as `2026-01-31T08:00:00Z`")
-        }
+        Ok(PointInTime::At(time)) if time < EARLIEST_TIME => Err(TIME_FORMS),
         Ok(time) => Ok(time),
+        Err(_) => Err(TIME_FORMS),
     }
 }
 
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn a_time_is_a_duration_or_one_that_a_command_has_printed() {
-        let at = Some(PointInTime::At(1_700_000_000_000));
+        let at = Some(PointInTime::At(Timestamp::from_millis(1_700_000_000_000)));
         assert_eq!(parse_time("2023-11-14T22:13:20Z").ok(), at);
         assert_eq!(parse_time("1700000000000").ok(), at);
         assert_eq!(parse_time("2023-11-14 22:13:20.000 UTC").ok(), at);

@@ -15,7 +15,7 @@ use super::operations::one_of;
 use crate::args::operator_args::OperatorArgs;
 use crate::args::server_args::ServerArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 use crate::terminal::{password, print};
 
 /// The data directory of `orana server` without settings.
@@ -372,8 +372,8 @@ fn list_tokens(client: &OperatorArgs, only: Option<String>) -> Result<(), Comman
             &token.name,
             &token.role.to_string(),
             &token.scopes,
-            &token.expires_at.map(Time),
-            &token.used_at.map(Time),
+            &token.expires_at,
+            &token.used_at,
         ])
     });
     let headings = ["NAME", "ROLE", "SCOPES", "EXPIRES_AT", "USED_AT"];

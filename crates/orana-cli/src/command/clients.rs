@@ -8,7 +8,7 @@ use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empt
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 const PROTOCOLS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
 
@@ -122,6 +122,6 @@ fn use_row(used: &ClientUse) -> [String; 7] {
         &used.namespace,
         &used.address,
         &used.state.map(|state| state.to_string()),
-        &used.since.map(Time),
+        &used.since,
     ])
 }

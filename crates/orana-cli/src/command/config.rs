@@ -18,7 +18,7 @@ use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empt
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 #[derive(Args)]
 pub(crate) struct ConfigCommand {
@@ -161,10 +161,10 @@ impl ListArgs {
                 &name.data_id,
                 &current.attributes.format,
                 &current.version,
-                &current.at.map(Time),
+                &current.at,
                 &current.user,
                 &current.client,
-                &config.canary_since.map(Time),
+                &config.canary_since,
             ])
         });
         let headings = [

@@ -10,7 +10,7 @@ use crate::discovery::registry::ServiceArgs;
 use crate::discovery::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry};
 use crate::failure::CommandError;
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row, utc};
+use crate::terminal::table_cell::{row, utc};
 
 /// The arguments of `orana service consumers`.
 #[derive(Args)]
@@ -76,7 +76,7 @@ fn consumer_row(listed: &ServiceEntry<'_, Consumer>) -> [String; 9] {
         listed.group,
         listed.version,
         &consumer.release,
-        &consumer.started_at.map(Time),
+        &consumer.started_at,
         &consumer.namespace,
         &consumer.registered_through.to_string(),
         &consumer.client_version,

@@ -17,7 +17,7 @@ use crate::args::namespace_args::{ClusterWideArgs, describe_namespaces};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long the server holds back its answer while it is not safe.
@@ -169,8 +169,8 @@ impl DrainCommand {
             row([
                 &name,
                 &drain.services,
-                &Time(drain.at),
-                &drain.until.map(Time),
+                &drain.at,
+                &drain.until,
                 &drain.until_exit,
                 &drain.by,
                 &drain.namespaces,

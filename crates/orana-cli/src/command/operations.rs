@@ -14,7 +14,7 @@ use crate::args::grammar::parse_time;
 use crate::args::namespace_args::{AllNamespacesArgs, ClusterWideArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 /// The verbs of `orana problem`.
 #[derive(Subcommand)]
@@ -186,7 +186,7 @@ fn problems(ProblemArgs { namespace, client }: ProblemArgs) -> Result<(), Comman
             &kind,
             &problem.subject,
             &problem.count,
-            &problem.at.map(Time),
+            &problem.at,
             &problem.by,
             &problem.namespaces,
             &problem.reason,
@@ -235,7 +235,7 @@ pub(super) fn rules(
             &rule.state.to_string(),
             &rule.services,
             &current.version,
-            &current.at.map(Time),
+            &current.at,
             &current.user,
             &current.client,
             &name.namespace,
@@ -272,7 +272,7 @@ fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), Command
             EventOrigin::OtherSite => format!("{} (other site)", entry.event),
         };
         row([
-            &Time(entry.at),
+            &entry.at,
             &event,
             &entry.address,
             &entry.service,
@@ -341,7 +341,7 @@ fn audit(
     let rows = log.entries.iter().map(|entry| {
         row([
             &entry.id,
-            &Time(entry.at),
+            &entry.at,
             &entry.user,
             &entry.protocol,
             &entry.client,

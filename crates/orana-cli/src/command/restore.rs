@@ -8,6 +8,7 @@ use age::stream::StreamReader;
 use age::{Decryptor, IdentityFile};
 use chrono::DateTime;
 use clap::Args;
+use orana_core::Timestamp;
 use orana_server::{BackupError, restore_backup};
 
 use crate::failure::{CommandError, FailureKind};
@@ -61,7 +62,7 @@ impl RestoreCommand {
              With others, add `--peer` and `--peers` as for a new cluster. They start with empty data directories.",
             header.nodes,
             header.leases,
-            format_time(header.created as i64 * 1000),
+            format_time(header.created),
         ))
     }
 }
@@ -75,11 +76,11 @@ fn decrypt(backup: BufReader<File>, identity: &Path) -> io::Result<StreamReader<
     decryptor.decrypt(keys).map_err(io::Error::other)
 }
 
-/// A time in milliseconds since 1970 as text.
-pub(super) fn format_time(millis: i64) -> String {
-    let time = DateTime::from_timestamp_millis(millis);
+/// Formats a time in UTC, to the second.
+pub(super) fn format_time(at: Timestamp) -> String {
+    let time = DateTime::from_timestamp_millis(at.as_millis());
     time.map_or_else(
-        || millis.to_string(),
+        || at.to_string(),
         |time| time.format("%Y-%m-%d %H:%M:%S UTC").to_string(),
     )
 }

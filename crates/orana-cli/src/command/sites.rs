@@ -13,7 +13,7 @@ use crate::args::grammar::parse_duration;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 #[derive(Args)]
 pub(crate) struct SitesCommand {
@@ -238,7 +238,7 @@ fn print_followers(followers: &[SiteFollower]) -> Result<(), CommandError> {
         row([
             &follower.name,
             &state.to_owned(),
-            &Time(follower.last_contact_at),
+            &follower.last_contact_at,
             &follower.keep.to_string(),
             &follower.account,
         ])
@@ -258,7 +258,7 @@ fn link_row(link: &SiteLink) -> [String; 10] {
         &link.instance_count,
         &link.shown_count,
         &link.skipped_count,
-        &link.copies_end_at.map(Time),
+        &link.copies_end_at,
         &link.urls,
     ])
 }

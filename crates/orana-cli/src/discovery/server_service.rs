@@ -11,7 +11,7 @@ use crate::args::server_args::ServerArgs;
 use crate::args::service_name::ServiceName;
 use crate::discovery::registry::{Registries, ServiceArgs};
 use crate::failure::{CommandError, FailureKind};
-use crate::terminal::table_cell::{TableCell, Time};
+use crate::terminal::table_cell::TableCell;
 
 /// Which source a command asks, for `--help`.
 pub(crate) const SOURCE_HELP: &str = "\
@@ -228,7 +228,7 @@ pub(crate) fn health(process: &Process) -> String {
         (None, None) => {}
     }
     if let Some(at) = process.disabled_at {
-        text.push_str(&format!(" at {}", Time(at).text()));
+        text.push_str(&format!(" at {}", at.text()));
     }
     if process.provisional {
         text.push_str(", provisional");

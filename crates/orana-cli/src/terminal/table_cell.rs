@@ -1,15 +1,13 @@
 //! Shows the values of the API in the cells of tables. A missing or empty value is `-`.
 
 use chrono::DateTime;
+use orana_core::Timestamp;
 
 /// A value in a table.
 pub(crate) trait TableCell {
     /// Empty if there is no value.
     fn text(&self) -> String;
 }
-
-/// Milliseconds since 1970, shown in UTC.
-pub(crate) struct Time(pub(crate) i64);
 
 /// The texts of one row.
 pub(crate) fn row<const N: usize>(cells: [&dyn TableCell; N]) -> [String; N] {
@@ -28,11 +26,11 @@ pub(crate) fn utc(millis: i64) -> String {
     }
 }
 
-impl TableCell for Time {
+impl TableCell for Timestamp {
     fn text(&self) -> String {
-        match DateTime::from_timestamp_millis(self.0) {
+        match DateTime::from_timestamp_millis(self.as_millis()) {
             Some(time) => time.format("%Y-%m-%dT%H:%M:%SZ").to_string(),
-            None => self.0.to_string(),
+            None => self.to_string(),
         }
     }
 }
@@ -73,7 +71,7 @@ mod tests {
             &Vec::new(),
             &names,
             &2.5,
-            &Some(Time(1_000)),
+            &Some(Timestamp::from_millis(1_000)),
         ]);
         assert_eq!(cells, ["-", "-", "-", "a,b", "2.5", "1970-01-01T00:00:01Z"]);
     }

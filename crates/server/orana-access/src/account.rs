@@ -5,6 +5,7 @@ use std::io;
 use argon2::{Algorithm, Argon2, Params, Version};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use orana_core::Timestamp;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, State, Zxid};
 use ring::digest;
@@ -78,10 +79,10 @@ pub struct Account {
     pub role: Role,
     /// The places where the rights apply.
     pub scopes: AccessScopes,
-    /// Milliseconds since 1970.
-    pub expires_at: Option<i64>,
-    /// The last use of a token, to within an hour, in milliseconds since 1970.
-    pub used_at: Option<i64>,
+    /// When a token expires.
+    pub expires_at: Option<Timestamp>,
+    /// The last use of a token, to within an hour.
+    pub used_at: Option<Timestamp>,
     /// Whether a client certificate with the name of this user logs in as this user.
     pub by_certificate: bool,
     salt: String,
@@ -260,7 +261,7 @@ impl Account {
     }
 
     /// Compares this copy with the stored account at the time `now`.
-    pub(crate) fn account_status(&self, state: &State, now: i64) -> AccountStatus {
+    pub(crate) fn account_status(&self, state: &State, now: Timestamp) -> AccountStatus {
         let record = state.record(Area::Accounts, &[self.kind.directory(), &self.name]);
         let Some(record) = record.filter(|_| self.expires_at.is_none_or(|end| now < end)) else {
             return AccountStatus::Ended;
@@ -281,7 +282,7 @@ impl Account {
     }
 
     /// Whether the stored account still has this secret and these rights at the time `now`.
-    pub(crate) fn is_current(&self, state: &State, now: i64) -> bool {
+    pub(crate) fn is_current(&self, state: &State, now: Timestamp) -> bool {
         self.account_status(state, now) == AccountStatus::Current
     }
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::{USER_SCHEME, describe_client};
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
@@ -200,7 +200,7 @@ impl Caller {
             self.0
                 .control
                 .member
-                .read(|state| account.account_status(state, unix_ms())),
+                .read(|state| account.account_status(state, wall_time())),
         )
     }
 

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, LoginMethod};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
@@ -16,7 +17,7 @@ use crate::digest_md5::{DigestChallenge, DigestResponse};
 use crate::hash_queue::HashLane;
 use crate::session_token::{SESSION_TOKEN_PREFIX, SessionKey, SessionToken};
 
-const TOKEN_USE_PRECISION_MS: i64 = 3_600_000;
+const TOKEN_USE_PRECISION: Duration = Duration::from_hours(1);
 /// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 const MAX_VERIFIED_SESSION_TOKENS: usize = 50_000;
@@ -92,7 +93,7 @@ impl AccessControl {
             AccountKind::User => self.session_key(account, password).await,
         };
         let key = key.map_err(unavailable)?;
-        let session_token = key.issue(account, unix_ms());
+        let session_token = key.issue(account, wall_time());
         Ok((caller, Some(session_token)))
     }
 
@@ -122,7 +123,7 @@ impl AccessControl {
 
     /// Returns the session token with its account, if the text is a valid session token.
     pub fn verify_session_token(&self, text: &str) -> Option<(SessionToken, Account)> {
-        let (session_token, account) = self.member.read(|state| SessionToken::open(text, state, unix_ms()))?;
+        let (session_token, account) = self.member.read(|state| SessionToken::open(text, state, wall_time()))?;
         let fingerprint = session_token.fingerprint(&account);
         if self.verified_session_tokens.lock().contains(&fingerprint) {
             return Some((session_token, account));
@@ -225,7 +226,7 @@ impl AccessControl {
 
     fn check_token(&self, text: &str) -> Option<Account> {
         let (name, _) = text.strip_prefix(TOKEN_PREFIX)?.rsplit_once('_')?;
-        let now = unix_ms();
+        let now = wall_time();
         let token = self
             .member
             .read(|state| Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now)));
@@ -234,8 +235,8 @@ impl AccessControl {
         Some(token)
     }
 
-    pub(crate) fn note_token_use(&self, token: &mut Account, now: i64) {
-        if token.used_at.is_none_or(|used| now - used > TOKEN_USE_PRECISION_MS) {
+    pub(crate) fn note_token_use(&self, token: &mut Account, now: Timestamp) {
+        if token.used_at.is_none_or(|used| now - used > TOKEN_USE_PRECISION) {
             token.used_at = Some(now);
             self.write_if_possible(Command::of_server(CommandAction::WriteRecord(token.save())));
         }

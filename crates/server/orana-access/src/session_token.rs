@@ -9,9 +9,11 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use orana_core::Timestamp;
 use orana_state::{Area, RecordWrite, State};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use ring::{digest, hmac};
@@ -20,16 +22,16 @@ use serde::{Deserialize, Serialize};
 use crate::account::{Account, AccountKind, sha256};
 
 pub(crate) const SESSION_TOKEN_PREFIX: &str = "session.";
-const IDLE_MS: i64 = 12 * 3_600_000;
-const LIFETIME_MS: i64 = 7 * 86_400_000;
+const IDLE_TIMEOUT: Duration = Duration::from_hours(12);
+const LIFETIME: Duration = Duration::from_hours(7 * 24);
 
-/// The content of a session token. Times are milliseconds since 1970.
+/// The content of a session token.
 #[derive(Serialize, Deserialize)]
 pub struct SessionToken {
     kind: AccountKind,
     name: String,
-    started_at: i64,
-    expires_at: i64,
+    started_at: Timestamp,
+    expires_at: Timestamp,
     /// Signs kind, name and start with the [`SessionKey`].
     proof: String,
 }
@@ -60,7 +62,7 @@ impl SessionKey {
     }
 
     /// Starts a session of the account at the time `now`, and returns its session token.
-    pub fn issue(&self, account: &Account, now: i64) -> String {
+    pub fn issue(&self, account: &Account, now: Timestamp) -> String {
         let mut session_token = SessionToken {
             kind: account.kind,
             name: account.name.clone(),
@@ -93,8 +95,8 @@ fn key(account: &Account) -> hmac::Key {
 
 impl SessionToken {
     /// The text for the client: valid for 12 hours, but not beyond 7 days after the login.
-    pub fn extend(mut self, account: &Account, now: i64) -> String {
-        self.expires_at = (now + IDLE_MS).min(self.started_at + LIFETIME_MS);
+    pub fn extend(mut self, account: &Account, now: Timestamp) -> String {
+        self.expires_at = (now + IDLE_TIMEOUT).min(self.started_at + LIFETIME);
         let content = serde_json::to_vec(&self).unwrap_or_default();
         let signature = hmac::sign(&key(account), &content);
         format!(
@@ -106,7 +108,7 @@ impl SessionToken {
 
     /// Returns the session token with its account, if it has not ended at the time `now`. The caller must also check
     /// [`SessionToken::is_signed_by`], which takes too long for the lock of the state.
-    pub(crate) fn open(text: &str, state: &State, now: i64) -> Option<(SessionToken, Account)> {
+    pub(crate) fn open(text: &str, state: &State, now: Timestamp) -> Option<(SessionToken, Account)> {
         let (content, signature) = text.strip_prefix(SESSION_TOKEN_PREFIX)?.split_once('.')?;
         let (content, signature) = (
             URL_SAFE_NO_PAD.decode(content).ok()?,
@@ -139,7 +141,7 @@ impl SessionToken {
         RecordWrite::new(
             Area::ClosedSessions,
             &[&self.id()],
-            Some((self.started_at + LIFETIME_MS).to_string().into()),
+            Some((self.started_at + LIFETIME).to_string().into()),
         )
     }
 
@@ -162,7 +164,8 @@ mod tests {
     }
 
     fn is_valid(text: &str, state: &State) -> bool {
-        SessionToken::open(text, state, 0).is_some_and(|(session_token, account)| session_token.is_signed_by(&account))
+        SessionToken::open(text, state, Timestamp::UNIX_EPOCH)
+            .is_some_and(|(session_token, account)| session_token.is_signed_by(&account))
     }
 
     #[test]
@@ -170,15 +173,15 @@ mod tests {
         let mut account = Account::new(AccountKind::Token, "a");
         let key = SessionKey::of_token(&account.draw_token().unwrap()).unwrap();
         let state = store(&account);
-        let mut text = key.issue(&account, 0);
-        let mut now = 0;
-        assert!(SessionToken::open(&text, &state, IDLE_MS).is_none());
+        let mut text = key.issue(&account, Timestamp::UNIX_EPOCH);
+        let mut now = Timestamp::UNIX_EPOCH;
+        assert!(SessionToken::open(&text, &state, Timestamp::UNIX_EPOCH + IDLE_TIMEOUT).is_none());
         while let Some((session_token, _)) = SessionToken::open(&text, &state, now) {
             assert!(session_token.is_signed_by(&account));
             text = session_token.extend(&account, now);
-            now += IDLE_MS / 2;
+            now += IDLE_TIMEOUT / 2;
         }
-        assert_eq!(now, LIFETIME_MS);
+        assert_eq!(now, Timestamp::UNIX_EPOCH + LIFETIME);
     }
 
     #[test]
@@ -189,17 +192,17 @@ mod tests {
         let token_key = SessionKey::of_token(&token.draw_token().unwrap()).unwrap();
         for (account, key) in [(user, user_key), (token, token_key)] {
             let state = store(&account);
-            let genuine = key.issue(&account, 0);
+            let genuine = key.issue(&account, Timestamp::UNIX_EPOCH);
             assert!(is_valid(&genuine, &state));
 
             for stored in [&account.hash, account.session_key.as_ref().unwrap()] {
                 let guess = SessionKey::of_seed(&URL_SAFE_NO_PAD.decode(stored).unwrap()).unwrap();
-                assert!(!is_valid(&guess.issue(&account, 0), &state));
+                assert!(!is_valid(&guess.issue(&account, Timestamp::UNIX_EPOCH), &state));
             }
             // An old session token and the stored hash together start no new session.
-            let (mut renewed, _) = SessionToken::open(&genuine, &state, 0).unwrap();
-            renewed.started_at += 1;
-            assert!(!is_valid(&renewed.extend(&account, 0), &state));
+            let (mut renewed, _) = SessionToken::open(&genuine, &state, Timestamp::UNIX_EPOCH).unwrap();
+            renewed.started_at += Duration::from_millis(1);
+            assert!(!is_valid(&renewed.extend(&account, Timestamp::UNIX_EPOCH), &state));
         }
     }
 }

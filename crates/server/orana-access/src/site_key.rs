@@ -7,7 +7,7 @@
 use std::io;
 use std::sync::Arc;
 
-use orana_member::unix_ms;
+use orana_member::wall_time;
 
 use crate::account::{Account, AccountKind, Role, TOKEN_PREFIX};
 use crate::caller::{AccessDenied, Caller, ClientOrigin};
@@ -52,7 +52,7 @@ impl AccessControl {
 
     fn token_of_site_key(&self, key: &str) -> Option<Account> {
         let (name, signature) = key.strip_prefix(SITE_KEY_PREFIX)?.rsplit_once('.')?;
-        let now = unix_ms();
+        let now = wall_time();
         let mut token = self.member.read(|state| {
             Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now))
         })?;

@@ -1,6 +1,7 @@
 //! A state for the tests of this crate.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use orana_core::{NamespaceId, ServiceUrl};
 use orana_state::{
@@ -19,7 +20,7 @@ impl Fixture {
     pub(crate) fn apply(&mut self, action: CommandAction) {
         let applied = self.state.apply(&LogEntry {
             index: self.state.index() + 1,
-            at: self.state.at() + 1,
+            at: self.state.at() + Duration::from_millis(1),
             commands: vec![Command::of_server(action)],
         });
         applied.outcomes[0].result.as_ref().expect("the command is accepted");

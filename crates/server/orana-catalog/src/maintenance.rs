@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 use orana_state::setting::{InstanceSetting, SettingWrite};
 use orana_state::{RejectionReason, State};
 
@@ -33,20 +34,20 @@ impl Catalog {
     }
 
     async fn remove_unused(self: &Arc<Self>, empty_services: &mut EmptyServices) -> Result<(), CatalogError> {
-        for removal in self.member.read(|state| expired_settings(state, unix_ms())) {
+        for removal in self.member.read(|state| expired_settings(state, wall_time())) {
             match self.write_setting(Author::Server, removal).await {
                 // The instance has returned.
                 Ok(_) | Err(CatalogError::Rejected(RejectionReason::BadVersion)) => {}
                 Err(error) => return Err(error),
             }
         }
-        self.forget_authors_of_checks(unix_ms());
+        self.forget_authors_of_checks(wall_time());
         self.remove_empty_services(empty_services).await
     }
 }
 
 /// The writes that remove the settings whose instances have not returned.
-fn expired_settings(state: &State, now: i64) -> Vec<SettingWrite> {
+fn expired_settings(state: &State, now: Timestamp) -> Vec<SettingWrite> {
     let mut removals = Vec::new();
     for directory in state.directories_with_settings() {
         for stored in state.settings(&directory) {

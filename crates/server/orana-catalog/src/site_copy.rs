@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use orana_access::resources::MAX_DIRECTORY_BYTES;
 use orana_core::registry::{is_reserved_protocol, tree};
-use orana_core::{Category, ServiceUrl};
+use orana_core::{Category, ServiceUrl, Timestamp};
 use orana_state::setting::InstanceSetting;
 use orana_state::site::{SITE_KEY, SiteCopy};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, ServiceDirectory, path};
@@ -119,7 +119,7 @@ fn listed_registrations(instance: &Instance) -> impl Iterator<Item = &Registrati
             || instance
                 .best_of(local.clone().filter(is_rival))
                 .is_some_and(|best| std::ptr::eq(best, registration));
-        let health = health(instance, registration, i64::MAX);
+        let health = health(instance, registration, Timestamp::MAX);
         // The other site reads only the weight field of a copy, so it would count this instance as serving.
         let has_zero_metadata_weight = health == Health::Disabled(DisabledCause::ZeroMetadataWeight);
         is_needed && health.is_listed() && !has_zero_metadata_weight

@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::{Area, LeaseId, Record, RecordWrite, State, Zxid};
 use serde::{Deserialize, Serialize};
 
@@ -44,8 +45,8 @@ struct LinkLease(LeaseId);
 /// Exists while a site does not respond.
 #[derive(Serialize, Deserialize)]
 struct LinkOutage {
-    /// The last response, in milliseconds since the Unix epoch.
-    since: i64,
+    /// The last response.
+    since: Timestamp,
 }
 
 impl Record for LinkLease {
@@ -88,8 +89,8 @@ impl LinkRecord {
         }))
     }
 
-    /// When a link was first added, in milliseconds since 1970.
-    pub fn added_at(state: &State, name: &str) -> Option<i64> {
+    /// When a link was first added.
+    pub fn added_at(state: &State, name: &str) -> Option<Timestamp> {
         state.record(Area::SiteLinks, &[name]).map(|record| record.created_at)
     }
 
@@ -123,14 +124,14 @@ impl LinkRecord {
         )
     }
 
-    /// The last answer of a site that has stopped to answer, in milliseconds since 1970.
-    pub fn unresponsive_since(state: &State, name: &str) -> Option<i64> {
+    /// The last answer of a site that has stopped to answer.
+    pub fn unresponsive_since(state: &State, name: &str) -> Option<Timestamp> {
         let outage = LinkOutage::load(state, &[name]).ok()??;
         Some(outage.value.since)
     }
 
     /// The write that sets [`LinkRecord::unresponsive_since`].
-    pub fn set_unresponsive_since(name: &str, time: Option<i64>) -> RecordWrite {
+    pub fn set_unresponsive_since(name: &str, time: Option<Timestamp>) -> RecordWrite {
         RecordWrite::new(
             Area::SiteOutages,
             &[name],

@@ -1,6 +1,7 @@
 //! The input that the server provides along with each browser request.
 
 use orana_api::client::ApiClient;
+use orana_core::Timestamp;
 
 /// What the server tells the console about one request of a browser.
 pub struct ConsoleContext {
@@ -16,6 +17,6 @@ pub struct ConsoleContext {
     pub site: Option<String>,
     /// The number of the latest applied command. The browser loads the page again when there is a later one.
     pub revision: i64,
-    /// Milliseconds since 1970.
-    pub now: i64,
+    /// When the request was received.
+    pub now: Timestamp,
 }

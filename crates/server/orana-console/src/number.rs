@@ -14,7 +14,7 @@ macro_rules! quantities {
         })*
     };
 }
-quantities!(u8, u16, u32, u64, usize, i32, i64, f32, f64);
+quantities!(u8, u16, u32, u64, u128, usize, i32, i64, f32, f64);
 
 impl<T: Quantity> Quantity for &T {
     fn value(&self) -> f64 {

@@ -9,6 +9,7 @@ use orana_api::accounts::{Role, Session};
 use orana_api::client::{ClientError, EncodedResponse};
 use orana_api::services::Namespace;
 use orana_api::{EncodedRequest, Endpoint, Problem, ProblemCode, TextList, message, parse_term};
+use orana_core::Timestamp;
 use serde::de::DeserializeOwned;
 
 use crate::commands::shell_commands;
@@ -38,8 +39,7 @@ pub(crate) struct PageRequest {
     pub(crate) namespace: String,
     /// Those that the user may see.
     pub(crate) namespaces: Vec<Namespace>,
-    /// Milliseconds since 1970.
-    pub(crate) now: i64,
+    pub(crate) now: Timestamp,
     pub(crate) calls: Mutex<CallLog>,
 }
 

@@ -47,7 +47,7 @@ pub use recovery::skipped_commands::{FailingCommand, LogExamination, StoppedMemb
 pub use recovery::surviving_member::{FormerMember, RecoveryError, SurvivingMember, SurvivorReport};
 pub use replica::Completion;
 pub use runtime::blocking::block_in_place;
-pub use runtime::clock::unix_ms;
+pub use runtime::clock::wall_time;
 pub use runtime::{panic_policy, simulation, supervisor};
 pub use start_progress::StartProgress;
 pub use store::{DiskUsage, StoreError};

@@ -13,7 +13,7 @@ use crate::local_member::LocalMember;
 use crate::raft::Leadership;
 use crate::recovery::restore;
 use crate::replica::{Completion, IgnoreOutcome};
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::store::MemberStore;
 
 /// Maximum number of nodes removed per sweep, so that a sweep cannot fill the proposal queue.
@@ -147,7 +147,7 @@ fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
 fn reap_nodes(member: &Arc<LocalMember>) {
     // Search a clone: with a million containers this takes a while and must not block writers.
     let state = member.replica.state.read().clone();
-    let reapable = state.reapable(unix_ms(), MAX_REAPED_PER_SWEEP);
+    let reapable = state.reapable(wall_time(), MAX_REAPED_PER_SWEEP);
     // The next sweep repeats failed commands.
     let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
     for path in reapable {

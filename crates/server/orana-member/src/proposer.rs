@@ -38,7 +38,7 @@ use crate::peer::{CallError, MemberId};
 use crate::proposer::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::runtime::panic_policy::Mutex;
 
 /// Limits the time for which applying a batch blocks readers.
@@ -370,7 +370,7 @@ impl Proposer {
             return Box::pin(std::future::ready((number, Ok(()))));
         };
         let entry = CommandEntry {
-            at: unix_ms(),
+            at: wall_time(),
             first,
             others: batches.collect(),
         };

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_state::{
     Area, Command, CommandAction, CommandEffect, CommandOutcome, EnsembleMember, LeaseId, MemberBatch, RecordWrite,
     Registration, RegistrationOwner, RejectionReason, State,
@@ -392,7 +393,7 @@ pub(crate) struct EntryApplier<'r> {
     replica: &'r Replica,
     leader: EntryLeader,
     /// Index and timestamp of the entry, until they have been passed to the state.
-    unopened: Option<(u64, i64)>,
+    unopened: Option<(u64, Timestamp)>,
     /// Of the last command. Those of batches without an effect count, too.
     position: CommandPosition,
     batches: std::iter::Chain<std::option::IntoIter<&'r CommandBatch>, std::slice::Iter<'r, CommandBatch>>,

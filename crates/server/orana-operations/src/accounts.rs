@@ -13,7 +13,7 @@ use orana_api::accounts::{
 };
 use orana_api::message;
 use orana_core::audit::{AuditEvent, AuditedAccount};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
 
@@ -188,7 +188,7 @@ impl Operations {
         let (user, key) = self.set_password(user, request.password, None).await?;
         self.store_account(caller, AuditEvent::PasswordChanged, None, &user, user.save())
             .await?;
-        Ok(new_login(&user, key.issue(&user, unix_ms())))
+        Ok(new_login(&user, key.issue(&user, wall_time())))
     }
 
     /// Removes a user.
@@ -213,7 +213,7 @@ impl Operations {
     pub async fn add_token(self: &Arc<Self>, caller: &Caller, request: AddToken) -> OperationResult<NewToken> {
         let mut account = new_account(AccountKind::Token, &request.name)?;
         set_permissions(&mut account, request.role, request.scopes)?;
-        account.expires_at = request.duration.map(|lifetime| unix_ms() + lifetime.millis());
+        account.expires_at = request.duration.map(|lifetime| wall_time() + lifetime.0);
         let token = account.draw_token().map_err(OperationError::internal)?;
         self.store_account(caller, AuditEvent::TokenAdded, request.reason, &account, account.save())
             .await?;
@@ -266,7 +266,7 @@ impl Operations {
         tracing::info!(administrator = user.name, "setup is complete. {SETUP_NOTICE}");
         Ok(Login {
             notice: Some(SETUP_NOTICE.to_owned()),
-            ..new_login(&user, key.issue(&user, unix_ms()))
+            ..new_login(&user, key.issue(&user, wall_time()))
         })
     }
 
@@ -284,7 +284,7 @@ impl Operations {
             needs_setup: self.access.needs_setup(),
             development_mode: self.access.is_development(),
             read_only: rejection.map(|reason| reason.to_string()),
-            session_token: session.map(|(session_token, account)| session_token.extend(&account, unix_ms())),
+            session_token: session.map(|(session_token, account)| session_token.extend(&account, wall_time())),
         })
     }
 

@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAudit, ListChanges};
 use orana_catalog::ConfigId;
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
 
@@ -30,7 +31,7 @@ pub struct AuditStreamPage {
     pub through: i64,
 }
 
-/// Selects the newest entries. Times are milliseconds since 1970.
+/// Selects the newest entries.
 #[derive(Default)]
 pub(crate) struct AuditQuery {
     /// Hyphens are ignored, so that a hyphenated spelling also finds `timeout`.
@@ -38,8 +39,8 @@ pub(crate) struct AuditQuery {
     pub(crate) namespace: Option<String>,
     /// Leaves out the mappings and metadata that Dubbo applications write by themselves.
     pub(crate) hides_routine: bool,
-    pub(crate) from: Option<i64>,
-    pub(crate) to: Option<i64>,
+    pub(crate) from: Option<Timestamp>,
+    pub(crate) to: Option<Timestamp>,
     /// Only entries with a lower revision.
     pub(crate) before: Option<i64>,
     pub(crate) limit: usize,
@@ -230,7 +231,7 @@ impl Operations {
         is_wanted: fn(&AuditEntry) -> bool,
     ) -> OperationResult<AuditLog> {
         let size = self.pages(&request).size()?;
-        let now = unix_ms();
+        let now = wall_time();
         let query = AuditQuery {
             words: request.q.unwrap_or_default(),
             namespace: request.namespace,

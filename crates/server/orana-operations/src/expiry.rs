@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
@@ -24,14 +25,13 @@ const ROUNDS_PER_MINUTE: u64 = 120;
 pub(crate) struct Timer {
     /// The command that has created it.
     pub(crate) created: Zxid,
-    /// Milliseconds since 1970.
-    pub(crate) due_at: i64,
+    pub(crate) due_at: Timestamp,
     pub(crate) removal: RecordWrite,
 }
 
 impl Timer {
     /// The write of a new timer.
-    pub(crate) fn start(area: Area, name: &str, due_at: i64) -> RecordWrite {
+    pub(crate) fn start(area: Area, name: &str, due_at: Timestamp) -> RecordWrite {
         RecordWrite::new(area, &[name], Some(due_at.to_string().into())).expecting(Zxid(0))
     }
 
@@ -39,7 +39,7 @@ impl Timer {
     pub(crate) fn all(state: &State, area: Area) -> Vec<Timer> {
         let decode = |record: RecordRef<'_>| Timer {
             created: record.created,
-            due_at: String::from_utf8_lossy(record.data).parse().unwrap_or(i64::MAX),
+            due_at: String::from_utf8_lossy(record.data).parse().unwrap_or(Timestamp::MAX),
             removal: RecordWrite::new(area, &[record.name], None),
         };
         state.records(area, &[]).map(decode).collect()
@@ -52,7 +52,7 @@ impl Operations {
         for round in 1u64.. {
             tokio::time::sleep(INTERVAL).await;
             let drains = self.member.read(DrainRecord::all).drains;
-            let now = unix_ms();
+            let now = wall_time();
             let is_in_charge = self.member.is_leader() && self.member.has_quorum();
             if is_in_charge && let Err(error) = self.end_changes(&drains, now).await {
                 tracing::debug!(%error, "cannot end a drain or a temporary change; retrying");
@@ -76,13 +76,13 @@ impl Operations {
         }
     }
 
-    fn due_timers(&self, area: Area, now: i64) -> Vec<Timer> {
+    fn due_timers(&self, area: Area, now: Timestamp) -> Vec<Timer> {
         let mut timers = self.member.read(|state| Timer::all(state, area));
         timers.retain(|timer| timer.due_at <= now);
         timers
     }
 
-    fn remove_old_records(&self, now: i64) {
+    fn remove_old_records(&self, now: Timestamp) {
         let mut removals = self.member.read(|state| drafts::old_drafts(state, now));
         for area in [Area::IdempotencyKeys, Area::ClosedSessions] {
             removals.extend(self.due_timers(area, now).into_iter().map(|timer| timer.removal));
@@ -93,7 +93,7 @@ impl Operations {
         }
     }
 
-    async fn end_changes(&self, drains: &[DrainRecord], now: i64) -> OperationResult<()> {
+    async fn end_changes(&self, drains: &[DrainRecord], now: Timestamp) -> OperationResult<()> {
         for drain in drains {
             if let Some(reason) = self.drain_end_reason(drain, now).await? {
                 let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);

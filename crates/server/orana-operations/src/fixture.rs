@@ -1,7 +1,7 @@
 //! A state for the tests of this crate.
 
 use orana_catalog::Snapshot;
-use orana_core::ServiceUrl;
+use orana_core::{ServiceUrl, Timestamp};
 use orana_state::{AclEntry, Command, CommandAction, LogEntry, NodeLifetime, State, WriteOp};
 
 /// A persistent node of the tree.
@@ -42,7 +42,7 @@ pub(crate) fn snapshot_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) ->
     let mut state = State::default();
     state.apply(&LogEntry {
         index: state.index() + 1,
-        at: 1,
+        at: Timestamp::from_millis(1),
         commands: nodes.into_iter().map(create).collect(),
     });
     Snapshot::of_state(state)

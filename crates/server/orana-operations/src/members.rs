@@ -8,7 +8,7 @@ use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHea
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
 use orana_member::peer::CallError;
-use orana_member::{MemberQueryHandler, MemberSummary, unix_ms};
+use orana_member::{MemberQueryHandler, MemberSummary, wall_time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +46,7 @@ impl MemberQueryHandler for Operations {
             MemberQuery::Events(query) => serde_json::to_vec(&self.event_log.search(&query)),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
             MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
-            MemberQuery::Followers(drain) => serde_json::to_vec(&self.followers.heard(drain, unix_ms())),
+            MemberQuery::Followers(drain) => serde_json::to_vec(&self.followers.heard(drain, wall_time())),
             MemberQuery::Load => serde_json::to_vec(&[self.load()]),
             MemberQuery::History(member) => {
                 let is_asked = self.member.status().member.to_string() == member;

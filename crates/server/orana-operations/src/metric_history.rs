@@ -8,8 +8,9 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{GetMetricHistory, MemberLoad, MetricHistory, MetricSample};
 use orana_api::{ProblemCode, message};
 use orana_catalog::ClientScope;
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
-use orana_member::{DurationCounts, unix_ms};
+use orana_member::{DurationCounts, wall_time};
 
 use crate::members::MemberQuery;
 use crate::{OperationError, OperationResult, Operations};
@@ -47,8 +48,7 @@ pub(crate) struct SampleRing(Mutex<VecDeque<MetricSample>>);
 /// The counters of this member at one time.
 #[derive(Clone, Default)]
 struct MetricReading {
-    /// Milliseconds since 1970.
-    at: i64,
+    at: Timestamp,
     traffic: [ProtocolTraffic; ProtocolKind::ALL.len()],
     flushes: DurationCounts,
     commits: DurationCounts,
@@ -115,7 +115,7 @@ impl Operations {
     pub(crate) fn own_history(&self) -> MetricHistory {
         MetricHistory {
             member: self.member.status().member.to_string(),
-            step_ms: STEP.as_millis() as i64,
+            step_ms: STEP.as_millis() as u64,
             samples: self.samples.0.lock().iter().cloned().collect(),
         }
     }
@@ -142,7 +142,7 @@ impl Operations {
             (protocol.name().to_owned(), clients.count())
         };
         MetricReading {
-            at: unix_ms(),
+            at: wall_time(),
             traffic: (self.protocol_load)().traffic,
             flushes: self.member.timings().flushes.counts(),
             commits: self.member.timings().commits.counts(),
@@ -184,11 +184,11 @@ mod tests {
         let ring = SampleRing::default();
         for at in 0..=MAX_SAMPLES as i64 {
             ring.push(MetricSample {
-                at,
+                at: Timestamp::from_millis(at),
                 ..MetricSample::default()
             });
         }
         let samples = ring.0.lock();
-        assert_eq!((samples.len(), samples[0].at), (MAX_SAMPLES, 1));
+        assert_eq!((samples.len(), samples[0].at), (MAX_SAMPLES, Timestamp::from_millis(1)));
     }
 }

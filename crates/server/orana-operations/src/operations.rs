@@ -10,7 +10,7 @@ use orana_api::{ListRequest, ProblemCode};
 use orana_catalog::Catalog;
 use orana_member::panic_policy::spawn_blocking;
 use orana_member::supervisor::Supervisor;
-use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
+use orana_member::{MemberHandle, MemberQueryHandler, wall_time};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
 use tokio::sync::watch;
@@ -102,7 +102,7 @@ impl Operations {
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
             followers: FollowerContacts::default(),
-            shown_copies: Arc::new(ShownCopies::new(unix_ms())),
+            shown_copies: Arc::new(ShownCopies::new(wall_time())),
             evaluations: EvaluationCache::default(),
             limits: OperationLimits::default(),
             catalog,
@@ -182,7 +182,7 @@ impl Operations {
     async fn write_events(self: &Arc<Self>) {
         loop {
             tokio::time::sleep(EVENTS_INTERVAL).await;
-            if !self.event_log.is_due(unix_ms()) {
+            if !self.event_log.is_due(wall_time()) {
                 continue;
             }
             let event_log = self.event_log.clone();

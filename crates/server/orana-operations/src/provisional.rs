@@ -1,7 +1,7 @@
 //! What a member without quorum keeps in its memory, in the words of the API.
 
 use orana_api::status::ProvisionalChanges;
-use orana_member::{MemberHandle, unix_ms};
+use orana_member::{MemberHandle, wall_time};
 
 use crate::Operations;
 
@@ -9,7 +9,7 @@ use crate::Operations;
 pub fn describe_provisional(member: &MemberHandle) -> Option<ProvisionalChanges> {
     let status = member.provisional_status()?;
     Some(ProvisionalChanges {
-        duration_ms: u64::try_from(unix_ms() - status.since).unwrap_or(0),
+        duration_ms: (wall_time() - status.since).as_millis() as u64,
         registrations: status.registrations,
         deregistrations: status.deregistrations,
         others_may_lead: status.others_may_lead,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_access::{AccessPolicy, Account, AccountKind, Caller, ProtocolKind};
 use orana_api::overview::{
@@ -11,8 +12,9 @@ use orana_api::overview::{
 };
 use orana_api::{Message, message};
 use orana_catalog::Snapshot;
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::State;
 use orana_wire::zookeeper::data::session_password;
 
@@ -20,7 +22,7 @@ use crate::audit::{AuditQuery, configs_of};
 use crate::inventory::{describe_protocol_kind, visible_services};
 use crate::{ClientPort, OperationResult, Operations};
 
-const RECENT_MS: i64 = 30 * 86_400_000;
+const RECENT_PERIOD: Duration = Duration::from_hours(30 * 24);
 const MAX_SEARCHED_WRITES: usize = 1_000;
 const MAX_LISTED_CLIENTS: usize = 20;
 
@@ -262,7 +264,7 @@ fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
 
 /// Judges a protocol adapter in `plain-logins`. Where applications have the choice of TLS, their logins decide: the
 /// audit log has those of all members. Without TLS they have no choice, and `http` has the passwords of operators.
-fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &State, now: i64) -> Diagnostic {
+fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &State, now: Timestamp) -> Diagnostic {
     let subject = protocol_target(protocol);
     let offers_tls = ports.iter().any(|port| port.protocol == protocol && port.has_tls);
     if !offers_tls || protocol == ProtocolKind::Http {
@@ -278,7 +280,7 @@ fn check_plain_logins(protocol: ProtocolKind, ports: &[ClientPort], state: &Stat
             ),
         );
     }
-    let recent = state.audit_log().take_while(|entry| entry.at >= now - RECENT_MS);
+    let recent = state.audit_log().take_while(|entry| entry.at >= now - RECENT_PERIOD);
     let of_protocol = recent.filter(|entry| entry.protocol == protocol.name());
     let plain = of_protocol.filter(|entry| matches!(entry.note.event, AuditEvent::LoggedIn { plaintext: true, .. }));
     let accounts: BTreeSet<String> = plain.map(|entry| entry.user).collect();
@@ -378,9 +380,9 @@ fn check_imported_sessions(state: &State) -> Option<Diagnostic> {
     ))
 }
 
-fn check_writers(state: &State, caller: &Caller, now: i64) -> Vec<Diagnostic> {
+fn check_writers(state: &State, caller: &Caller, now: Timestamp) -> Vec<Diagnostic> {
     let recent = AuditQuery {
-        from: Some(now - RECENT_MS),
+        from: Some(now - RECENT_PERIOD),
         limit: MAX_SEARCHED_WRITES,
         ..AuditQuery::default()
     };
@@ -495,11 +497,11 @@ impl Operations {
         self.blocking(move |operations| {
             for protocol in &operations.access.policy().plain_logins {
                 let ports = &operations.config.ports;
-                diagnostics.push(check_plain_logins(*protocol, ports, &snapshot.state, unix_ms()));
+                diagnostics.push(check_plain_logins(*protocol, ports, &snapshot.state, wall_time()));
             }
             diagnostics.extend(check_secrets(&snapshot.state));
             diagnostics.extend(check_imported_sessions(&snapshot.state));
-            diagnostics.extend(check_writers(&snapshot.state, &caller, unix_ms()));
+            diagnostics.extend(check_writers(&snapshot.state, &caller, wall_time()));
             diagnostics.extend(check_releases(&snapshot, &caller));
             diagnostics.sort_by_key(|diagnostic| diagnostic.level);
             Ok(SelfCheck {

@@ -7,23 +7,24 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::cluster::{MemberHealth, MemberState};
 use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
-use orana_member::{StateUsage, unix_ms};
+use orana_member::{StateUsage, wall_time};
 
 use crate::Operations;
 
 /// A certificate that expires within this time is a problem.
-const CERTIFICATE_WARNING_MS: i64 = 30 * 86_400_000;
+const CERTIFICATE_WARNING_PERIOD: Duration = Duration::from_hours(30 * 24);
 /// The precision of the start of a problem while no operator looks.
 const WATCH_INTERVAL: Duration = Duration::from_secs(30);
 
-/// When this member first saw each open problem, in milliseconds since 1970.
+/// When this member first saw each open problem.
 #[derive(Default)]
-pub(crate) struct ProblemStarts(Mutex<BTreeMap<(OpenProblemKind, String), i64>>);
+pub(crate) struct ProblemStarts(Mutex<BTreeMap<(OpenProblemKind, String), Timestamp>>);
 
 impl ProblemStarts {
     /// Gives each problem the earliest start that is known, and forgets those that have ended.
-    fn stamp(&self, problems: &mut [OpenProblem], now: i64) {
+    fn stamp(&self, problems: &mut [OpenProblem], now: Timestamp) {
         let mut starts = self.0.lock();
         let known = std::mem::take(&mut *starts);
         for problem in problems {
@@ -47,7 +48,7 @@ fn storage_alarm(member: &MemberHealth) -> Option<usize> {
 }
 
 /// The most urgent one comes first. `no_quorum` is that problem of this member, if it has it.
-fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: i64) -> Vec<OpenProblem> {
+fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: Timestamp) -> Vec<OpenProblem> {
     let mut problems = Vec::from_iter(no_quorum);
     for member in members {
         let problem = |kind| OpenProblem::new(kind, &member.name);
@@ -76,7 +77,7 @@ fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: 
     );
     for member in members {
         let expiry = member.load.certificate_expires_at;
-        if expiry.is_some_and(|at| at < now + CERTIFICATE_WARNING_MS) {
+        if expiry.is_some_and(|at| at < now + CERTIFICATE_WARNING_PERIOD) {
             problems.push(OpenProblem {
                 until: expiry,
                 ..OpenProblem::new(OpenProblemKind::CertificateExpiry, &member.name)
@@ -114,7 +115,7 @@ impl Operations {
     }
 
     pub(crate) fn problems_of(&self, members: &[MemberHealth]) -> Vec<OpenProblem> {
-        let now = unix_ms();
+        let now = wall_time();
         let mut problems = find_problems(members, self.missing_quorum(), now);
         self.problem_starts.stamp(&mut problems, now);
         problems
@@ -173,15 +174,19 @@ mod tests {
             certificate_expires_at: Some(expires_at),
             ..MemberLoad::default()
         };
-        let healthy = member("a", MemberState::Ok, load(790, None, CERTIFICATE_WARNING_MS));
-        assert_eq!(find_problems(&[healthy], None, 0), []);
+        let healthy = member(
+            "a",
+            MemberState::Ok,
+            load(790, None, Timestamp::UNIX_EPOCH + CERTIFICATE_WARNING_PERIOD),
+        );
+        assert_eq!(find_problems(&[healthy], None, Timestamp::UNIX_EPOCH), []);
         let members = [
-            member("a", MemberState::Ok, load(850, Some(2_000), 5)),
-            member("b", MemberState::ReadOnly, load(860, None, i64::MAX)),
+            member("a", MemberState::Ok, load(850, Some(2_000), Timestamp::from_millis(5))),
+            member("b", MemberState::ReadOnly, load(860, None, Timestamp::MAX)),
             member("c", MemberState::Unreachable, MemberLoad::default()),
         ];
         let no_quorum = OpenProblem::new(OpenProblemKind::NoQuorum, "a");
-        let problems = find_problems(&members, Some(no_quorum), 0);
+        let problems = find_problems(&members, Some(no_quorum), Timestamp::UNIX_EPOCH);
         let found = problems.iter().map(|one| (one.kind, &*one.subject, one.count));
         let expected = [
             (OpenProblemKind::NoQuorum, "a", None),
@@ -201,7 +206,7 @@ mod tests {
                 failing_tasks: Some(tasks),
                 ..MemberLoad::default()
             };
-            find_problems(&[member("a", MemberState::Ok, load)], None, 0)
+            find_problems(&[member("a", MemberState::Ok, load)], None, Timestamp::UNIX_EPOCH)
         };
         assert_eq!(problems(Vec::new()), []);
         let expected = OpenProblem {
@@ -220,12 +225,12 @@ mod tests {
         let starts = ProblemStarts::default();
         let start_at = |now| {
             let mut problems = [OpenProblem::new(OpenProblemKind::SlowDisk, "a")];
-            starts.stamp(&mut problems, now);
-            problems[0].at
+            starts.stamp(&mut problems, Timestamp::from_millis(now));
+            problems[0].at.map(Timestamp::as_millis)
         };
         assert_eq!(start_at(1), Some(1));
         assert_eq!(start_at(2), Some(1));
-        starts.stamp(&mut [], 3);
+        starts.stamp(&mut [], Timestamp::from_millis(3));
         assert_eq!(start_at(4), Some(4));
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspect, SuspectList, SuspicionCause};
 use orana_catalog::{Health, Service, health};
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_member::MemberError;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -40,7 +41,7 @@ fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistr
                     },
                     since: suspicion.since,
                     listed: !matches!(
-                        health(instance, registration, i64::MAX),
+                        health(instance, registration, Timestamp::MAX),
                         Health::Hidden | Health::Drained
                     ),
                 };

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
@@ -22,9 +23,9 @@ use crate::tree::stat_import::StatImport;
 pub struct LogEntry {
     /// Position in the log.
     pub index: u64,
-    /// Milliseconds since 1970, set by the proposer. If it is less than that of an earlier entry, the
+    /// The wall-clock time, set by the proposer. If it is less than that of an earlier entry, the
     /// state keeps the later time.
-    pub at: i64,
+    pub at: Timestamp,
     /// The commands in the order of execution.
     pub commands: Vec<Command>,
 }

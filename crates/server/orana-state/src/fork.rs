@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use orana_core::Timestamp;
+
 use crate::command::Command;
 use crate::id::Zxid;
 use crate::registry::instance::InstanceRef;
@@ -97,7 +99,7 @@ impl InstanceRef<'_> {
 impl Command {
     /// Sets [`Command::client_time`]. It travels as an identity, which members of each version ignore.
     #[must_use]
-    pub fn with_client_time(mut self, at: i64) -> Command {
+    pub fn with_client_time(mut self, at: Timestamp) -> Command {
         let time = ClientIdentity {
             scheme: Arc::from(CLIENT_TIME_SCHEME),
             id: at.to_string().into(),
@@ -107,9 +109,9 @@ impl Command {
         self
     }
 
-    /// When a member has received the request for this command, in milliseconds since 1970. An outage can lie
+    /// When a member has received the request for this command. An outage can lie
     /// between this time and that of its log entry.
-    pub fn client_time(&self) -> Option<i64> {
+    pub fn client_time(&self) -> Option<Timestamp> {
         let time = self
             .identities
             .last()
@@ -141,8 +143,10 @@ mod tests {
     fn the_time_of_a_client_is_no_part_of_its_description() {
         let command = Command::of_server(CommandAction::Revoke(LeaseId(1)));
         assert_eq!(command.client_time(), None);
-        let command = command.with_client_time(5).with_client_time(7);
-        assert_eq!(command.client_time(), Some(7));
+        let command = command
+            .with_client_time(Timestamp::from_millis(5))
+            .with_client_time(Timestamp::from_millis(7));
+        assert_eq!(command.client_time(), Some(Timestamp::from_millis(7)));
         assert_eq!(describe_client(&command.identities), ["", "", ""]);
     }
 }

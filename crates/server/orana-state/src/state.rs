@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use orana_core::Timestamp;
+
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::fork::Fork;
 use crate::id::{LeaseId, Zxid};
@@ -38,7 +40,7 @@ pub struct State {
     pub(crate) members: Members,
     pub(crate) zxid: Zxid,
     pub(crate) index: u64,
-    pub(crate) at: i64,
+    pub(crate) at: Timestamp,
     /// Term of the leader that has written the current entry. Not part of a snapshot.
     pub(crate) term: u64,
     pub(crate) ephemerals: usize,
@@ -72,8 +74,16 @@ impl State {
             id: "anyone".into(),
         };
         let read_only = acls.acquire(vec![read_only]);
-        let reserved =
-            |name: &str, data| TreeNode::new(name.as_bytes(), data, NodeOwner::Persistent, AclTable::OPEN, Zxid(0), 0);
+        let reserved = |name: &str, data| {
+            TreeNode::new(
+                name.as_bytes(),
+                data,
+                NodeOwner::Persistent,
+                AclTable::OPEN,
+                Zxid(0),
+                Timestamp::UNIX_EPOCH,
+            )
+        };
         let mut tree = NodeTree::with_root(reserved("", Some(&b""[..])));
         let zookeeper = tree.insert(
             tree.index_key(NodeSlot::ROOT, b"zookeeper"),
@@ -96,7 +106,7 @@ impl State {
             members: Members::default(),
             zxid: Zxid::ORIGIN,
             index: 0,
-            at: 0,
+            at: Timestamp::UNIX_EPOCH,
             term: 0,
             ephemerals: 0,
             bytes: RESERVED.iter().map(|path| path.len() as u64).sum(),
@@ -120,7 +130,7 @@ impl State {
 
     /// Starts a new log entry, whose commands are then applied with [`State::apply_command`]. For callers
     /// that must do work between two commands.
-    pub fn start_entry(&mut self, index: u64, at: i64) {
+    pub fn start_entry(&mut self, index: u64, at: Timestamp) {
         debug_assert!(index > self.index || index == 0, "entries are applied in order");
         self.index = index;
         self.at = self.at.max(at);
@@ -287,8 +297,8 @@ impl State {
         self.zxid
     }
 
-    /// The latest timestamp, in milliseconds since 1970.
-    pub fn at(&self) -> i64 {
+    /// The latest timestamp.
+    pub fn at(&self) -> Timestamp {
         self.at
     }
 

@@ -1,5 +1,6 @@
 //! Users, tokens, the first administrator, and sessions. Types with a secret do not implement `Debug`.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{Page, TextList, TimeSpan};
@@ -51,9 +52,9 @@ pub struct Token {
     /// The scopes in which the role applies; empty for all.
     pub scopes: Vec<String>,
     /// When it expires, in milliseconds since the Unix epoch.
-    pub expires_at: Option<i64>,
+    pub expires_at: Option<Timestamp>,
     /// Its last use, to within an hour, in milliseconds since the Unix epoch.
-    pub used_at: Option<i64>,
+    pub used_at: Option<Timestamp>,
 }
 
 list_request! {

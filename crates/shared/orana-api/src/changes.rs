@@ -1,5 +1,6 @@
 //! Changes of rules and configurations: intents, their effect, undo, and the audit log.
 
+use orana_core::Timestamp;
 pub use orana_core::audit::{AuditEvent, RuleTemplateKind};
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -149,7 +150,7 @@ pub struct ChangeResult {
     /// Whether it was only planned.
     pub dry_run: bool,
     /// When the server undoes it, in milliseconds since the Unix epoch.
-    pub revert_at: Option<i64>,
+    pub revert_at: Option<Timestamp>,
     /// The configurations that it changes.
     pub writes: Vec<ConfigWrite>,
     /// Its effect on consumers; `null` if it changes no rule.
@@ -267,7 +268,7 @@ pub struct AuditEntry {
     /// The number of the command.
     pub revision: i64,
     /// Milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// `null` for an anonymous client, and for the server.
     pub user: Option<String>,
     /// The protocol of the client.
@@ -447,7 +448,7 @@ pub struct ChangeDetails {
     /// Its differences, as far as the history still has them.
     pub writes: Vec<ConfigWrite>,
     /// When the server undoes it, in milliseconds since the Unix epoch.
-    pub revert_at: Option<i64>,
+    pub revert_at: Option<Timestamp>,
 }
 
 /// Writes the previous versions again, with their attributes.

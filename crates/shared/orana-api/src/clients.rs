@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{Page, Protocol};
@@ -78,7 +79,7 @@ pub struct Client {
     /// The address of the member that serves it.
     pub member: Option<String>,
     /// The start of its connection, or else its first registration, in milliseconds since the Unix epoch.
-    pub since: Option<i64>,
+    pub since: Option<Timestamp>,
     /// The lease of its connection. That of a ZooKeeper session is the id of the session.
     pub lease: Option<String>,
     /// The namespaces in which it uses something.
@@ -177,5 +178,5 @@ pub struct ClientUse {
     /// The number of instances of a subscribed service that are serving.
     pub instances: Option<usize>,
     /// The time of a registration, in milliseconds since the Unix epoch.
-    pub since: Option<i64>,
+    pub since: Option<Timestamp>,
 }

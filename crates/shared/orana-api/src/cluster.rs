@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::overview::OpenProblem;
@@ -181,7 +182,7 @@ pub struct ClusterHealth {
     #[serde(default)]
     pub problems: Vec<OpenProblem>,
     /// When a member last began to send a backup, in milliseconds since the Unix epoch.
-    pub last_backup_at: Option<i64>,
+    pub last_backup_at: Option<Timestamp>,
 }
 
 /// Whether a member works.
@@ -265,7 +266,7 @@ pub struct MemberLoad {
     /// The duration of a flush, if its disk is slow.
     pub slow_flush_ms: Option<u64>,
     /// When the first of its certificates expires, in milliseconds since the Unix epoch.
-    pub certificate_expires_at: Option<i64>,
+    pub certificate_expires_at: Option<Timestamp>,
     /// Why its latest scheduled backup has failed; `null` if it has not.
     pub backup_failure: Option<String>,
     /// The names of its background tasks that failed in the last five minutes. They restart automatically.
@@ -289,7 +290,7 @@ pub struct MetricHistory {
     /// The id of the member.
     pub member: String,
     /// The time between two samples.
-    pub step_ms: i64,
+    pub step_ms: u64,
     /// The oldest one first.
     pub samples: Vec<MetricSample>,
 }
@@ -299,7 +300,7 @@ pub struct MetricHistory {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct MetricSample {
     /// The end of the step, in milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// The requests of all protocols, per second.
     pub requests: f64,
     /// Those that have failed, per second.

@@ -4,6 +4,7 @@
 mod canary;
 mod drafts;
 
+use orana_core::Timestamp;
 pub use orana_core::audit::ConfigName;
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +95,7 @@ pub struct VersionSummary {
     /// Its number, from 1.
     pub version: Option<u64>,
     /// When it was written, in milliseconds since the Unix epoch.
-    pub at: Option<i64>,
+    pub at: Option<Timestamp>,
     /// The size of its content; 0 for a deletion.
     pub bytes: Option<usize>,
     /// Its attributes.
@@ -143,7 +144,7 @@ pub struct ConfigSummary {
     #[serde(flatten)]
     pub current: VersionSummary,
     /// The start of its active canary release, in milliseconds since the Unix epoch.
-    pub canary_since: Option<i64>,
+    pub canary_since: Option<Timestamp>,
 }
 
 list_request! {

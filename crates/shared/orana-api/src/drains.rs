@@ -1,5 +1,6 @@
 //! Drains: an address leaves all lists, and the operator learns when it is safe to stop it.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::site_drains::FollowerDrain;
@@ -26,9 +27,9 @@ pub struct Drain {
     /// The number of the command that has started it.
     pub revision: i64,
     /// Its start, in milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// When it expires, in milliseconds since the Unix epoch.
-    pub until: Option<i64>,
+    pub until: Option<Timestamp>,
     /// Whether it ends when the process exits.
     pub until_exit: bool,
     /// The user, or the address of an anonymous client.
@@ -65,7 +66,7 @@ pub struct DrainStatus {
     /// Whether the instance can be stopped.
     pub safe: bool,
     /// The time from which it can, in milliseconds since the Unix epoch; `null` while `telling`.
-    pub safe_at: Option<i64>,
+    pub safe_at: Option<Timestamp>,
     /// The subscribers of its services, also those at the sites that follow this one.
     pub consumers: DrainConsumers,
     /// The addresses of the members that did not respond. `consumers` lacks their clients.

@@ -1,5 +1,6 @@
 //! The event log: when and why instances came, changed and went.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{ExportFormat, ListOptions, ListRequest, Page, PointInTime, Side};
@@ -58,7 +59,7 @@ pub struct EventEntry {
     /// The number of the command; 0 if the event is provisional.
     pub revision: i64,
     /// Milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// What has happened.
     pub event: EventKind,
     /// Where it comes from.

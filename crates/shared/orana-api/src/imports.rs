@@ -1,5 +1,6 @@
 //! The JSON documents with which `orana import` copies live registrations, counters, versions and times to a server.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -127,9 +128,9 @@ pub struct OriginalStat {
     /// Of the ACL.
     pub aversion: i32,
     /// The creation, in milliseconds since the Unix epoch.
-    pub ctime: i64,
+    pub ctime: Timestamp,
     /// The last change of the data, in milliseconds since the Unix epoch.
-    pub mtime: i64,
+    pub mtime: Timestamp,
 }
 
 /// The times of a configuration in Nacos.
@@ -146,9 +147,9 @@ pub struct ConfigTimes {
     /// The checksum of its content. The times are rejected if the copy has different content.
     pub md5: String,
     /// Milliseconds since the Unix epoch.
-    pub created_at: i64,
+    pub created_at: Timestamp,
     /// Milliseconds since the Unix epoch.
-    pub modified_at: i64,
+    pub modified_at: Timestamp,
 }
 
 /// The result of an import of counters, versions and times.

@@ -3,7 +3,8 @@
 //!
 //! Each request of an operator is one struct that implements [`Endpoint`]. Requests reject unknown fields,
 //! because a misspelled `dry_run` must not cause a write. Responses accept them, because new versions add fields.
-//! Times are milliseconds since 1970. This crate knows nothing of the server's state.
+//! A [`Timestamp`] is a number in JSON: milliseconds since the Unix epoch. This crate knows nothing of the server's
+//! state.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
@@ -57,5 +58,6 @@ pub use list::{ExportFormat, ListOptions, ListRequest, MAX_PAGE_SIZE, Page};
 pub use mask::{MASK, masked_lines};
 pub use message::Message;
 pub use message_code::MessageCode;
+pub use orana_core::Timestamp;
 pub use problem::{ContentError, CurrentContent, ExplainProblem, Problem, ProblemCode, ProblemHint};
 pub use values::{InvalidTime, PointInTime, Protocol, Side, TextList, TimeSpan, Written, parse_term};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use serde::{Deserialize, Serialize};
 
@@ -93,11 +94,11 @@ pub struct Series {
     /// Where the numbers come from.
     pub source: StatisticsSource,
     /// The start, in milliseconds since the Unix epoch.
-    pub from: i64,
+    pub from: Timestamp,
     /// The end, in milliseconds since the Unix epoch.
-    pub to: i64,
+    pub to: Timestamp,
     /// The time between two points.
-    pub step_ms: i64,
+    pub step_ms: u64,
     /// The steps with calls.
     pub points: Vec<SeriesPoint>,
     /// Releases, drains and changes in this period.
@@ -109,7 +110,7 @@ pub struct Series {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SeriesPoint {
     /// Its start, in milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// False while reports may still arrive.
     pub complete: bool,
     /// Its calls.
@@ -122,7 +123,7 @@ pub struct SeriesPoint {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SeriesMark {
     /// Milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// `release`, or the action in the audit log.
     pub kind: String,
     /// The host, or the subject in the audit log.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -116,9 +117,9 @@ pub struct OpenProblem {
     /// The applications that call the service.
     pub called_by: Vec<String>,
     /// Since when, in milliseconds since the Unix epoch.
-    pub at: Option<i64>,
+    pub at: Option<Timestamp>,
     /// The end of a drain, in milliseconds since the Unix epoch.
-    pub until: Option<i64>,
+    pub until: Option<Timestamp>,
     /// The author of a rule or a drain.
     pub by: Option<String>,
     /// The reason of a drain or of a failed backup, or the blocking rule.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::monitor::CallStatistics;
@@ -44,7 +45,7 @@ pub struct Process {
     /// The protocol of its calls, such as `dubbo`, `tri` or `http`.
     pub protocol: String,
     /// The start of the process, or else its registration, in milliseconds since the Unix epoch.
-    pub started_at: i64,
+    pub started_at: Timestamp,
     /// In the unit of its client: the default is 1 for Nacos, else 100. `null` for a consumer.
     pub weight: Option<f64>,
     /// Its zone, or its cluster in Nacos.
@@ -67,7 +68,7 @@ pub struct Process {
     /// The user or the address that disabled it.
     pub disabled_by: Option<String>,
     /// When it was disabled, in milliseconds since the Unix epoch.
-    pub disabled_at: Option<i64>,
+    pub disabled_at: Option<Timestamp>,
     /// The lease of the first registration; `null` if that is persistent.
     pub lease: Option<String>,
     /// The protocol of the first registration.
@@ -85,7 +86,7 @@ pub struct Registration {
     /// `null` if the registration is persistent.
     pub lease: Option<String>,
     /// Milliseconds since the Unix epoch.
-    pub registered_at: i64,
+    pub registered_at: Timestamp,
 }
 
 /// An instance in the list of a service.
@@ -131,7 +132,7 @@ pub struct Consumer {
     /// The name and version of its client library, if it has sent them.
     pub client_version: Option<String>,
     /// Milliseconds since the Unix epoch; `null` unless it is registered.
-    pub started_at: Option<i64>,
+    pub started_at: Option<Timestamp>,
     /// The lease of its registration or its connection.
     pub lease: Option<String>,
     /// Whether it has registered as a consumer.

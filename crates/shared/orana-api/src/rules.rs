@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
@@ -40,7 +41,7 @@ pub struct RuleClause {
     /// The id of the change since which the document has it, if the history knows it.
     pub change: Option<String>,
     /// The time of that change, in milliseconds since the Unix epoch.
-    pub at: Option<i64>,
+    pub at: Option<Timestamp>,
     /// The user that has made that change.
     pub by: Option<String>,
 }

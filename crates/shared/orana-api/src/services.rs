@@ -4,6 +4,7 @@
 //! are the default. A request may also name a Dubbo service as `GROUP/INTERFACE:VERSION`, or by an interface
 //! that only one service has.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::events::EventEntry;
@@ -159,7 +160,7 @@ pub struct BlockingRule {
     /// The id of the change that has written it, for an undo.
     pub change: Option<String>,
     /// The time of that change, in milliseconds since the Unix epoch.
-    pub at: Option<i64>,
+    pub at: Option<Timestamp>,
     /// The user that has made that change.
     pub by: Option<String>,
     /// What it says.

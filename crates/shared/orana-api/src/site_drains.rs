@@ -2,6 +2,7 @@
 //!
 //! A link goes one way, so the follower asks for the running drains and reports on them: [`ReportDrains`].
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
@@ -71,7 +72,7 @@ pub struct FollowerDrain {
     pub consumers: DrainConsumers,
     /// The drain waits no longer than this, because the copies of the site must have gone. Milliseconds since the Unix
     /// epoch.
-    pub waits_until: i64,
+    pub waits_until: Timestamp,
     /// The first services that had no instance left there when the drain arrived.
     pub without_provider: Vec<String>,
 }
@@ -87,7 +88,7 @@ pub struct SiteFollower {
     /// Whether it has asked for the drains within the last minute.
     pub responsive: bool,
     /// When it has last asked, in milliseconds since the Unix epoch.
-    pub last_contact_at: i64,
+    pub last_contact_at: Timestamp,
     /// How long it keeps its copies after the last response of this site.
     pub keep: TimeSpan,
 }

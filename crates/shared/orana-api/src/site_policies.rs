@@ -1,5 +1,6 @@
 //! When the clients of a service get the instances of other sites, and why they do or do not get them now.
 
+use orana_core::Timestamp;
 pub use orana_core::audit::SitePolicy;
 use serde::{Deserialize, Serialize};
 
@@ -91,7 +92,7 @@ pub struct RemoteInstances {
     /// The time since the last response in milliseconds, unless the link follows.
     pub age_ms: Option<u64>,
     /// When the copies expire unless the site responds, in milliseconds since the Unix epoch.
-    pub copies_end_at: Option<i64>,
+    pub copies_end_at: Option<Timestamp>,
 }
 
 /// Lists the services whose policy is not `fallback`.

@@ -1,5 +1,6 @@
 //! Sites: clusters that follow the instances of one another.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
@@ -58,12 +59,12 @@ pub struct SiteLink {
     /// How long the latest change took from the other site into the lists of this one, in milliseconds.
     pub lag_ms: Option<u64>,
     /// The last response that was applied, in milliseconds since the Unix epoch.
-    pub responded_at: Option<i64>,
+    pub responded_at: Option<Timestamp>,
     /// The age of the copies: the time since that response, in milliseconds.
     pub age_ms: Option<u64>,
     /// When the copies expire unless the other site responds, in milliseconds since the Unix epoch. Absent while the
     /// link follows, and if there are no copies.
-    pub copies_end_at: Option<i64>,
+    pub copies_end_at: Option<Timestamp>,
     /// The revision of the other site that the copies contain.
     pub revision: Option<i64>,
     /// The applications and interfaces that have copies.

@@ -1,5 +1,6 @@
 //! Suspects: instances whose clients may have ended.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::Page;
@@ -29,7 +30,7 @@ pub struct Suspect {
     /// What the server has seen.
     pub cause: SuspicionCause,
     /// Milliseconds since the Unix epoch.
-    pub since: i64,
+    pub since: Timestamp,
     /// Whether consumers still get it.
     pub listed: bool,
 }

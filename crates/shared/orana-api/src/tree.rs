@@ -1,6 +1,7 @@
 //! The tree that ZooKeeper clients see. Grants and ACLs apply as for a ZooKeeper client without a password;
 //! an administrator overrides the lists. Below the role `operator`, secrets in names and data are masked.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::Page;
@@ -108,9 +109,9 @@ pub struct NodeStat {
     /// The command that has last created or deleted a child.
     pub pzxid: String,
     /// The time of `czxid`, in milliseconds since the Unix epoch.
-    pub ctime: i64,
+    pub ctime: Timestamp,
     /// The time of `mzxid`.
-    pub mtime: i64,
+    pub mtime: Timestamp,
     /// The number of changes of the data.
     pub version: i32,
     /// The number of creations and deletions of children.

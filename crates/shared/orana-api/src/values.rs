@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use orana_core::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::de::value::{Error as TermError, StrDeserializer};
 use serde::{Deserialize, Serialize};
@@ -41,8 +42,8 @@ pub struct TimeSpan(pub Duration);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum PointInTime {
-    /// Milliseconds since the Unix epoch.
-    At(i64),
+    /// An absolute time.
+    At(Timestamp),
     /// This long before the request.
     Ago(TimeSpan),
 }
@@ -150,11 +151,11 @@ impl From<TimeSpan> for String {
 }
 
 impl PointInTime {
-    /// Milliseconds since the Unix epoch, for a request at the time `now`.
-    pub fn resolve(self, now: i64) -> i64 {
+    /// The absolute time, for a request received at `now`.
+    pub fn resolve(self, now: Timestamp) -> Timestamp {
         match self {
             PointInTime::At(time) => time,
-            PointInTime::Ago(span) => now.saturating_sub(span.millis()),
+            PointInTime::Ago(span) => now - span.0,
         }
     }
 }
@@ -164,7 +165,7 @@ impl FromStr for PointInTime {
 
     fn from_str(text: &str) -> Result<PointInTime, InvalidTime> {
         match text.trim().parse() {
-            Ok(time @ 0..=MAX_TIME_MS) => Ok(PointInTime::At(time)),
+            Ok(millis @ 0..=MAX_TIME_MS) => Ok(PointInTime::At(Timestamp::from_millis(millis))),
             _ => text.parse().map(PointInTime::Ago),
         }
     }
@@ -269,8 +270,18 @@ mod tests {
 
     #[test]
     fn a_time_is_absolute_or_relative() {
-        let resolve = |text: &str| text.parse::<PointInTime>().map(|time| time.resolve(100_000));
+        let resolve = |text: &str| {
+            text.parse::<PointInTime>()
+                .map(|time| time.resolve(Timestamp::from_millis(100_000)).as_millis())
+        };
         assert_eq!(["7", "1m", "-7"].map(resolve), [Ok(7), Ok(40_000), Err(InvalidTime)]);
+    }
+
+    #[test]
+    fn a_timestamp_is_a_plain_number_in_json() {
+        let time = Timestamp::from_millis(1_500);
+        assert_eq!(serde_json::to_string(&time).unwrap(), "1500");
+        assert_eq!(serde_json::from_str::<Timestamp>("1500").unwrap(), time);
     }
 
     #[test]

@@ -26,6 +26,7 @@ mod reply;
 pub mod rule;
 mod secret_name;
 pub mod spring_metadata;
+mod timestamp;
 mod url;
 
 pub use address::{Address, InvalidAddress, join_host_port, split_host_port};
@@ -45,4 +46,5 @@ pub use nearest_name::nearest_name;
 pub use registry::{Category, ProviderId, ServiceSelector};
 pub use reply::{ReplyLayout, RpcReply};
 pub use secret_name::{is_secret_name, mentions_secret};
+pub use timestamp::Timestamp;
 pub use url::{ParameterError, ServiceUrl, UrlBuilder, UrlError, UrlParts, UrlPool, mask_credentials};

@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 
 use clap::Args;
+use orana_core::Timestamp;
 use orana_server::{RecoveryError, SurvivingMember, SurvivorReport};
 use serde::Serialize;
 
@@ -33,7 +34,7 @@ struct RecoverySummary {
     last_term: u64,
     last_index: u64,
     /// In milliseconds since 1970.
-    last_change: i64,
+    last_change: Timestamp,
     nodes: usize,
     sessions: usize,
     /// `None` if nothing was changed.

@@ -14,7 +14,7 @@ use super::write::{ChangeArgs, read_text};
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::confirmation::warning_risks;
 use crate::terminal::print;
-use crate::terminal::table_cell::{TableCell, Time};
+use crate::terminal::table_cell::TableCell;
 
 #[derive(Subcommand)]
 pub(in crate::command) enum CanaryAction {
@@ -182,7 +182,7 @@ fn show(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
     }
     let release = &open.release;
     let audience = release.label.clone().unwrap_or_else(|| release.addresses.join(", "));
-    let mut heading = format!("for {audience} since {}", Time(release.since).text());
+    let mut heading = format!("for {audience} since {}", release.since.text());
     if let Some(user) = &release.user {
         heading = format!("{heading} by {user}");
     }

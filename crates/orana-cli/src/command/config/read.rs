@@ -12,7 +12,7 @@ use super::other_site::OtherSite;
 use super::write::read_text;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 #[derive(Args)]
 pub(in crate::command) struct GetArgs {
@@ -151,7 +151,7 @@ pub(super) fn history(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), Co
     let versions = list.versions.iter().map(|version| {
         let cells = row([
             &version.version,
-            &version.at.map(Time),
+            &version.at,
             &version.action,
             &version.user,
             &version.client,
@@ -165,7 +165,7 @@ pub(super) fn history(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), Co
     let canary_events = list.canary_events.iter().map(|event| {
         let cells = row([
             &String::new(),
-            &Time(event.at),
+            &event.at,
             &format!("canary {}", event.kind),
             &event.user,
             &event.client,

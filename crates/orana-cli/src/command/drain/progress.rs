@@ -4,7 +4,7 @@ use orana_api::drains::{Drain, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 
 use crate::args::namespace_args::describe_namespaces;
-use crate::terminal::table_cell::{TableCell, Time};
+use crate::terminal::table_cell::TableCell;
 
 /// The address, or the site.
 pub(super) fn subject(drain: &Drain) -> String {
@@ -52,7 +52,7 @@ fn describe_follower(follower: &FollowerDrain) -> String {
         FollowerDrainState::NoResponse => format!(
             "site {site} is not responding, and may keep its copy until {} (if that site is gone: `orana site forget \
              {site}`)",
-            Time(follower.waits_until).text()
+            follower.waits_until.text()
         ),
         FollowerDrainState::Expired => format!("site {site} has not confirmed, but its copy should have expired"),
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use orana_api::imports::{ConfigTimes, ImportStats, RegistrationCopy};
-use orana_core::ServiceUrl;
+use orana_core::{ServiceUrl, Timestamp};
 use orana_wire::nacos::content_md5;
 
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
@@ -179,8 +179,8 @@ fn config_times(id: &DocumentId, md5: &str, times: DocumentTimes) -> Option<Conf
         group: group.clone(),
         data_id: key.clone(),
         md5: md5.to_owned(),
-        created_at: times.created_at,
-        modified_at: times.modified_at,
+        created_at: Timestamp::from_millis(times.created_at),
+        modified_at: Timestamp::from_millis(times.modified_at),
     })
 }
 

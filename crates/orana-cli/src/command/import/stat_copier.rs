@@ -4,6 +4,7 @@
 //! below it is copied.
 
 use orana_api::imports::{ImportStats, ImportedStats, NodeStatCopy, OriginalStat};
+use orana_core::Timestamp;
 use orana_wire::zookeeper::{ClientRequest, ServerReply, Stat};
 use orana_zookeeper::ReplyError;
 
@@ -73,8 +74,8 @@ fn difference(node: &CopiedNode, copy: &Stat, is_imported: bool) -> Option<NodeS
             expected_mzxid: copy.mzxid,
             version: original.version,
             aversion: original.aversion,
-            ctime: original.ctime,
-            mtime: original.mtime,
+            ctime: Timestamp::from_millis(original.ctime),
+            mtime: Timestamp::from_millis(original.mtime),
         }),
     })
 }

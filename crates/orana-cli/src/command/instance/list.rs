@@ -22,7 +22,7 @@ use crate::discovery::registry::{ListingArgs, Registries, ServiceArgs};
 use crate::discovery::server_service::{ListSource, SOURCE_HELP, ServerServices, ServiceEntry, health, service_notes};
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
-use crate::terminal::table_cell::{Time, row, utc};
+use crate::terminal::table_cell::{row, utc};
 
 const HEADINGS: [&str; 10] = [
     "ADDRESS",
@@ -200,7 +200,7 @@ fn provider_row(provider: &InstanceEntry<'_>) -> [String; 10] {
         provider.version,
         &process.weight,
         &process.release,
-        &Time(process.started_at),
+        &process.started_at,
         &provider.entry.instance.namespace,
         &source(process),
         &health(process),

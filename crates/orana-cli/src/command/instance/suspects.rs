@@ -8,7 +8,7 @@ use crate::args::namespace_args::describe_namespaces;
 use crate::args::operator_args::OperatorArgs;
 use crate::command::operations::ScopeArgs;
 use crate::failure::CommandError;
-use crate::terminal::table_cell::{Time, row};
+use crate::terminal::table_cell::row;
 
 #[derive(Args)]
 pub(crate) struct EvictArgs {
@@ -55,7 +55,7 @@ pub(super) fn list(namespace: Option<String>, client: &OperatorArgs) -> Result<(
             &suspect.service,
             &suspect.address,
             &suspect.cause.to_string(),
-            &Time(suspect.since),
+            &suspect.since,
             &suspect.listed,
         ])
     });

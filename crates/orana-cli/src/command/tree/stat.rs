@@ -75,9 +75,9 @@ impl From<&NodeStat> for StatDocument {
     fn from(stat: &NodeStat) -> StatDocument {
         StatDocument {
             czxid: stat.czxid.clone(),
-            ctime: stat.ctime,
+            ctime: stat.ctime.as_millis(),
             mzxid: stat.mzxid.clone(),
-            mtime: stat.mtime,
+            mtime: stat.mtime.as_millis(),
             pzxid: stat.pzxid.clone(),
             cversion: stat.cversion,
             version: stat.version,

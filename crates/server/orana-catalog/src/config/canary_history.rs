@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 
 use orana_access::Caller;
 use orana_api::configs::CanaryEventKind;
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditEntry;
 use orana_state::{Record, State, Zxid};
@@ -21,8 +22,8 @@ pub struct CanaryChange {
     pub kind: CanaryEventKind,
     /// The command that made the change.
     pub zxid: Zxid,
-    /// Milliseconds since 1970.
-    pub at: i64,
+    /// When the change was made.
+    pub at: Timestamp,
     /// The clients of the release after the change, or before it if the release ended.
     pub audience: Audience,
     /// Likewise, its content. It has only the attributes that the release named.

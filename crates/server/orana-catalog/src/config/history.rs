@@ -1,5 +1,6 @@
 //! The one history of configurations. The state records it; this file decodes it.
 
+use orana_core::Timestamp;
 use orana_state::audit::AuditEntry;
 use orana_state::config_attributes::AttributeRecord;
 use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
@@ -17,8 +18,8 @@ pub struct HistoryEntry {
     pub number: u64,
     /// The command that has made the change.
     pub zxid: Zxid,
-    /// Milliseconds since 1970.
-    pub at: i64,
+    /// When the version was written.
+    pub at: Timestamp,
     /// `None` if the change has deleted the configuration.
     pub version: Option<Version>,
     /// Which client has made it, and why; `None` if that is no longer known.

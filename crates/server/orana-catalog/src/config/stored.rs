@@ -1,6 +1,7 @@
 //! The one reader of configurations.
 
 use orana_api::ContentBytes;
+use orana_core::Timestamp;
 use orana_state::config_attributes::AttributeRecord;
 use orana_state::history::TAG_RELEASE_PREFIX;
 use orana_state::{Area, NodeRef, Permission, Record, State, StoredRecord, Zxid};
@@ -38,10 +39,10 @@ pub struct StoredVersion {
     pub version: Version,
     /// The command that has created the configuration.
     pub created: Zxid,
-    /// Milliseconds since 1970.
-    pub created_at: i64,
-    /// Milliseconds since 1970.
-    pub modified_at: i64,
+    /// When it was created.
+    pub created_at: Timestamp,
+    /// When it was last modified.
+    pub modified_at: Timestamp,
 }
 
 /// A version for some clients.

@@ -6,17 +6,17 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use orana_core::Address;
+use orana_core::{Address, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
-use orana_member::{MemberHandle, MemberQueryHandler, unix_ms};
+use orana_member::{MemberHandle, MemberQueryHandler, wall_time};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
 /// The topic of the queries between members.
 pub(crate) const TOPIC: &str = "deregistrations";
 /// Longer than the retries and the graceful shutdown of a client.
-const RETENTION_MS: i64 = 5 * 60 * 1000;
+const RETENTION: Duration = Duration::from_mins(5);
 /// An unreachable member must not use up the 3 seconds that an SDK waits for its response.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 /// At most 1.5 MB. The oldest entry makes room for a new one.
@@ -46,7 +46,7 @@ pub(crate) struct WithdrawalHistory {
 struct HistoryEntry {
     id: WithdrawalId,
     withdrawn: Withdrawn,
-    at_ms: i64,
+    at: Timestamp,
 }
 
 impl ClientFingerprint {
@@ -88,26 +88,26 @@ impl WithdrawalId {
 }
 
 impl WithdrawalHistory {
-    pub(super) fn record(&self, id: WithdrawalId, withdrawn: Withdrawn, at_ms: i64) {
+    pub(super) fn record(&self, id: WithdrawalId, withdrawn: Withdrawn, at: Timestamp) {
         let mut entries = self.entries.lock();
         if entries.len() >= MAX_ENTRIES {
             entries.pop_front();
         }
-        entries.push_back(HistoryEntry { id, withdrawn, at_ms });
+        entries.push_back(HistoryEntry { id, withdrawn, at });
     }
 
     /// A linear search is enough, because an ordinary deregistration never gets here.
-    fn find(&self, id: WithdrawalId, now_ms: i64) -> Option<Withdrawn> {
+    fn find(&self, id: WithdrawalId, now: Timestamp) -> Option<Withdrawn> {
         let entries = self.entries.lock();
         let latest = entries.iter().rfind(|entry| entry.id == id)?;
-        (now_ms - latest.at_ms < RETENTION_MS).then_some(latest.withdrawn)
+        (now - latest.at < RETENTION).then_some(latest.withdrawn)
     }
 }
 
 impl MemberQueryHandler for WithdrawalHistory {
     fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
         let id: WithdrawalId = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
-        serde_json::to_vec(&self.find(id, unix_ms())).map_err(CallError::invalid_message)
+        serde_json::to_vec(&self.find(id, wall_time())).map_err(CallError::invalid_message)
     }
 }
 
@@ -128,12 +128,15 @@ mod tests {
     #[test]
     fn the_history_is_bounded_by_age_and_by_size() {
         let history = WithdrawalHistory::default();
-        history.record(WithdrawalId(1), Withdrawn::Lease, 0);
-        assert_eq!(history.find(WithdrawalId(1), 1), Some(Withdrawn::Lease));
-        assert_eq!(history.find(WithdrawalId(1), RETENTION_MS), None);
+        history.record(WithdrawalId(1), Withdrawn::Lease, Timestamp::UNIX_EPOCH);
+        assert_eq!(
+            history.find(WithdrawalId(1), Timestamp::from_millis(1)),
+            Some(Withdrawn::Lease)
+        );
+        assert_eq!(history.find(WithdrawalId(1), Timestamp::UNIX_EPOCH + RETENTION), None);
         for _ in 0..MAX_ENTRIES {
-            history.record(WithdrawalId(2), Withdrawn::Lease, 0);
+            history.record(WithdrawalId(2), Withdrawn::Lease, Timestamp::UNIX_EPOCH);
         }
-        assert_eq!(history.find(WithdrawalId(1), 1), None);
+        assert_eq!(history.find(WithdrawalId(1), Timestamp::from_millis(1)), None);
     }
 }

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_core::registry::tree;
 use orana_core::{Address, Category, ServiceKey};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::{LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record};
 
 pub use decision::{Holder, NotOwner, Requester};
@@ -221,9 +221,9 @@ impl Catalog {
                 .filter_map(id_of)
                 .collect()
         });
-        let now_ms = unix_ms();
+        let now = wall_time();
         for id in ids {
-            self.withdrawals.record(id, Withdrawn::Lease, now_ms);
+            self.withdrawals.record(id, Withdrawn::Lease, now);
         }
     }
 
@@ -243,7 +243,7 @@ impl Catalog {
             for holder in chosen {
                 let withdrawn = holder.lease.map_or(Withdrawn::Persistent, |_| Withdrawn::Lease);
                 self.withdrawals
-                    .record(request.withdrawal_id(&holder.address), withdrawn, unix_ms());
+                    .record(request.withdrawal_id(&holder.address), withdrawn, wall_time());
             }
         }
         Ok(keys)

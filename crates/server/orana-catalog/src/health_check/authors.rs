@@ -1,16 +1,19 @@
 //! Remembers the services whose health checks a remote client has influenced: with a persistent instance, a check, or
 //! the settings of a cluster. Each of the three can lead a check to another target, so the mark belongs to the service.
 
+use std::time::Duration;
+
 use orana_access::Caller;
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, State};
 
 use crate::{Author, Catalog, CatalogError, ServiceSettings};
 
 /// An older mark is written again before it is relied on.
-const REFRESH_MS: i64 = 1_800_000;
-/// A mark without use is removed at this age. The distance to [`REFRESH_MS`] protects the writes that are on their way.
-const RETENTION_MS: i64 = 2 * REFRESH_MS;
+const REFRESH_INTERVAL: Duration = Duration::from_mins(30);
+/// A mark without use is removed at this age. The distance to [`REFRESH_INTERVAL`] protects in-flight writes.
+const RETENTION: Duration = REFRESH_INTERVAL.saturating_mul(2);
 
 /// The key in [`Area::RemoteChecks`]. The record names the first remote client.
 fn record_name(directory: &ServiceDirectory) -> String {
@@ -37,7 +40,7 @@ impl Catalog {
         let data = self
             .member
             .read(|state| match state.record(Area::RemoteChecks, &[&name]) {
-                Some(record) if unix_ms() - record.changed_at < REFRESH_MS => None,
+                Some(record) if wall_time() - record.changed_at < REFRESH_INTERVAL => None,
                 Some(record) => Some(record.data.to_vec()),
                 None => Some(caller.name().into()),
             });
@@ -49,11 +52,11 @@ impl Catalog {
     }
 
     /// Removes the marks of the services that have neither persistent instances nor settings.
-    pub(crate) fn forget_authors_of_checks(&self, now: i64) {
+    pub(crate) fn forget_authors_of_checks(&self, now: Timestamp) {
         let state = self.member.clone_state();
         for record in state
             .records(Area::RemoteChecks, &[])
-            .filter(|record| now - record.changed_at > RETENTION_MS)
+            .filter(|record| now - record.changed_at > RETENTION)
         {
             let (namespace, path) = record.name.split_at(record.name.find('/').unwrap_or_default());
             let directory = ServiceDirectory::from_stored(namespace, path);

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use ahash::RandomState;
 use indexmap::IndexMap;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey};
+use orana_core::{Category, ServiceKey, Timestamp};
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::{
     Address, ClientProtocol, EntryVersion, InstanceRef, Permission, ServiceDirectory, State, drain,
@@ -36,9 +36,9 @@ pub struct Listing {
     pub revision: i64,
     /// Differs from that of any other listing on this member.
     pub serial: u64,
-    /// Time of the latest command when the directory was read, in milliseconds since 1970. Never lower at a
+    /// Time of the latest command when the directory was read. Never lower at a
     /// later revision, on any member.
-    pub read_at: i64,
+    pub read_at: Timestamp,
     /// Whether the directory exists, with or without instances.
     pub is_known: bool,
     /// Whether an ACL hides the directory from ZooKeeper clients without a password.

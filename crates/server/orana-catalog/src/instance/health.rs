@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use orana_core::Timestamp;
 use orana_state::setting::StatusOverride;
 use orana_state::status::{NotServingReason, ServingStatus, SuspectReason, UnlistedReason};
 
@@ -66,15 +67,15 @@ pub enum DisabledCause {
     Operator {
         /// The user, or the address of an anonymous client.
         by: String,
-        /// Milliseconds since 1970.
-        at: i64,
+        /// When the instance was disabled.
+        at: Timestamp,
     },
 }
 
-/// The health of an instance as one of its registrations describes it. `now` is in milliseconds since 1970.
-pub fn health(instance: &Instance, registration: &Registration, now: i64) -> Health {
-    let warm_up_ms = registration.facts.warm_up_ms;
-    let is_warming_up = warm_up_ms > 0 && now < registration.started_at.saturating_add(warm_up_ms);
+/// The health of an instance as one of its registrations describes it.
+pub fn health(instance: &Instance, registration: &Registration, now: Timestamp) -> Health {
+    let warm_up = registration.facts.warm_up;
+    let is_warming_up = !warm_up.is_zero() && now < registration.started_at + warm_up;
     match instance.status_of(registration) {
         ServingStatus::Serving if is_warming_up => Health::Starting(StartPhase::WarmingUp),
         ServingStatus::Serving => Health::Up,
@@ -184,7 +185,7 @@ mod tests {
         let status_override = StatusOverride {
             status,
             by: "ann".into(),
-            at: 5,
+            at: Timestamp::from_millis(5),
             holders: BTreeSet::new(),
         };
         set(instance, |setting| setting.status_override = Some(status_override));
@@ -203,10 +204,13 @@ mod tests {
         fixture.create_url("providers", "dubbo://h:1/a.B?timestamp=1000&warmup=500");
         let listing = fixture.listing("/dubbo/a.B/providers");
         let provider = listing.instances().next().expect("a provider");
-        assert_eq!(provider.health(1499), Health::Starting(StartPhase::WarmingUp));
+        assert_eq!(
+            provider.health(Timestamp::from_millis(1499)),
+            Health::Starting(StartPhase::WarmingUp)
+        );
         let by_ann = DisabledCause::Operator {
             by: "ann".into(),
-            at: 5,
+            at: Timestamp::from_millis(5),
         };
         type Change = fn(&mut Instance);
         let cases: [(Change, Health); 14] = [
@@ -270,7 +274,7 @@ mod tests {
         for (change, expected) in cases {
             let mut instance = provider.clone();
             change(&mut instance);
-            assert_eq!(instance.health(1500), expected);
+            assert_eq!(instance.health(Timestamp::from_millis(1500)), expected);
         }
     }
 }

@@ -11,7 +11,7 @@ mod tree_node;
 
 use std::sync::Arc;
 
-use orana_core::ServiceUrl;
+use orana_core::{ServiceUrl, Timestamp};
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::site::SITE_KEY;
 use orana_state::status::{InstanceFacts, Liveness, OperatorOverrides, ServingStatus, serving_status};
@@ -91,13 +91,13 @@ impl Instance {
         registrations: impl Iterator<Item = &'r Registration>,
     ) -> Option<&'r Registration> {
         registrations.min_by_key(|registration| {
-            let rank = health(self, registration, i64::MAX).rank();
+            let rank = health(self, registration, Timestamp::MAX).rank();
             (rank, std::cmp::Reverse(registration.version.changed))
         })
     }
 
-    /// The health of the primary registration. `now` is in milliseconds since 1970.
-    pub fn health(&self, now: i64) -> Health {
+    /// The health of the primary registration.
+    pub fn health(&self, now: Timestamp) -> Health {
         health(self, self.primary(), now)
     }
 

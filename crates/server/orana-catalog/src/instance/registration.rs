@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, ServiceUrl, percent};
+use orana_core::{Category, ServiceKey, ServiceUrl, Timestamp, percent};
 use orana_state::status::{InstanceFacts, Liveness};
 use orana_state::{
     Address, ClientProtocol, EntryClass, EntryVersion, InstanceKind, InstanceRecord, InstanceRef, LeaseId,
@@ -18,7 +19,7 @@ use super::origin::origin_of;
 use super::tree_node::{decode_record, read_tree_node, record_of_url};
 
 /// Dubbo's default for the time in which a new provider gets fewer calls.
-const DEFAULT_WARM_UP_MS: i64 = 600_000;
+const DEFAULT_WARM_UP: Duration = Duration::from_mins(10);
 
 /// One registration of an instance.
 #[derive(Clone, Debug)]
@@ -33,12 +34,12 @@ pub struct Registration {
     pub lease: Option<LeaseId>,
     /// The lease of the connection that has registered it, if its name does not identify the client.
     pub client: Option<LeaseId>,
-    /// Milliseconds since 1970.
-    pub registered_at: i64,
-    /// The last change, in milliseconds since 1970.
-    pub changed_at: i64,
-    /// Milliseconds since 1970. For a Dubbo process, it stays the same when the process registers again.
-    pub started_at: i64,
+    /// When it was first registered.
+    pub registered_at: Timestamp,
+    /// The last change.
+    pub changed_at: Timestamp,
+    /// When the process started. For a Dubbo process, it stays the same when the process registers again.
+    pub started_at: Timestamp,
     /// Differs after each change of its data, or of the setting that is laid over them.
     pub version: EntryVersion,
     /// Whether only members without quorum have it.
@@ -79,7 +80,7 @@ pub(crate) struct ProcessFacts {
     /// The protocol of calls, such as `dubbo` or `http`.
     pub(crate) scheme: Box<str>,
     /// Time after the start in which it gets fewer calls.
-    pub(crate) warm_up_ms: i64,
+    pub(crate) warm_up: Duration,
     /// Why the entry does not belong into its directory.
     pub(crate) misfiled: Option<&'static str>,
 }
@@ -251,10 +252,14 @@ impl ProcessFacts {
             application: url.parameter("application").unwrap_or_default().into(),
             release: url.parameter("release").or(of_protocol).unwrap_or_default().into(),
             scheme: scheme.into(),
-            warm_up_ms: if has_warm_up {
-                url.number_or("warmup", DEFAULT_WARM_UP_MS)
+            warm_up: if has_warm_up {
+                // Dubbo treats a negative value as no warm-up.
+                let millis = url
+                    .number::<i64>("warmup")
+                    .map(|millis| u64::try_from(millis).unwrap_or(0));
+                millis.map_or(DEFAULT_WARM_UP, Duration::from_millis)
             } else {
-                0
+                Duration::ZERO
             },
             misfiled,
         })
@@ -276,7 +281,7 @@ impl ProcessFacts {
                 "http"
             }
             .into(),
-            warm_up_ms: 0,
+            warm_up: Duration::ZERO,
             misfiled: None,
         };
         if kind == InstanceKind::DubboApplication {

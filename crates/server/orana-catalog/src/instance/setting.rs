@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orana_access::Caller;
+use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, AuditedInstance};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::setting::{
     CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride,
@@ -49,7 +50,7 @@ impl SettingChange {
         before: &InstanceSetting,
         registered: Option<&InstanceRecord>,
         by: &str,
-        now: i64,
+        now: Timestamp,
     ) -> InstanceSetting {
         let mut setting = before.clone();
         let status_override = |status, holders| StatusOverride {
@@ -169,7 +170,7 @@ impl Catalog {
                 ..instance.primary().record(&instance.address)
             });
             let (before, expected) = self.read_setting(directory, key)?;
-            let after = change.apply(&before, registered.as_ref(), caller.name(), unix_ms());
+            let after = change.apply(&before, registered.as_ref(), caller.name(), wall_time());
             if after == before {
                 return Ok(self.revision());
             }
@@ -204,7 +205,7 @@ impl Catalog {
             name: format!("setting of {} in {}", key.address(), directory.path),
             reason: "its format is unknown".to_owned(),
         })?;
-        if setting.is_expired(unix_ms()) {
+        if setting.is_expired(wall_time()) {
             return Ok((InstanceSetting::default(), stored.changed));
         }
         Ok((setting, stored.changed))
@@ -243,7 +244,12 @@ mod tests {
             ..InstanceSetting::default()
         };
         assert_eq!(
-            change.apply(&InstanceSetting::default(), Some(&registered), "ann", 1),
+            change.apply(
+                &InstanceSetting::default(),
+                Some(&registered),
+                "ann",
+                Timestamp::from_millis(1)
+            ),
             expected
         );
     }
@@ -262,7 +268,12 @@ mod tests {
                 enabled: Some(wanted),
                 ..SettingChange::default()
             };
-            let setting = change.apply(&InstanceSetting::default(), Some(&registered), "ann", 1);
+            let setting = change.apply(
+                &InstanceSetting::default(),
+                Some(&registered),
+                "ann",
+                Timestamp::from_millis(1),
+            );
             assert_eq!(
                 setting
                     .status_override
@@ -271,7 +282,7 @@ mod tests {
                 expected
             );
             assert_eq!(
-                change.apply(&setting, Some(&registered), "bob", 2),
+                change.apply(&setting, Some(&registered), "bob", Timestamp::from_millis(2)),
                 setting,
                 "a repetition changes nothing"
             );

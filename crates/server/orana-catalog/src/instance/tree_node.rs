@@ -86,7 +86,7 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
     let mut instance = to_service_instance(application, record);
     let node = |payload| CuratorNode {
         id: &registration.name,
-        registered_at: registration.registered_at,
+        registered_at: registration.registered_at.as_millis(),
         tls_port,
         payload,
     };
@@ -101,7 +101,7 @@ fn node_data(state: &State, reader: Option<LeaseId>, path: &str, registration: &
             (instance.metadata).insert(spring_metadata::STATUS_KEY.to_owned(), "OUT_OF_SERVICE".to_owned());
             instance.to_node_json(&node(PayloadKind::Spring))
         }
-        InstanceKind::DubboApplication => instance.to_curator_json(registration.registered_at),
+        InstanceKind::DubboApplication => instance.to_curator_json(registration.registered_at.as_millis()),
         InstanceKind::DubboProvider => instance.host,
     };
     text.into_bytes()

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use ahash::RandomState;
 use orana_access::ProtocolKind;
+use orana_core::Timestamp;
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
@@ -65,8 +66,8 @@ pub struct ReportedClient {
     pub label: ClientLabel,
     /// The lease that owns its registrations.
     pub lease: Option<LeaseId>,
-    /// The start of its connection, in milliseconds since 1970.
-    pub connected_at: Option<i64>,
+    /// The start of its connection.
+    pub connected_at: Option<Timestamp>,
     /// The number of its subjects, in each scope.
     pub subscription_count: usize,
     /// Its subjects within the scope.
@@ -156,8 +157,8 @@ impl CollectedClient<'_> {
         known.version = known.version.take().or_else(|| label.version.clone());
     }
 
-    /// Sets the start of its connection, in milliseconds since 1970, and the lease of that connection.
-    pub fn set_connection(&mut self, connected_at: i64, lease: Option<LeaseId>) {
+    /// Sets the start of its connection and the lease of that connection.
+    pub fn set_connection(&mut self, connected_at: Timestamp, lease: Option<LeaseId>) {
         self.client.connected_at = Some(connected_at);
         self.client.lease = lease.or(self.client.lease);
     }

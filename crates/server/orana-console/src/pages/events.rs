@@ -1,5 +1,7 @@
 //! Shows entries of the event log: when and why instances came, changed and went.
 
+use std::time::Duration;
+
 use askama::Template;
 use orana_api::Side;
 use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin};
@@ -39,7 +41,7 @@ pub(super) fn timeline_of_instance(request: &PageRequest, entries: &[EventEntry]
 /// This page with the entries before those of a full `events`. It sets the parameter `to`.
 pub(super) fn earlier(request: &PageRequest, events: &EventList) -> Option<Link> {
     let oldest = events.entries.last()?;
-    (events.page.total == events.page.size).then(|| request.here().with("to", oldest.at - 1))
+    (events.page.total == events.page.size).then(|| request.here().with("to", oldest.at - Duration::from_millis(1)))
 }
 
 pub(super) fn level(event: EventKind) -> Level {

@@ -1,6 +1,9 @@
 //! A line chart as SVG. Its axis starts at 0 and ends at a round number. Missing data are a gap.
 
+use std::time::Duration;
+
 use askama::Template;
+use orana_core::Timestamp;
 
 use crate::html::Html;
 use crate::number::Quantity;
@@ -29,13 +32,13 @@ pub(crate) struct LineChart {
     pub(crate) is_tall: bool,
 }
 
-/// In milliseconds; the times are since 1970.
+/// The time axis of a chart.
 #[derive(Clone, Copy)]
 pub(crate) struct ChartPeriod {
-    pub(crate) from: i64,
-    pub(crate) to: i64,
+    pub(crate) from: Timestamp,
+    pub(crate) to: Timestamp,
     /// Points that are further apart are not joined.
-    pub(crate) step: i64,
+    pub(crate) step: Duration,
 }
 
 #[derive(Clone, Copy)]
@@ -52,13 +55,13 @@ pub(crate) struct ChartLine {
     /// A level, or `series-1` to `series-5`.
     pub(crate) class: &'static str,
     /// Time and value, the oldest first.
-    pub(crate) points: Vec<(i64, f64)>,
+    pub(crate) points: Vec<(Timestamp, f64)>,
 }
 
 /// A change that may explain a line.
 #[derive(Clone)]
 pub(crate) struct ChartMark {
-    pub(crate) at: i64,
+    pub(crate) at: Timestamp,
     /// Without tags.
     pub(crate) label: Html,
 }
@@ -126,7 +129,7 @@ impl ChartTemplate<'_> {
         let mut data = String::new();
         for run in line
             .points
-            .chunk_by(|(earlier, _), (later, _)| later - earlier <= period.step)
+            .chunk_by(|(earlier, _), (later, _)| *later - *earlier <= period.step)
         {
             for (index, &(at, value)) in run.iter().enumerate() {
                 let x = period.position(at);
@@ -147,19 +150,19 @@ impl ChartTemplate<'_> {
     /// Position, time and text of each point, for the pointer line of `chart.js`.
     fn readings(&self, line: &ChartLine) -> String {
         let chart = self.chart;
-        let reading = |&(at, value): &(i64, f64)| (chart.period.position(at), at, chart.unit.format(value));
+        let reading = |&(at, value): &(Timestamp, f64)| (chart.period.position(at), at, chart.unit.format(value));
         serde_json::json!(line.points.iter().map(reading).collect::<Vec<_>>()).to_string()
     }
 }
 
 impl ChartPeriod {
-    fn position(self, at: i64) -> f64 {
-        let share = (at - self.from) as f64 / (self.to - self.from).max(1) as f64;
+    fn position(self, at: Timestamp) -> f64 {
+        let share = (at - self.from).as_millis() as f64 / (self.to - self.from).as_millis().max(1) as f64;
         (share.clamp(0.0, 1.0) * WIDTH).round()
     }
 
-    fn middle(self) -> i64 {
-        self.from.midpoint(self.to)
+    fn middle(self) -> Timestamp {
+        self.from + (self.to - self.from) / 2
     }
 }
 
@@ -186,7 +189,7 @@ mod tests {
 
     fn chart(points: Vec<(i64, f64)>, marks: &[i64]) -> LineChart {
         let mark = |&at| ChartMark {
-            at,
+            at: Timestamp::from_millis(at),
             label: Html::default(),
         };
         LineChart {
@@ -195,14 +198,17 @@ mod tests {
             note: Html::default(),
             unit: ChartUnit::Count,
             period: ChartPeriod {
-                from: 0,
-                to: 10,
-                step: 1,
+                from: Timestamp::UNIX_EPOCH,
+                to: Timestamp::from_millis(10),
+                step: Duration::from_millis(1),
             },
             lines: vec![ChartLine {
                 label: Html::default(),
                 class: "info",
-                points,
+                points: points
+                    .into_iter()
+                    .map(|(at, value)| (Timestamp::from_millis(at), value))
+                    .collect(),
             }],
             marks: marks.iter().map(mark).collect(),
             is_tall: false,

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use chrono::DateTime;
+use orana_core::Timestamp;
 
 use crate::html::Html;
 use crate::number::{Quantity, number};
@@ -17,6 +18,23 @@ const DURATION_UNITS: [(&str, f64); 3] = [("days", 86_400.0), ("hours", 3_600.0)
 struct TimeTemplate {
     exact: String,
     shown: String,
+}
+
+/// A timestamp behind any number of references, which is how templates pass their arguments.
+pub(crate) trait TimeArgument {
+    fn timestamp(&self) -> Timestamp;
+}
+
+impl TimeArgument for Timestamp {
+    fn timestamp(&self) -> Timestamp {
+        *self
+    }
+}
+
+impl<T: TimeArgument> TimeArgument for &T {
+    fn timestamp(&self) -> Timestamp {
+        (**self).timestamp()
+    }
 }
 
 /// `share` is from 0 to 1.
@@ -48,9 +66,8 @@ pub(crate) fn millis(millis: impl Quantity) -> String {
     }
 }
 
-/// `at` is in milliseconds since 1970.
-pub(crate) fn time(at: impl Quantity) -> Html {
-    let at = DateTime::from_timestamp_millis(at.value() as i64).unwrap_or_default();
+pub(crate) fn time(at: impl TimeArgument) -> Html {
+    let at = DateTime::from_timestamp_millis(at.timestamp().as_millis()).unwrap_or_default();
     Html::of(&TimeTemplate {
         exact: at.format("%Y-%m-%dT%H:%M:%SZ").to_string(),
         shown: at.format("%m-%d %H:%M UTC").to_string(),
@@ -66,9 +83,9 @@ impl PageRequest {
         self.label("duration", unit).count((seconds / length).floor())
     }
 
-    /// The duration from `at`, in milliseconds since 1970, until now.
-    pub(crate) fn age(&self, at: impl Quantity) -> Sentence {
-        self.duration(self.now.value() - at.value())
+    /// The duration from `at` until now.
+    pub(crate) fn age(&self, at: impl TimeArgument) -> Sentence {
+        self.duration((self.now - at.timestamp()).as_millis())
     }
 }
 

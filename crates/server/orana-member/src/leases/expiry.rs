@@ -19,7 +19,7 @@ use crate::leases::mass_expiry::MassExpiryDetector;
 use crate::proposer::Proposer;
 use crate::replica::{Completion, IgnoreOutcome, Replica};
 use crate::runtime::blocking::block_in_place;
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::watches::wakeup::PendingWakeups;
 
 /// The pause after a review of the suspicions is this many times as long as the review.
@@ -105,7 +105,7 @@ impl LeaseExpiry {
         block_in_place(|| {
             let state = proposer.replica().state.read().clone();
             let mut held = self.detector.select(&state, expired, &late, clock_ms);
-            let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
+            let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, wall_time());
             held.retain(|lease| instance_counter.evaluate(*lease).is_needed);
             held
         })
@@ -115,7 +115,7 @@ impl LeaseExpiry {
         let deadlines = &proposer.replica().lease_deadlines;
         let (late, clock_ms) = deadlines.late(now);
         let state = proposer.replica().state.read().clone();
-        let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, unix_ms());
+        let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, wall_time());
         for (lease, suspicion) in state.suspicions() {
             let decision = instance_counter.evaluate(lease);
             let hold = if decision.is_needed { self.hold } else { Duration::ZERO };

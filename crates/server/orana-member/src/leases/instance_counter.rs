@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::{LeaseId, ProviderEntry, ServiceDirectory, State, SuspicionCause};
 
 use crate::leases::mass_expiry::LateLease;
 
-/// An episode ends when no instance of its service has been in doubt for this time, in milliseconds.
-const LOSS_WINDOW_GAP_MS: i64 = 60_000;
+/// An episode ends when no instance of its service has been in doubt for this time.
+const LOSS_WINDOW_GAP: Duration = Duration::from_secs(60);
 
 /// The services that have instances in doubt, or had some lately.
 pub(crate) struct ServiceLossWindows {
@@ -22,19 +23,18 @@ pub(crate) struct ServiceLossWindows {
 struct LossWindow {
     /// The number of instances before it. The state forgets those that were removed.
     instances: usize,
-    /// Milliseconds since 1970.
-    seen_at: i64,
+    seen_at: Timestamp,
 }
 
 /// Counts the instances of one state, each directory at most once.
 pub(crate) struct InstanceCounter<'c> {
     loss_windows: &'c mut ServiceLossWindows,
     state: &'c State,
-    /// When the client of each lease in doubt has probably ended, in milliseconds since 1970.
-    doubts: BTreeMap<LeaseId, i64>,
+    /// When the client of each lease in doubt has probably ended.
+    doubts: BTreeMap<LeaseId, Timestamp>,
     /// For each counted directory, the leases whose entries must stay in it.
     needed: BTreeMap<ServiceDirectory, BTreeSet<LeaseId>>,
-    now: i64,
+    now: Timestamp,
 }
 
 /// The lists that contain the providers of one lease.
@@ -54,7 +54,7 @@ struct InstanceCount {
 }
 
 /// `None` if no instance is in doubt.
-fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, i64>) -> Option<InstanceCount> {
+fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, Timestamp>) -> Option<InstanceCount> {
     let doubt = |entry: &ProviderEntry| doubts.get(&entry.lease?).copied();
     let start = entries.iter().filter_map(doubt).min()?;
     let mut before = BTreeSet::new();
@@ -75,8 +75,8 @@ fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, i64>) -
 }
 
 /// The time from the first missed renewal to the end of a lease.
-fn unhealthy_after_ms(period_ms: u32) -> i64 {
-    i64::from(period_ms) * 2 / 3
+fn unhealthy_after(period_ms: u32) -> Duration {
+    Duration::from_millis(u64::from(period_ms) * 2 / 3)
 }
 
 impl ServiceLossWindows {
@@ -88,29 +88,30 @@ impl ServiceLossWindows {
         }
     }
 
-    /// `clock_ms` is the present time by the clock of `late`, and `now` in milliseconds since 1970.
+    /// `clock_ms` is the current reading of the monotonic clock that `late` uses.
     pub(crate) fn instance_counter<'c>(
         &'c mut self,
         state: &'c State,
         late: &[LateLease],
         clock_ms: i64,
-        now: i64,
+        now: Timestamp,
     ) -> InstanceCounter<'c> {
         self.loss_windows
-            .retain(|_, loss_window| now - loss_window.seen_at < LOSS_WINDOW_GAP_MS);
+            .retain(|_, loss_window| now - loss_window.seen_at < LOSS_WINDOW_GAP);
         let mut doubts = BTreeMap::new();
         for lease in late {
-            let end = now + (lease.renewed_ms - clock_ms) + i64::from(lease.period_ms);
-            doubts.insert(lease.id, end - unhealthy_after_ms(lease.period_ms));
+            let silence = Duration::from_millis(u64::try_from(clock_ms - lease.renewed_ms).unwrap_or(0));
+            let end = now - silence + Duration::from_millis(u64::from(lease.period_ms));
+            doubts.insert(lease.id, end - unhealthy_after(lease.period_ms));
         }
         for (id, suspicion) in state.suspicions() {
-            let delay_ms = match suspicion.cause {
-                SuspicionCause::MissedHeartbeats => {
-                    state.lease(id).map_or(0, |lease| unhealthy_after_ms(lease.period_ms))
-                }
-                SuspicionCause::LostConnection => self.lost_connection_grace.as_millis() as i64,
+            let delay = match suspicion.cause {
+                SuspicionCause::MissedHeartbeats => state
+                    .lease(id)
+                    .map_or(Duration::ZERO, |lease| unhealthy_after(lease.period_ms)),
+                SuspicionCause::LostConnection => self.lost_connection_grace,
             };
-            doubts.insert(id, suspicion.since - delay_ms);
+            doubts.insert(id, suspicion.since - delay);
         }
         InstanceCounter {
             loss_windows: self,
@@ -185,7 +186,7 @@ mod tests {
     struct Registry {
         state: State,
         loss_windows: ServiceLossWindows,
-        now: i64,
+        now: Timestamp,
     }
 
     impl Registry {
@@ -193,13 +194,13 @@ mod tests {
             Registry {
                 state: State::new(),
                 loss_windows: ServiceLossWindows::new(50, Duration::from_secs(3)),
-                now: 0,
+                now: Timestamp::UNIX_EPOCH,
             }
         }
 
         /// Each command takes a second.
         fn apply(&mut self, issuer: Option<LeaseId>, action: CommandAction) -> LeaseId {
-            self.now += 1000;
+            self.now += Duration::from_secs(1);
             self.state.start_entry(0, self.now);
             let command = Command {
                 issuer,
@@ -234,7 +235,7 @@ mod tests {
                 }
                 leases.push(lease);
             }
-            self.now += 5000;
+            self.now += Duration::from_secs(5);
             leases
         }
 
@@ -297,7 +298,7 @@ mod tests {
         }
         registry.disconnect(&leases[4..5]);
         assert!(registry.evaluate(leases[4]).is_needed);
-        registry.now += LOSS_WINDOW_GAP_MS;
+        registry.now += LOSS_WINDOW_GAP;
         assert!(!registry.evaluate(leases[4]).is_needed);
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use orana_core::Timestamp;
 use orana_state::{LeaseId, State, Zxid};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,7 @@ use crate::cluster::MemberQueryHandler;
 use crate::local_member::LocalMember;
 use crate::peer::{CallError, MemberId};
 use crate::runtime::blocking::block_in_place;
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 
 /// Of the questions between members.
 pub(crate) const TOPIC: &str = "provisional";
@@ -58,8 +59,7 @@ pub(super) struct Cursor {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Update {
     changes: Vec<Change>,
-    /// With times in milliseconds since 1970.
-    renewals: Vec<(Subject, i64)>,
+    renewals: Vec<(Subject, Timestamp)>,
     pub(super) next: Cursor,
     is_complete: bool,
 }
@@ -115,7 +115,7 @@ impl Overlay {
     pub(super) fn update_after(&self, cursor: Cursor) -> Update {
         enum Entry<'o> {
             Change(&'o Change),
-            Renewal(LeaseId, i64),
+            Renewal(LeaseId, Timestamp),
         }
         let known = if cursor.overlay == self.id { cursor.number } else { 0 };
         let mut entries = BTreeMap::new();
@@ -222,15 +222,15 @@ impl LocalMember {
         if self.replica.lease_deadlines.is_heard(lease, Instant::now()) {
             return true;
         }
-        let now = unix_ms();
+        let now = wall_time();
         let subject = Subject::renewed_by(replicated, lease);
-        let period_ms = replicated.lease(lease).map_or(0, |lease| i64::from(lease.period_ms));
+        let period = replicated.lease(lease).map_or(Duration::ZERO, |lease| lease.period());
         let last = self.replica.recent_actions.last(&subject);
         let lives_in_fork = self.provisional.read(|overlay| {
             let in_fork = subject.lease_in(&overlay.state);
             in_fork.is_some_and(|lease| overlay.is_living(lease, now))
         });
-        lives_in_fork == Some(true) || last.is_some_and(|last| now - last.at < period_ms)
+        lives_in_fork == Some(true) || last.is_some_and(|last| now < last.at + period)
     }
 
     /// `None` if the member does not answer.

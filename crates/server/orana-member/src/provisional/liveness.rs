@@ -6,22 +6,23 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, LeaseId, ProviderEntry, ServiceDirectory, State};
 
 use super::overlay::{Observers, Overlay, Subject};
 
 /// If the task of the overlay has not run for longer, the process was paused and could not hear its clients.
-const MAX_AWAKE_GAP_MS: i64 = 1500;
+const MAX_AWAKE_GAP: Duration = Duration::from_millis(1500);
 /// The time for which the change of something is kept that neither the fork nor its base has. The majority may have
 /// got it during the outage.
-const UNKNOWN_SUBJECT_MS: i64 = 600_000;
+const UNKNOWN_SUBJECT_RETENTION: Duration = Duration::from_mins(10);
 
 /// What a review depends on, besides the overlay.
 #[derive(Clone, Copy)]
 pub(super) struct ReviewContext {
-    /// Milliseconds since 1970.
-    pub(super) now: i64,
+    pub(super) now: Timestamp,
     pub(super) others_may_lead: bool,
 }
 
@@ -49,8 +50,8 @@ struct SuspectLists {
 
 impl Overlay {
     /// Called several times in a second. After a pause of the process, each lease gets its full period.
-    pub(super) fn note_awake(&mut self, now: i64) {
-        if now - std::mem::replace(&mut self.awake_at, now) > MAX_AWAKE_GAP_MS {
+    pub(super) fn note_awake(&mut self, now: Timestamp) {
+        if now - std::mem::replace(&mut self.awake_at, now) > MAX_AWAKE_GAP {
             self.resumed_at = now;
         }
     }
@@ -86,13 +87,13 @@ impl Overlay {
     }
 
     fn evaluate(&self, lease: LeaseId, situation: ReviewContext) -> Option<LeaseDecision> {
-        let period_ms = i64::from(self.state.lease(lease)?.period_ms);
+        let period = self.state.lease(lease)?.period();
         let renewed_at = self.renewed_at(lease);
-        let quiet_ms = situation.now - renewed_at.unwrap_or(self.based_at).max(self.resumed_at);
-        if quiet_ms < period_ms {
+        let silence = situation.now - renewed_at.unwrap_or(self.based_at).max(self.resumed_at);
+        if silence < period {
             let heartbeat_status = self.state.heartbeat_status(lease).filter(|_| renewed_at.is_some())?;
-            let has_stopped_renewing =
-                !heartbeat_status.has_missed_heartbeats && quiet_ms >= i64::from(heartbeat_status.after_ms);
+            let has_stopped_renewing = !heartbeat_status.has_missed_heartbeats
+                && silence >= Duration::from_millis(u64::from(heartbeat_status.after_ms));
             return has_stopped_renewing.then_some(LeaseDecision::MissedHeartbeats);
         }
         if self.state.is_suspect(lease) {
@@ -103,12 +104,12 @@ impl Overlay {
         if renewed_at.is_some() && (!situation.others_may_lead || is_provisional()) {
             return Some(LeaseDecision::Expired);
         }
-        let is_late = situation.now - self.based_at >= period_ms;
+        let is_late = situation.now - self.based_at >= period;
         (is_late && self.state.has_listed_providers(lease)).then_some(LeaseDecision::Suspect)
     }
 
     /// Skips the leases whose clients have been heard in the meantime.
-    pub(super) fn follow_orders(&mut self, orders: &[SuspectOrder], now: i64, observers: &Observers) {
+    pub(super) fn follow_orders(&mut self, orders: &[SuspectOrder], now: Timestamp, observers: &Observers) {
         for order in orders {
             let lease = order.lease;
             if !self.state.is_suspect(lease) {
@@ -127,19 +128,19 @@ impl Overlay {
     }
 
     /// Drops the entries of what the fork does not have any more. Visits all entries.
-    pub(super) fn forget_ended(&mut self, now: i64) {
+    pub(super) fn forget_ended(&mut self, now: Timestamp) {
         let state = &self.state;
         let base = &self.base;
         self.renewals.retain(|lease, _| state.lease(*lease).is_some());
         let outdated = self.changes.extract_if(.., |subject, change| {
-            now - change.entry.at > UNKNOWN_SUBJECT_MS
+            now - change.entry.at > UNKNOWN_SUBJECT_RETENTION
                 && subject.lease_in(state).is_none()
                 && subject.lease_in(base).is_none()
         });
         self.change_bytes -= outdated.map(|(_, change)| change.entry.bytes()).sum::<usize>();
     }
 
-    pub(super) fn order(&mut self, action: CommandAction, now: i64, observers: &Observers) {
+    pub(super) fn order(&mut self, action: CommandAction, now: Timestamp, observers: &Observers) {
         self.execute(&Command::of_server(action), now, observers);
     }
 }

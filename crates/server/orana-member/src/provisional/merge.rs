@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RejectionReason, State};
 
 use super::TICK;
@@ -28,8 +29,8 @@ const MAX_COMMON_RETURN: Duration = Duration::from_secs(15);
 /// One attempt.
 struct Merge<'m> {
     member: &'m LocalMember,
-    /// When it began, in milliseconds since 1970. A lease that lived then is written, however long that takes.
-    began_at: i64,
+    /// When it began. A lease that lived then is written, however long that takes.
+    began_at: Timestamp,
     /// The subjects of earlier rounds.
     written: BTreeSet<Subject>,
     /// Those that need no further attempt, because they were rejected or superseded.
@@ -39,7 +40,7 @@ struct Merge<'m> {
 }
 
 /// Returns false if the majority was lost again. The overlay then continues.
-pub(super) async fn run(member: &LocalMember, now: i64) -> bool {
+pub(super) async fn run(member: &LocalMember, now: Timestamp) -> bool {
     if crate::simulation::has_bug(crate::simulation::Bug::DroppedOverlay) {
         return true;
     }

@@ -24,6 +24,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_state::{LeaseId, Zxid};
 
 use self::liveness::{ReviewContext, suspect_orders};
@@ -31,7 +32,7 @@ use self::overlay::{Observers, Overlay};
 use self::registry::WriteMode;
 use crate::local_member::LocalMember;
 use crate::runtime::blocking::block_in_place;
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::runtime::panic_policy::without_isolation;
 use crate::watches::wakeup::PendingWakeups;
 
@@ -51,8 +52,8 @@ const REBASE_INTERVAL: Duration = Duration::from_secs(2);
 /// What a member without quorum keeps for itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProvisionalStatus {
-    /// When it began to do so, in milliseconds since 1970.
-    pub since: i64,
+    /// When it began to do so.
+    pub since: Timestamp,
     /// Whether quorum has been restored, and the member writes its changes to the log.
     pub is_merging: bool,
     /// Whether the other members may have quorum. Clients are sent there first.
@@ -91,7 +92,7 @@ async fn follow_outage(member: &Arc<LocalMember>) {
         let now = Instant::now();
         member.collect_renewals(std::mem::replace(&mut collected_at, now), now);
         if member.cluster.has_quorum() {
-            if merge::run(member, unix_ms()).await {
+            if merge::run(member, wall_time()).await {
                 break;
             }
         } else if now >= next_review {
@@ -100,7 +101,7 @@ async fn follow_outage(member: &Arc<LocalMember>) {
             }
             block_in_place(|| member.review_overlay());
             if now >= next_cleaning {
-                block_in_place(|| member.change_overlay(|overlay, _| overlay.forget_ended(unix_ms())));
+                block_in_place(|| member.change_overlay(|overlay, _| overlay.forget_ended(wall_time())));
                 next_cleaning = now + CLEANING_INTERVAL;
             }
             next_review = Instant::now() + now.elapsed() * REVIEW_PAUSE_FACTOR;
@@ -133,8 +134,8 @@ impl LocalMember {
         let mut overlay = registry.overlay.write();
         if overlay.is_none() {
             // Without random numbers, the time tells two forks apart.
-            let random = getrandom::u64().unwrap_or_else(|_| unix_ms().unsigned_abs());
-            *overlay = Some(Overlay::new(base, Zxid::of_new_fork(random), unix_ms()));
+            let random = getrandom::u64().unwrap_or_else(|_| wall_time().as_millis().unsigned_abs());
+            *overlay = Some(Overlay::new(base, Zxid::of_new_fork(random), wall_time()));
             registry.has_overlay.store(true, Ordering::Release);
             registry.mode.send_replace(WriteMode::Provisional);
             tracing::warn!(
@@ -169,7 +170,9 @@ impl LocalMember {
             let mut overlay = registry.overlay.write();
             let ended = overlay.take();
             if let Some(ended) = &ended {
-                registry.last_fork_at.fetch_max(ended.state.at(), Ordering::Relaxed);
+                registry
+                    .last_fork_at
+                    .fetch_max(ended.state.at().as_millis(), Ordering::Relaxed);
             }
             registry.has_overlay.store(false, Ordering::Release);
             self.report_new_fork();
@@ -186,7 +189,7 @@ impl LocalMember {
             if overlay.state.replicated_zxid() == base.zxid() {
                 return false;
             }
-            overlay.rebase(base, &self.replica.recent_actions, unix_ms());
+            overlay.rebase(base, &self.replica.recent_actions, wall_time());
             self.report_new_fork();
             true
         });
@@ -197,7 +200,7 @@ impl LocalMember {
     fn review_overlay(&self) {
         let registry = &self.provisional;
         let situation = ReviewContext {
-            now: unix_ms(),
+            now: wall_time(),
             others_may_lead: self.cluster.can_others_lead(),
         };
         self.change_overlay(|overlay, _| {
@@ -230,11 +233,11 @@ impl LocalMember {
     /// Clients with a connection renew only the deadline of their lease.
     fn collect_renewals(&self, since: Instant, now: Instant) {
         let heard = self.replica.lease_deadlines.connected_heard_since(since, now);
-        let now_ms = unix_ms();
+        let wall_now = wall_time();
         self.change_overlay(|overlay, observers| {
-            overlay.note_awake(now_ms);
+            overlay.note_awake(wall_now);
             for (lease, heartbeat_status) in heard {
-                overlay.renew(lease, now_ms - heartbeat_status.as_millis() as i64, observers);
+                overlay.renew(lease, wall_now - heartbeat_status, observers);
             }
         });
     }

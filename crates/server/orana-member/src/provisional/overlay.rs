@@ -1,9 +1,11 @@
 //! The fork of a member without quorum, with the changes and renewals that it has got since. This file reads no
-//! clock. Times are in milliseconds since 1970.
+//! clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::{
     Command, CommandAction, CommandEffect, CommandOutcome, InstanceObserver, LeaseId, RegistrationKey,
     RegistrationOwner, State, Zxid,
@@ -27,7 +29,7 @@ pub(super) enum Subject {
 /// The last command of a client for one subject.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Change {
-    pub(super) at: i64,
+    pub(super) at: Timestamp,
     pub(super) command: Command,
 }
 
@@ -46,7 +48,7 @@ pub(super) struct Overlay {
     /// They outlive their leases here, because the client may renew them at the majority.
     pub(super) changes: BTreeMap<Subject, Numbered<Change>>,
     /// When a member of this minority has last heard the client of each lease of the fork.
-    pub(super) renewals: BTreeMap<LeaseId, Numbered<i64>>,
+    pub(super) renewals: BTreeMap<LeaseId, Numbered<Timestamp>>,
     /// The shared leases that a merge would grant again. This member keeps their deadlines and connections.
     pub(super) retained: BTreeSet<LeaseId>,
     /// Those of them whose deadlines are not marked yet.
@@ -57,13 +59,13 @@ pub(super) struct Overlay {
     pub(super) id: Zxid,
     pub(super) last_number: u64,
     pub(super) change_bytes: usize,
-    pub(super) began_at: i64,
+    pub(super) began_at: Timestamp,
     /// When `base` was current.
-    pub(super) based_at: i64,
+    pub(super) based_at: Timestamp,
     /// When this process was last seen to run.
-    pub(super) awake_at: i64,
+    pub(super) awake_at: Timestamp,
     /// The end of the last pause of this process.
-    pub(super) resumed_at: i64,
+    pub(super) resumed_at: Timestamp,
     /// The last command of the fork when its suspects were judged.
     pub(super) evaluated: Option<Zxid>,
 }
@@ -91,7 +93,7 @@ impl Subject {
     }
 
     /// When a state has last changed it, if it is a registration there.
-    pub(super) fn stored_at(&self, state: &State) -> Option<i64> {
+    pub(super) fn stored_at(&self, state: &State) -> Option<Timestamp> {
         match self {
             Subject::Lease(_) => None,
             Subject::Registration(key) => state.registration(key).map(|stored| stored.changed_at),
@@ -141,7 +143,7 @@ impl Change {
 
 impl Overlay {
     /// `id` is a [`Zxid::of_new_fork`].
-    pub(super) fn new(base: State, id: Zxid, now: i64) -> Overlay {
+    pub(super) fn new(base: State, id: Zxid, now: Timestamp) -> Overlay {
         Overlay {
             state: base.fork(id),
             base,
@@ -184,7 +186,7 @@ impl Overlay {
 
     /// Applies the command of a client of this member, which [`Overlay::accepts`]. It may have waited for a quorum
     /// since its [`Command::client_time`].
-    pub(super) fn write(&mut self, command: &Command, now: i64, observers: &Observers) -> CommandOutcome {
+    pub(super) fn write(&mut self, command: &Command, now: Timestamp, observers: &Observers) -> CommandOutcome {
         let last_contact_at = command.client_time().unwrap_or(now);
         let previous = Subject::of(&command.action).and_then(|subject| self.changed_at(&subject));
         if previous.is_some_and(|previous| last_contact_at < previous && previous < now) {
@@ -193,7 +195,9 @@ impl Overlay {
         }
         let change = Change {
             // The clock of the member that has got the previous command may be ahead.
-            at: previous.map_or(last_contact_at, |previous| last_contact_at.max(previous + 1)),
+            at: previous.map_or(last_contact_at, |previous| {
+                last_contact_at.max(previous + Duration::from_millis(1))
+            }),
             command: command.clone(),
         };
         self.apply(change, observers)
@@ -216,7 +220,7 @@ impl Overlay {
     }
 
     /// Returns false if the fork has no such lease.
-    pub(super) fn renew(&mut self, lease: LeaseId, at: i64, observers: &Observers) -> bool {
+    pub(super) fn renew(&mut self, lease: LeaseId, at: Timestamp, observers: &Observers) -> bool {
         if self.state.lease(lease).is_none() {
             return false;
         }
@@ -239,11 +243,11 @@ impl Overlay {
         true
     }
 
-    pub(super) fn changed_at(&self, subject: &Subject) -> Option<i64> {
+    pub(super) fn changed_at(&self, subject: &Subject) -> Option<Timestamp> {
         self.changes.get(subject).map(|change| change.entry.at)
     }
 
-    pub(super) fn renewed_at(&self, lease: LeaseId) -> Option<i64> {
+    pub(super) fn renewed_at(&self, lease: LeaseId) -> Option<Timestamp> {
         self.renewals.get(&lease).map(|renewal| renewal.entry)
     }
 
@@ -276,7 +280,7 @@ impl Overlay {
         &mut self,
         lease: LeaseId,
         has_missed_heartbeats: bool,
-        now: i64,
+        now: Timestamp,
         observers: &Observers,
     ) {
         let action = CommandAction::ReportHeartbeatStatus {
@@ -288,7 +292,7 @@ impl Overlay {
     }
 
     /// Applies a command to the fork. The leader of a fork has the term 0.
-    pub(super) fn execute(&mut self, command: &Command, at: i64, observers: &Observers) -> CommandOutcome {
+    pub(super) fn execute(&mut self, command: &Command, at: Timestamp, observers: &Observers) -> CommandOutcome {
         self.state.start_entry(0, at);
         self.state.apply_observed(command, &mut Vec::new(), observers)
     }

@@ -1,8 +1,9 @@
 //! Decides which commands bring a replicated state to what the clients of a fork have asked for. This file reads no
-//! clock. Times are in milliseconds since 1970.
+//! clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, LeaseId, Registration, RegistrationKey, RegistrationOwner, State, Zxid};
 
 use super::overlay::{Change, Numbered, Overlay, Subject, is_ending, owns_only_registrations};
@@ -14,9 +15,9 @@ pub(super) struct MergeStep {
     pub(super) subject: Subject,
     pub(super) kind: StepKind,
     /// When the client has asked for this.
-    at: i64,
+    at: Timestamp,
     /// When the replicated state has last changed the subject, if it has it.
-    stored_at: Option<i64>,
+    stored_at: Option<Timestamp>,
     /// The last command of the log that the fork contains.
     base: Zxid,
     command: Command,
@@ -25,7 +26,7 @@ pub(super) struct MergeStep {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StepKind {
     /// The shared lease is new, or the majority has expired it. With the times of its provisional registrations.
-    Grant(Vec<i64>),
+    Grant(Vec<Timestamp>),
     /// The same for a registration.
     Create,
     /// Its client has changed it.
@@ -63,7 +64,7 @@ impl MergeStep {
 
 impl Overlay {
     /// The steps in the order in which they must be applied, without those that `actions` supersede.
-    pub(super) fn plan(&self, replicated: &State, actions: &RecentActions, now: i64) -> Vec<MergeStep> {
+    pub(super) fn plan(&self, replicated: &State, actions: &RecentActions, now: Timestamp) -> Vec<MergeStep> {
         let is_current = |step: &MergeStep| !step.is_superseded(actions.last(&step.subject));
         let mut steps = Vec::new();
         for lease in self.living_leases(now) {
@@ -89,21 +90,21 @@ impl Overlay {
     }
 
     /// The leases for which [`Overlay::is_living`] is true.
-    pub(super) fn living_leases(&self, now: i64) -> impl Iterator<Item = LeaseId> + '_ {
+    pub(super) fn living_leases(&self, now: Timestamp) -> impl Iterator<Item = LeaseId> + '_ {
         let leases = self.renewals.keys().copied();
         leases.filter(move |lease| self.is_living(*lease, now))
     }
 
     /// Whether this minority has heard the client of a lease of the fork within its period.
-    pub(super) fn is_living(&self, id: LeaseId, now: i64) -> bool {
+    pub(super) fn is_living(&self, id: LeaseId, now: Timestamp) -> bool {
         let (Some(lease), Some(renewed_at)) = (self.state.lease(id), self.renewed_at(id)) else {
             return false;
         };
-        now - renewed_at.max(self.resumed_at) < i64::from(lease.period_ms)
+        now < renewed_at.max(self.resumed_at) + lease.period()
     }
 
     /// The ids that the living leases have in another state. Those whose clients have missed their beats are left out.
-    pub(super) fn healthy_leases_in(&self, replicated: &State, now: i64) -> Vec<LeaseId> {
+    pub(super) fn healthy_leases_in(&self, replicated: &State, now: Timestamp) -> Vec<LeaseId> {
         let has_missed_heartbeats = |lease| {
             self.state
                 .heartbeat_status(lease)
@@ -132,7 +133,7 @@ impl Overlay {
     }
 
     /// Replaces the fork by one of a newer state, with the same provisional changes.
-    pub(super) fn rebase(&mut self, base: State, actions: &RecentActions, now: i64) {
+    pub(super) fn rebase(&mut self, base: State, actions: &RecentActions, now: Timestamp) {
         let steps = self.plan(&base, actions, now);
         // A later merge must not take an outdated change for the record that the new fork shows.
         let outdated = self.changes.extract_if(.., |subject, change| {
@@ -141,7 +142,7 @@ impl Overlay {
                 .is_some_and(|last| !last.is_ending && last.at > change.entry.at)
         });
         self.change_bytes -= outdated.map(|(_, change)| change.entry.bytes()).sum::<usize>();
-        let renewals: Vec<(Subject, Numbered<i64>)> = (self.renewals.iter())
+        let renewals: Vec<(Subject, Numbered<Timestamp>)> = (self.renewals.iter())
             .filter(|(lease, _)| self.state.lease(**lease).is_some())
             .map(|(lease, renewal)| (Subject::renewed_by(&self.state, *lease), *renewal))
             .collect();
@@ -251,7 +252,7 @@ impl Overlay {
 
     /// What a provisional registration needs besides [`Overlay::plan_lease`]. Its client may have moved to the majority,
     /// and renew the lease there.
-    fn kind_of_change(&self, action: &CommandAction, replicated: &State, now: i64) -> Option<StepKind> {
+    fn kind_of_change(&self, action: &CommandAction, replicated: &State, now: Timestamp) -> Option<StepKind> {
         let CommandAction::Register(Registration { key, kind, record, .. }) = action else {
             return None;
         };

@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, CommandOutcome, Zxid};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ const GENERATION_SIZE: usize = 100_000;
 pub(super) struct ClientAction {
     /// As [`Command::client_time`]. For a shared lease, it is that of its last registration, or the highest
     /// time if the lease has ended, because nothing undoes that.
-    pub(super) at: i64,
+    pub(super) at: Timestamp,
     pub(super) is_ending: bool,
     /// Its position in the log.
     pub(super) zxid: Zxid,
@@ -53,7 +54,13 @@ impl RecentActions {
         };
         match (&command.action, Subject::of(&command.action)) {
             // A client can end what only a minority has.
-            (CommandAction::Revoke(_), Some(subject)) => self.insert(&subject, ClientAction { at: i64::MAX, ..action }),
+            (CommandAction::Revoke(_), Some(subject)) => self.insert(
+                &subject,
+                ClientAction {
+                    at: Timestamp::MAX,
+                    ..action
+                },
+            ),
             (_, Some(subject)) if action.is_ending => self.insert(&subject, action),
             (CommandAction::Register(registration), Some(subject)) if outcome.result.is_ok() => {
                 self.insert(&subject, action);

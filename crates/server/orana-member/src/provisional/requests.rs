@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State};
 
 use super::ProvisionalStatus;
@@ -14,7 +15,7 @@ use crate::error::{MemberError, UnknownOutcome};
 use crate::local_member::LocalMember;
 use crate::member_handle::MemberHandle;
 use crate::replica::{Completion, IgnoreOutcome};
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::watches::wakeup::PendingWakeups;
 
 /// The leases that one renewal tries. A new fork and its merge each give a registration another one.
@@ -76,8 +77,8 @@ impl MemberHandle {
     }
 
     /// The latest [`State::at`] of a fork that has ended. The clock of the leader can be behind it.
-    pub fn last_fork_at(&self) -> i64 {
-        self.local.provisional.last_fork_at.load(Ordering::Relaxed)
+    pub fn last_fork_at(&self) -> Timestamp {
+        Timestamp::from_millis(self.local.provisional.last_fork_at.load(Ordering::Relaxed))
     }
 
     /// Whether a minority can have registrations that the log lacks. A deregistration of something unknown must be
@@ -110,7 +111,7 @@ impl MemberHandle {
         if !local.may_have_overlay() || Subject::of(&command.action).is_none() {
             return local.propose_with_capacity(command).await;
         }
-        let command = command.with_client_time(unix_ms());
+        let command = command.with_client_time(wall_time());
         if let Some(result) = local.write_to_overlay_when_ready(&command).await {
             return result;
         }
@@ -142,7 +143,7 @@ impl MemberHandle {
         if !self.local.may_have_overlay() {
             return self.submit(command, 64, Arc::new(IgnoreOutcome), 0);
         }
-        let command = command.with_client_time(unix_ms());
+        let command = command.with_client_time(wall_time());
         if !self.local.end_in_overlay(&command) {
             let fallback = ProvisionalFallback {
                 member: Arc::downgrade(&self.local),
@@ -171,7 +172,7 @@ impl MemberHandle {
     pub fn renew_lease(&self, id: LeaseId, now: Instant) -> Result<bool, MemberError> {
         self.check_renewals()?;
         let is_renewed = self.lease_deadline(id).map(|deadline| deadline.touch(now)).is_some();
-        let in_overlay = (self.local).change_overlay(|overlay, observers| overlay.renew(id, unix_ms(), observers));
+        let in_overlay = (self.local).change_overlay(|overlay, observers| overlay.renew(id, wall_time(), observers));
         Ok(in_overlay.unwrap_or(is_renewed))
     }
 
@@ -205,8 +206,8 @@ impl MemberHandle {
         let end = self
             .local
             .provisional
-            .read(|overlay| Some(overlay.renewed_at(id)? + i64::from(overlay.state.lease(id)?.period_ms)));
-        Some(Duration::from_millis(u64::try_from(end?? - unix_ms()).ok()?))
+            .read(|overlay| Some(overlay.renewed_at(id)? + overlay.state.lease(id)?.period()));
+        end??.checked_duration_since(wall_time())
     }
 
     /// Waits until [`MemberHandle::read_instances`] has what other members have acknowledged, as far as this member
@@ -290,7 +291,7 @@ impl LocalMember {
             return OverlayWrite::NotTaken;
         }
         let admitted = self.admit_to_overlay(command, &overlay.state, overlay.memory_bytes());
-        OverlayWrite::Done(admitted.map(|()| overlay.write(command, unix_ms(), observers)))
+        OverlayWrite::Done(admitted.map(|()| overlay.write(command, wall_time(), observers)))
     }
 
     /// The limits of the state hold for its fork. An ending takes memory there, too.

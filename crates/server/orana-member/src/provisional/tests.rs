@@ -3,7 +3,9 @@
 mod moving_clients;
 mod shared_leases;
 
-use orana_core::NamespaceId;
+use std::time::Duration;
+
+use orana_core::{NamespaceId, Timestamp};
 use orana_state::status::Liveness;
 use orana_state::{
     ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
@@ -15,9 +17,9 @@ use super::liveness::{ReviewContext, suspect_orders};
 use super::overlay::Overlay;
 use super::recent_actions::RecentActions;
 
-const PERIOD_MS: i64 = 3000;
+const PERIOD_MS: u64 = 3000;
 /// The beginning of the outage.
-const CUT: i64 = 10_000;
+const CUT: Timestamp = Timestamp::from_millis(10_000);
 
 /// The state of the members that still have quorum.
 #[derive(Default)]
@@ -30,22 +32,22 @@ impl Quorum {
     fn with_instances(ports: &[u16]) -> Quorum {
         let mut quorum = Quorum::default();
         for port in ports {
-            quorum.request(register(*port, "old"), 0);
+            quorum.request(register(*port, "old"), Timestamp::UNIX_EPOCH);
         }
         quorum
     }
 
-    fn apply(&mut self, command: &Command, at: i64) {
+    fn apply(&mut self, command: &Command, at: Timestamp) {
         self.state.start_entry(0, at);
         let outcome = self.state.apply_command(command, &mut Vec::new());
         self.actions.record(command, &outcome);
     }
 
-    fn request(&mut self, command: Command, at: i64) {
+    fn request(&mut self, command: Command, at: Timestamp) {
         self.apply(&command.with_client_time(at), at);
     }
 
-    fn expire(&mut self, port: u16, at: i64) {
+    fn expire(&mut self, port: u16, at: Timestamp) {
         let lease = lease_of(&self.state, port);
         self.apply(&Command::of_server(CommandAction::Expire { lease, term: 0 }), at);
     }
@@ -54,12 +56,16 @@ impl Quorum {
         Overlay::new(self.state.clone(), Zxid::of_new_fork(1), CUT)
     }
 
-    fn merge(&mut self, overlay: &Overlay, now: i64) {
+    fn merge(&mut self, overlay: &Overlay, now: Timestamp) {
         for step in overlay.plan(&self.state, &self.actions, now) {
             self.apply(&step.timed_command(), now);
         }
         assert!(overlay.plan(&self.state, &self.actions, now).is_empty());
     }
+}
+
+fn after_cut(millis: u64) -> Timestamp {
+    CUT + Duration::from_millis(millis)
 }
 
 fn key(port: u16) -> RegistrationKey {
@@ -95,11 +101,11 @@ fn lease_of(state: &State, port: u16) -> LeaseId {
     state.registration(&key(port)).and_then(|found| found.lease).unwrap()
 }
 
-fn renew(overlay: &mut Overlay, port: u16, at: i64) {
+fn renew(overlay: &mut Overlay, port: u16, at: Timestamp) {
     assert!(overlay.renew(lease_of(&overlay.state, port), at, &[]));
 }
 
-fn review(overlay: &mut Overlay, now: i64, others_may_lead: bool) {
+fn review(overlay: &mut Overlay, now: Timestamp, others_may_lead: bool) {
     let situation = ReviewContext { now, others_may_lead };
     overlay.review(&overlay.late_leases(situation), situation, &[]);
     overlay.follow_orders(&suspect_orders(&overlay.state, 50), now, &[]);
@@ -153,13 +159,14 @@ fn the_later_action_of_a_client_wins() {
     for (number, (requests, expected)) in cases.into_iter().enumerate() {
         let mut quorum = Quorum::with_instances(&[1]);
         let mut overlay = quorum.isolate();
-        for (at, (place, command)) in (CUT..).zip(requests) {
+        for (millis, (place, command)) in (0..).zip(requests) {
+            let at = after_cut(millis);
             match place {
                 AtMinority => _ = overlay.write(&command, at, &[]),
                 AtQuorum => quorum.request(command, at),
             }
         }
-        quorum.merge(&overlay, CUT + 100);
+        quorum.merge(&overlay, after_cut(100));
         assert_eq!(listed(&quorum.state), expected, "case {number}");
     }
 }
@@ -168,12 +175,12 @@ fn the_later_action_of_a_client_wins() {
 fn an_expired_instance_returns_only_if_it_has_renewed_at_the_minority() {
     let mut quorum = Quorum::with_instances(&[1, 2, 3]);
     let mut overlay = quorum.isolate();
-    renew(&mut overlay, 1, CUT + 2500);
-    renew(&mut overlay, 3, CUT + 2500);
-    quorum.request(deregister(3), CUT + 2600);
-    quorum.expire(1, CUT + PERIOD_MS);
-    quorum.expire(2, CUT + PERIOD_MS);
-    quorum.merge(&overlay, CUT + 4000);
+    renew(&mut overlay, 1, after_cut(2500));
+    renew(&mut overlay, 3, after_cut(2500));
+    quorum.request(deregister(3), after_cut(2600));
+    quorum.expire(1, after_cut(PERIOD_MS));
+    quorum.expire(2, after_cut(PERIOD_MS));
+    quorum.merge(&overlay, after_cut(4000));
     assert_eq!(listed(&quorum.state), ["old:1"]);
 }
 
@@ -183,12 +190,12 @@ fn two_minorities_agree_in_either_order() {
         let mut quorum = Quorum::default();
         let mut overlays = [quorum.isolate(), quorum.isolate()];
         overlays[0].write(&register(1, "new"), CUT, &[]);
-        overlays[1].write(&deregister(1), CUT + 1, &[]);
+        overlays[1].write(&deregister(1), after_cut(1), &[]);
         if is_ending_first {
             overlays.reverse();
         }
         for overlay in &overlays {
-            quorum.merge(overlay, CUT + 100);
+            quorum.merge(overlay, after_cut(100));
         }
         assert!(listed(&quorum.state).is_empty());
     }
@@ -197,18 +204,18 @@ fn two_minorities_agree_in_either_order() {
 #[test]
 fn suspects_are_listed_while_fewer_than_half_are_known_to_live() {
     let mut overlay = Quorum::with_instances(&[1, 2, 3]).isolate();
-    renew(&mut overlay, 1, CUT + 2000);
-    review(&mut overlay, CUT + PERIOD_MS, true);
+    renew(&mut overlay, 1, after_cut(2000));
+    review(&mut overlay, after_cut(PERIOD_MS), true);
     assert_eq!(overlay.state.suspects().count(), 2);
     assert_eq!(listed(&overlay.state), ["old:1", "old:2", "old:3"]);
 
-    overlay.write(&register(4, "new"), CUT + 3100, &[]);
-    review(&mut overlay, CUT + 3200, true);
+    overlay.write(&register(4, "new"), after_cut(3100), &[]);
+    review(&mut overlay, after_cut(3200), true);
     assert_eq!(listed(&overlay.state), ["new:4", "old:1"]);
     assert_eq!(overlay.unresponsive_leases(&overlay.base).len(), 2);
 
-    overlay.write(&deregister(4), CUT + 3300, &[]);
-    review(&mut overlay, CUT + 3400, true);
+    overlay.write(&deregister(4), after_cut(3300), &[]);
+    review(&mut overlay, after_cut(3400), true);
     assert_eq!(listed(&overlay.state), ["old:1", "old:2", "old:3"]);
 }
 
@@ -218,11 +225,11 @@ fn an_unresponsive_instance_expires_unless_it_may_have_moved() {
         let mut overlay = Quorum::with_instances(&[1]).isolate();
         renew(&mut overlay, 1, CUT);
         overlay.write(&register(2, "new"), CUT, &[]);
-        review(&mut overlay, CUT + PERIOD_MS - 1, others_may_lead);
+        review(&mut overlay, after_cut(PERIOD_MS - 1), others_may_lead);
         assert_eq!(listed(&overlay.state), ["new:2", "old:1"]);
-        review(&mut overlay, CUT + PERIOD_MS, others_may_lead);
+        review(&mut overlay, after_cut(PERIOD_MS), others_may_lead);
         assert_eq!(listed(&overlay.state), expected);
-        overlay.forget_ended(CUT + 3_600_000);
+        overlay.forget_ended(after_cut(3_600_000));
         assert_eq!(overlay.change_bytes, 0);
     }
 }
@@ -234,7 +241,7 @@ fn an_expired_registration_that_has_also_reached_the_log_counts_as_unresponsive(
     overlay.write(&register(1, "new"), CUT, &[]);
     quorum.request(register(1, "new"), CUT);
     assert!(overlay.unresponsive_leases(&quorum.state).is_empty());
-    review(&mut overlay, CUT + PERIOD_MS, false);
+    review(&mut overlay, after_cut(PERIOD_MS), false);
     assert_eq!(overlay.unresponsive_leases(&quorum.state), [lease_of(&quorum.state, 1)]);
 }
 
@@ -242,8 +249,8 @@ fn an_expired_registration_that_has_also_reached_the_log_counts_as_unresponsive(
 fn a_pause_of_the_process_expires_nothing() {
     let mut overlay = Quorum::default().isolate();
     overlay.write(&register(1, "new"), CUT, &[]);
-    overlay.note_awake(CUT + 60_000);
-    review(&mut overlay, CUT + 60_000, false);
+    overlay.note_awake(after_cut(60_000));
+    review(&mut overlay, after_cut(60_000), false);
     assert_eq!(listed(&overlay.state), ["new:1"]);
 }
 
@@ -259,9 +266,9 @@ fn members_of_a_minority_share_changes_and_renewals() {
     assert!(second.receive_update(update, &quorum.actions, &[]));
     assert_eq!(listed(&second.state), ["new:2"]);
 
-    renew(&mut first, 2, CUT + 2000);
+    renew(&mut first, 2, after_cut(2000));
     assert!(second.receive_update(first.update_after(cursor), &quorum.actions, &[]));
-    review(&mut second, CUT + 4000, false);
+    review(&mut second, after_cut(4000), false);
     assert_eq!(listed(&second.state), ["new:2"]);
 
     // An echo changes nothing.
@@ -276,10 +283,10 @@ fn a_new_fork_has_the_changes_of_both_sides() {
     let mut overlay = quorum.isolate();
     overlay.write(&register(3, "new"), CUT, &[]);
     overlay.write(&deregister(2), CUT, &[]);
-    renew(&mut overlay, 1, CUT + 1);
-    quorum.expire(1, CUT + 2);
-    quorum.request(register(4, "new"), CUT + 3);
-    overlay.rebase(quorum.state.clone(), &quorum.actions, CUT + 4);
+    renew(&mut overlay, 1, after_cut(1));
+    quorum.expire(1, after_cut(2));
+    quorum.request(register(4, "new"), after_cut(3));
+    overlay.rebase(quorum.state.clone(), &quorum.actions, after_cut(4));
     assert_eq!(listed(&overlay.state), ["new:3", "new:4", "old:1"]);
-    assert_eq!(overlay.living_leases(CUT + 5).count(), 2);
+    assert_eq!(overlay.living_leases(after_cut(5)).count(), 2);
 }

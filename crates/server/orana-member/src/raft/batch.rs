@@ -3,14 +3,14 @@
 use std::fmt;
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use orana_state::Command;
 use serde::{Deserialize, Serialize};
 
 /// Batches that share one timestamp and one flush.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct CommandEntry {
-    /// Milliseconds since 1970.
-    pub(crate) at: i64,
+    pub(crate) at: Timestamp,
     pub(crate) first: CommandBatch,
     /// Batches of other members.
     pub(crate) others: Vec<CommandBatch>,

@@ -21,6 +21,7 @@ use std::io;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use orana_core::Timestamp;
 use orana_state::{State, Zxid};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -29,7 +30,7 @@ pub use restoration::{create_data_directory, read_backup, restore_backup};
 
 use crate::obsolete_format::EXPORT_AND_IMPORT;
 use crate::peer::ClusterId;
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::store::StoreError;
 
 const FIRST_LINE: &str = "Orana backup";
@@ -49,8 +50,8 @@ pub struct Backup {
 pub struct BackupHeader {
     /// Version of the program that has written the backup.
     pub version: String,
-    /// Time of the copy, in seconds since 1970.
-    pub created: u64,
+    /// When the copy was made, rounded down to whole seconds.
+    pub created: Timestamp,
     /// The cluster. `None` for a server that was never a member of one.
     pub cluster: Option<ClusterId>,
     /// Index of the last log entry with a change that the backup contains.
@@ -109,7 +110,7 @@ impl Backup {
         let stats = state.stats();
         let header = BackupHeader {
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            created: unix_ms() as u64 / 1000,
+            created: Timestamp::from_secs(wall_time().as_secs()),
             cluster,
             index: stats.index,
             zxid: stats.zxid,
@@ -153,7 +154,7 @@ impl std::fmt::Display for BackupHeader {
     /// Writes the text at the beginning of the file.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         writeln!(f, "{FIRST_LINE}\nformat = {FORMAT}\nversion = {}", self.version)?;
-        writeln!(f, "created = {}", self.created)?;
+        writeln!(f, "created = {}", self.created.as_secs())?;
         if let Some(cluster) = self.cluster {
             writeln!(f, "cluster = {cluster}")?;
         }
@@ -184,7 +185,7 @@ impl FromStr for BackupHeader {
         let zxid = zxid.and_then(|digits| i64::from_str_radix(digits, 16).ok()).map(Zxid);
         Ok(BackupHeader {
             version: find("version").unwrap_or_default().to_owned(),
-            created: number(find("created"), "created")?,
+            created: Timestamp::from_secs(number(find("created"), "created")?),
             cluster: cluster.map_err(|_| invalid("cluster"))?.map(ClusterId),
             index: number(find("index"), "index")?,
             zxid: zxid.ok_or_else(|| invalid("zxid"))?,
@@ -220,7 +221,7 @@ mod tests {
 
     pub(super) fn backup() -> Vec<u8> {
         let mut state = State::new();
-        state.start_entry(7, 42);
+        state.start_entry(7, Timestamp::from_millis(42));
         let backup = Backup::new(state, Some(ClusterId(0xa7)), true);
         backup.encode().flatten().collect()
     }

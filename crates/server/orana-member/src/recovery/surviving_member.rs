@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use orana_state::StateStats;
 use tokio::sync::watch;
 
@@ -15,7 +16,7 @@ use crate::raft::LogEnd;
 use crate::recovery::backup::random_id;
 use crate::recovery::restore::restore_state;
 use crate::replica::Replica;
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::store::{MemberIdentity, MemberStore, StoreError, StoreOptions};
 use crate::watches::WatchRegistry;
 use crate::watches::fan_out::FanOutPool;
@@ -42,8 +43,8 @@ pub struct SurvivorReport {
     pub last_term: u64,
     /// Index of the last log entry.
     pub last_index: u64,
-    /// Time of the last change, in milliseconds since 1970.
-    pub last_change: i64,
+    /// Time of the last change.
+    pub last_change: Timestamp,
     /// Counters of the state with all log entries.
     pub state: StateStats,
 }
@@ -152,7 +153,7 @@ impl SurvivingMember {
             ..self.identity
         };
         let mut state = std::mem::take(&mut *self.replica.state.write());
-        state.prepare_for_new_cluster(unix_ms());
+        state.prepare_for_new_cluster(wall_time());
         self.log.start_cluster(&self.store, identity, state)?;
         Ok(cluster)
     }

@@ -2,8 +2,10 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Milliseconds since 1970, or 0 if the clock shows an earlier time.
-pub fn unix_ms() -> i64 {
+use orana_core::Timestamp;
+
+/// Reads the wall clock, which can jump in either direction. A time before the Unix epoch is reported as the epoch.
+pub fn wall_time() -> Timestamp {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_millis() as i64)
+    Timestamp::UNIX_EPOCH + since.unwrap_or_default()
 }

@@ -12,6 +12,7 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
 use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, Snapshot};
+use orana_core::Timestamp;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Address, ClientProtocol, LeaseId};
 
@@ -32,8 +33,7 @@ pub(crate) struct KnownClient {
     kind: ClientKind,
     label: ClientLabel,
     member: Option<String>,
-    /// Milliseconds since 1970.
-    since: Option<i64>,
+    since: Option<Timestamp>,
     /// That of its connection.
     pub(crate) lease: Option<LeaseId>,
     /// Those of its registrations.

@@ -29,7 +29,7 @@ use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan};
 use orana_catalog::Snapshot;
 use orana_core::audit::{AuditEvent, DrainId};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainScope;
 use orana_state::{Address, Area, RecordWrite, RejectionReason, State, Zxid, drain};
@@ -181,7 +181,7 @@ impl Operations {
                 .filter(|drain| drain.is_visible(caller))
                 .ok_or_else(|| not_drained(&address))?;
             let progress = self.observe_drain(&drain).await;
-            if progress.is_safe(unix_ms()) || Instant::now() >= deadline || *self.stopping.borrow() {
+            if progress.is_safe(wall_time()) || Instant::now() >= deadline || *self.stopping.borrow() {
                 return self.describe_progress(caller, &drain, progress).await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -268,7 +268,7 @@ impl Operations {
             existing,
             dubbo_apply_time: self.config.dubbo_apply_time,
             plain_apply_time: self.config.plain_apply_time,
-            now: unix_ms(),
+            now: wall_time(),
         };
         let forecast = self.drain_forecast(snapshot, vec![target.clone()]).await?;
         let planned = plan_drain(snapshot, target, &forecast, request, situation);
@@ -312,7 +312,7 @@ impl Operations {
             // Each service gets its share of the time.
             let deadline = Instant::now() + DRY_RUN_TIME / with_rules.len() as u32;
             let rules = book.texts(&service.id.namespace);
-            let now = unix_ms();
+            let now = wall_time();
             let drained = forecast.with_copies(service);
             let Some((before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
                 continue;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use orana_api::drains::StartDrain;
 use orana_api::{Message, message};
 use orana_catalog::{ServiceKind, Snapshot};
+use orana_core::Timestamp;
 use orana_state::drain;
 
 use super::DrainRecord;
@@ -31,8 +32,7 @@ pub(super) struct DrainContext<'a> {
     pub(super) is_foreign: bool,
     pub(super) dubbo_apply_time: Duration,
     pub(super) plain_apply_time: Duration,
-    /// Milliseconds since 1970.
-    pub(super) now: i64,
+    pub(super) now: Timestamp,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -122,7 +122,7 @@ pub(super) fn plan_drain(
         namespace: target.namespace.clone(),
         by: situation.author.to_owned(),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
-        until: request.duration.map(|duration| situation.now + duration.millis()),
+        until: request.duration.map(|duration| situation.now + duration.0),
         applications: existing.applications,
         apply_ms: existing.apply_ms,
         ..DrainRecord::default()
@@ -140,7 +140,7 @@ pub(super) fn plan_drain(
         } else {
             situation.plain_apply_time
         };
-        record.apply_ms = record.apply_ms.max(apply_time.as_millis() as i64);
+        record.apply_ms = record.apply_ms.max(apply_time.as_millis() as u64);
         record.applications.insert(instance.application().to_string());
         if request.until_exit {
             record.processes.extend(
@@ -189,7 +189,7 @@ mod tests {
             is_drainer: flags.contains("drainer"),
             is_foreign: flags.contains("foreign"),
             dubbo_apply_time: Duration::from_secs(5),
-            now: 100,
+            now: Timestamp::from_millis(100),
             existing,
             ..DrainContext::default()
         };
@@ -236,9 +236,10 @@ mod tests {
             (None, vec![], "exit", true),
             (Some(5_000), vec![], "exit", true),
             (Some(50), vec![], "exit", false),
-            (None, vec![6], "exit", false),
+            (None, vec![Timestamp::from_millis(6)], "exit", false),
             (None, vec![], "", false),
         ] {
+            let until = until.map(Timestamp::from_millis);
             let existing = DrainRecord {
                 by: "ada".to_owned(),
                 until,
@@ -254,8 +255,11 @@ mod tests {
     #[test]
     fn the_record_has_what_its_progress_and_its_end_depend_on() {
         let record = plan("one:1", "exit").unwrap();
-        assert_eq!((record.until, record.apply_ms), (Some(1_100), 5_000));
-        assert_eq!(record.processes, BTreeSet::from([7]));
+        assert_eq!(
+            (record.until, record.apply_ms),
+            (Some(Timestamp::from_millis(1_100)), 5_000)
+        );
+        assert_eq!(record.processes, BTreeSet::from([Timestamp::from_millis(7)]));
         assert_eq!(record.describe().namespaces, ["public"]);
     }
 }

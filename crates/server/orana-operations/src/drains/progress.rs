@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 use orana_catalog::{LinkRecord, Snapshot, Subscriber, SubscriberReport};
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::{Address, Zxid};
 
 use super::DrainRecord;
@@ -21,23 +23,22 @@ use crate::{OperationResult, Operations};
 
 /// After this time, the clients of a member that does not answer have moved to another one. The slowest ones are
 /// Eureka clients, which need two polls.
-const MOVE_MS: i64 = 70_000;
+const MOVE_TIME: Duration = Duration::from_secs(70);
 /// After this time, a process without registrations does not reconnect any more.
-const RECONNECT_MS: i64 = 60_000;
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What this member has seen of each drain, by the command that has created it.
 #[derive(Default)]
 pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
 
-/// Milliseconds since 1970.
 #[derive(Default)]
 pub(super) struct DrainTimes {
     /// Since when all subscribers have the new list.
-    notified_at: Option<i64>,
+    notified_at: Option<Timestamp>,
     /// Since when each of these members does not answer.
-    unresponsive_since: BTreeMap<String, i64>,
+    unresponsive_since: BTreeMap<String, Timestamp>,
     /// When the drained process was last registered.
-    process_seen_at: Option<i64>,
+    process_seen_at: Option<Timestamp>,
 }
 
 pub(super) struct DrainProgress {
@@ -46,12 +47,12 @@ pub(super) struct DrainProgress {
     behind: Vec<Arc<Subscriber>>,
     unresponsive_members: Vec<String>,
     followers: Vec<FollowerDrain>,
-    /// The time from which a stop is safe, in milliseconds since 1970.
-    safe_at: Option<i64>,
+    /// The time from which a stop is safe.
+    safe_at: Option<Timestamp>,
 }
 
 impl DrainProgress {
-    pub(super) fn is_safe(&self, now: i64) -> bool {
+    pub(super) fn is_safe(&self, now: Timestamp) -> bool {
         self.state(now) == DrainState::Safe
     }
 
@@ -60,7 +61,7 @@ impl DrainProgress {
         self.safe_at.is_some()
     }
 
-    fn state(&self, now: i64) -> DrainState {
+    fn state(&self, now: Timestamp) -> DrainState {
         match self.safe_at {
             None => DrainState::Notifying,
             Some(safe_at) if now < safe_at => DrainState::Applying,
@@ -71,13 +72,13 @@ impl DrainProgress {
 
 impl DrainTimes {
     /// Whether a member that does not answer may still have clients.
-    fn may_have_unknown_clients(&mut self, unresponsive_members: &[String], now: i64) -> bool {
+    fn may_have_unknown_clients(&mut self, unresponsive_members: &[String], now: Timestamp) -> bool {
         self.unresponsive_since
             .retain(|member, _| unresponsive_members.contains(member));
         for member in unresponsive_members {
             self.unresponsive_since.entry(member.clone()).or_insert(now);
         }
-        self.unresponsive_since.values().any(|since| now - since < MOVE_MS)
+        self.unresponsive_since.values().any(|since| now - *since < MOVE_TIME)
     }
 
     /// Without quorum, the clients of the silent members need not move.
@@ -87,7 +88,7 @@ impl DrainTimes {
         report: SubscriberReport,
         followers: Vec<FollowerDrain>,
         has_quorum: bool,
-        now: i64,
+        now: Timestamp,
     ) -> DrainProgress {
         if !has_quorum {
             self.unresponsive_since.clear();
@@ -124,18 +125,18 @@ impl DrainTimes {
             behind,
             unresponsive_members: report.unresponsive_members,
             followers,
-            safe_at: self.notified_at.map(|notified_at| notified_at + drain.apply_ms),
+            safe_at: self.notified_at.map(|notified_at| notified_at + drain.apply_time()),
         }
     }
 
     /// `running` has the start times of the processes that are registered at the address.
-    fn has_process_exited(&mut self, drain: &DrainRecord, running: &[i64], now: i64) -> bool {
+    fn has_process_exited(&mut self, drain: &DrainRecord, running: &[Timestamp], now: Timestamp) -> bool {
         if running.iter().any(|started_at| drain.processes.contains(started_at)) {
             self.process_seen_at = Some(now);
             return false;
         }
         let seen_at = *self.process_seen_at.get_or_insert(now);
-        !running.is_empty() || now - seen_at > RECONNECT_MS
+        !running.is_empty() || now - seen_at > RECONNECT_TIMEOUT
     }
 }
 
@@ -190,7 +191,7 @@ impl Operations {
             report,
             followers,
             self.member.has_quorum(),
-            unix_ms(),
+            wall_time(),
         )
     }
 
@@ -245,7 +246,7 @@ impl Operations {
             let snapshot = self.catalog.snapshot().await?;
             serves_elsewhere = DrainTarget::parse(&drain.id(), None)?.serves_elsewhere(&snapshot, caller);
         }
-        let state = progress.state(unix_ms());
+        let state = progress.state(wall_time());
         Ok(DrainStatus {
             drain: drain.describe(),
             state,
@@ -281,7 +282,7 @@ impl Operations {
     pub(crate) async fn drain_end_reason(
         &self,
         drain: &DrainRecord,
-        now: i64,
+        now: Timestamp,
     ) -> OperationResult<Option<&'static str>> {
         if drain.until.is_some_and(|until| until <= now) {
             return Ok(Some("its duration has elapsed"));
@@ -295,7 +296,7 @@ impl Operations {
             .instances_at(&address)
             .filter(|(service, _)| drain.holds_in(&service.id.namespace))
             .flat_map(|(_, instance)| &instance.registrations);
-        let running: Vec<i64> = registrations.map(|registration| registration.started_at).collect();
+        let running: Vec<Timestamp> = registrations.map(|registration| registration.started_at).collect();
         let mut observations = self.drains.0.lock();
         let has_ended = observations
             .entry(drain.created)
@@ -315,7 +316,7 @@ mod tests {
         DrainRecord {
             created: Zxid(10),
             apply_ms: 500,
-            processes: [7].into(),
+            processes: [Timestamp::from_millis(7)].into(),
             ..DrainRecord::default()
         }
     }
@@ -353,6 +354,7 @@ mod tests {
             (70_700, [10, 11], 1, DrainState::Applying),
             (71_200, [10, 11], 1, DrainState::Safe),
         ] {
+            let now = Timestamp::from_millis(now);
             let progress = times.progress(
                 &drain(),
                 report(&revisions, unresponsive_members),
@@ -367,7 +369,7 @@ mod tests {
     #[test]
     fn a_member_without_quorum_never_says_that_a_stop_is_safe() {
         let mut times = DrainTimes::default();
-        for now in [0, 100_000, 200_000] {
+        for now in [0, 100_000, 200_000].map(Timestamp::from_millis) {
             let progress = times.progress(&drain(), report(&[], 2), Vec::new(), false, now);
             assert_eq!(progress.state(now), DrainState::Notifying);
         }
@@ -385,11 +387,12 @@ mod tests {
                 site: "west".to_owned(),
                 state,
                 consumers: DrainConsumers::default(),
-                waits_until: 0,
+                waits_until: Timestamp::UNIX_EPOCH,
                 without_provider: Vec::new(),
             };
-            let progress = DrainTimes::default().progress(&drain(), report(&[], 0), vec![follower], true, 0);
-            assert_eq!(progress.state(0), expected, "{state}");
+            let progress =
+                DrainTimes::default().progress(&drain(), report(&[], 0), vec![follower], true, Timestamp::UNIX_EPOCH);
+            assert_eq!(progress.state(Timestamp::UNIX_EPOCH), expected, "{state}");
         }
     }
 
@@ -403,7 +406,9 @@ mod tests {
             (60_002, &[], true),
             (2, &[8], true),
         ] {
-            assert_eq!(times.has_process_exited(&drain(), running, now), expected, "at {now}");
+            let now = Timestamp::from_millis(now);
+            let running: Vec<Timestamp> = running.iter().copied().map(Timestamp::from_millis).collect();
+            assert_eq!(times.has_process_exited(&drain(), &running, now), expected, "at {now}");
         }
     }
 }

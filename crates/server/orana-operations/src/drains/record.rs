@@ -1,16 +1,17 @@
 //! A drain as the state stores it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::drains::Drain;
 use orana_catalog::{CorruptRecord, application_directory};
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Timestamp};
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid, drain};
 use serde::{Deserialize, Serialize};
 
-/// Stored as JSON. Times are milliseconds since 1970.
+/// Stored as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct DrainRecord {
     pub(crate) address: String,
@@ -23,19 +24,19 @@ pub(crate) struct DrainRecord {
     pub(super) remote_site: Option<String>,
     pub(super) by: String,
     pub(super) reason: String,
-    pub(super) until: Option<i64>,
+    pub(super) until: Option<Timestamp>,
     /// The start times of the processes with whose end the drain ends.
-    pub(super) processes: BTreeSet<i64>,
+    pub(super) processes: BTreeSet<Timestamp>,
     pub(super) directories: Vec<ServiceDirectory>,
     pub(super) applications: BTreeSet<String>,
     /// The time that its slowest consumer needs to use a new list.
-    pub(super) apply_ms: i64,
+    pub(super) apply_ms: u64,
     #[serde(skip)]
     pub(super) created: Zxid,
     #[serde(skip)]
     pub(crate) changed: Zxid,
     #[serde(skip)]
-    pub(super) at: i64,
+    pub(super) at: Timestamp,
 }
 
 /// All records in the area of drains.
@@ -77,6 +78,11 @@ impl DrainRecord {
             at: record.changed_at,
             ..stored
         })
+    }
+
+    /// The time that the slowest consumer needs to start using a new list.
+    pub(super) fn apply_time(&self) -> Duration {
+        Duration::from_millis(self.apply_ms)
     }
 
     /// The name of its record.

@@ -12,7 +12,7 @@ use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDr
 use orana_catalog::{LinkRecord, ServiceId, Snapshot, SubscriberReport};
 use orana_core::Backoff;
 use orana_member::supervisor::Subtasks;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, Zxid, drain};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
@@ -139,7 +139,7 @@ impl FollowedDrain {
             .collect();
         report.without_provider = services_without_provider(&catalog.snapshot().await?, &followed);
         let times = &mut self.times;
-        let progress = times.progress(arrived, subscribers, Vec::new(), member.has_quorum(), unix_ms());
+        let progress = times.progress(arrived, subscribers, Vec::new(), member.has_quorum(), wall_time());
         report.is_notified = progress.is_notified();
         report.consumers = operations.describe_consumers(arrived, &progress).await?;
         Ok(report)
@@ -244,7 +244,7 @@ impl DrainReporter {
             }
             let state = operations.member.clone_state();
             let linked_at = LinkRecord::added_at(&state, &self.site).unwrap_or_default();
-            let recent = operations.shown_copies.recent(linked_at, unix_ms());
+            let recent = operations.shown_copies.recent(linked_at, wall_time());
             drain.arrived = Some(DrainRecord {
                 created: local,
                 directories: exposed_directories(&state, &self.site, drain.directories.as_ref(), recent),

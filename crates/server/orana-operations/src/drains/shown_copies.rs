@@ -2,26 +2,27 @@
 //! forgets a copy when it goes, but a consumer with an old list still calls it.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::{ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory};
 
 /// A consumer that has not read its list for this time is no subscriber any more.
-const RECENT_MS: i64 = 600_000;
+const RECENT_PERIOD: Duration = Duration::from_mins(10);
 
-/// Times are milliseconds since 1970.
 pub(crate) struct ShownCopies(Mutex<CopyChanges>);
 
 struct CopyChanges {
     /// This member has seen all changes since this time.
-    since: i64,
+    since: Timestamp,
     /// When a copy has last entered or left the list of each directory.
-    changed_at: HashMap<ServiceDirectory, i64>,
+    changed_at: HashMap<ServiceDirectory, Timestamp>,
 }
 
 impl ShownCopies {
-    pub(crate) fn new(now: i64) -> ShownCopies {
+    pub(crate) fn new(now: Timestamp) -> ShownCopies {
         ShownCopies(Mutex::new(CopyChanges {
             since: now,
             changed_at: HashMap::new(),
@@ -30,16 +31,16 @@ impl ShownCopies {
 
     /// The directories whose copies have lately changed. `None` if this member has not seen enough to tell.
     /// `linked_at` is the time before which there were no copies.
-    pub(super) fn recent(&self, linked_at: i64, now: i64) -> Option<BTreeSet<ServiceDirectory>> {
+    pub(super) fn recent(&self, linked_at: Timestamp, now: Timestamp) -> Option<BTreeSet<ServiceDirectory>> {
         let changes = self.0.lock();
-        if changes.since > linked_at.max(now - RECENT_MS) {
+        if changes.since > linked_at.max(now - RECENT_PERIOD) {
             return None;
         }
         Some(changes.changed_at.keys().cloned().collect())
     }
 
-    pub(crate) fn prune(&self, now: i64) {
-        self.0.lock().changed_at.retain(|_, at| now - *at < RECENT_MS);
+    pub(crate) fn prune(&self, now: Timestamp) {
+        self.0.lock().changed_at.retain(|_, at| now - *at < RECENT_PERIOD);
     }
 }
 
@@ -52,7 +53,7 @@ impl InstanceObserver for ShownCopies {
     }
 
     fn state_replaced(&self) {
-        self.0.lock().since = unix_ms();
+        self.0.lock().since = wall_time();
     }
 }
 
@@ -62,9 +63,10 @@ mod tests {
 
     #[test]
     fn a_member_that_has_just_started_rules_no_directory_out() {
-        let shown = ShownCopies::new(1_000);
+        let shown = ShownCopies::new(Timestamp::from_millis(1_000));
         for (linked_at, now, can_tell) in [(1_000, 2_000, true), (999, 600_999, false), (999, 601_000, true)] {
-            assert_eq!(shown.recent(linked_at, now).is_some(), can_tell, "{linked_at} {now}");
+            let recent = shown.recent(Timestamp::from_millis(linked_at), Timestamp::from_millis(now));
+            assert_eq!(recent.is_some(), can_tell, "{linked_at} {now}");
         }
     }
 }

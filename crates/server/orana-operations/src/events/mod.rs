@@ -10,7 +10,7 @@ use orana_access::Caller;
 use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin, ListEvents};
 use orana_api::{Side, TextList};
 use orana_core::percent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
 
@@ -102,7 +102,7 @@ impl Operations {
     /// Lists the newest entries of the event log.
     pub async fn list_events(self: &Arc<Self>, caller: &Caller, request: ListEvents) -> OperationResult<EventList> {
         let pages = self.pages(&request);
-        let now = unix_ms();
+        let now = wall_time();
         let subject = request.subject.as_deref().unwrap_or_default();
         let query = EventQuery {
             subjects: subjects_of(subject),

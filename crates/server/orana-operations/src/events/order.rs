@@ -2,13 +2,15 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::{ChangeOrigin, InstanceEvent};
 
 use super::StoredEvent;
 
 /// Each member of a minority notes a provisional event at its own time. The times differ by less than this.
-const SAME_EVENT_MS: i64 = 1000;
+const SAME_EVENT_WINDOW: Duration = Duration::from_secs(1);
 
 /// Each event once, the newest one first. The entries of the log keep its order. Provisional ones have no place in
 /// the log, so their time decides.
@@ -34,7 +36,7 @@ pub(super) fn join_entries(entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent
 fn without_repetitions(mut entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent<String>> {
     // The sort is stable, so the events of one millisecond keep the order of their member.
     entries.sort_by_key(|entry| Reverse(entry.at));
-    let mut latest: BTreeMap<_, (InstanceEvent, i64)> = BTreeMap::new();
+    let mut latest: BTreeMap<_, (InstanceEvent, Timestamp)> = BTreeMap::new();
     entries.retain(|entry| {
         let instance = (
             entry.namespace.clone(),
@@ -43,7 +45,7 @@ fn without_repetitions(mut entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent
         );
         let is_repeated = latest
             .get(&instance)
-            .is_some_and(|(event, at)| *event == entry.event && at - entry.at < SAME_EVENT_MS);
+            .is_some_and(|(event, at)| *event == entry.event && *at - entry.at < SAME_EVENT_WINDOW);
         if !is_repeated {
             latest.insert(instance, (entry.event, entry.at));
         }
@@ -64,7 +66,7 @@ mod tests {
     fn join(rows: &[Row]) -> Vec<Row> {
         let entries = rows.iter().map(|&(revision, at, event, port)| StoredEvent {
             revision,
-            at,
+            at: Timestamp::from_millis(at),
             event,
             namespace: "public".to_owned(),
             directory: "/services/shop".to_owned(),
@@ -78,7 +80,7 @@ mod tests {
         });
         let joined = join_entries(entries.collect()).into_iter();
         joined
-            .map(|entry| (entry.revision, entry.at, entry.event, entry.port))
+            .map(|entry| (entry.revision, entry.at.as_millis(), entry.event, entry.port))
             .collect()
     }
 

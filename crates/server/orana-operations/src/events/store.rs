@@ -7,10 +7,10 @@ use std::cmp::Reverse;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use orana_core::registry::tree;
-use orana_core::{LogThrottle, NamespaceId, percent};
+use orana_core::{LogThrottle, NamespaceId, Timestamp, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
 use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 const FILES: usize = 32;
 const FLUSH_BYTES: usize = 256 << 10;
-const FLUSH_INTERVAL_MS: i64 = 250;
+const FLUSH_INTERVAL: Duration = Duration::from_millis(250);
 /// Further entries are dropped while the disk hangs.
 const MAX_PENDING_BYTES: usize = 16 << 20;
 
@@ -29,7 +29,7 @@ const NO_REVISION: i64 = 0;
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct StoredEvent<T> {
     pub(crate) revision: i64,
-    pub(crate) at: i64,
+    pub(crate) at: Timestamp,
     pub(crate) event: InstanceEvent,
     pub(crate) namespace: T,
     pub(crate) directory: T,
@@ -49,8 +49,8 @@ pub(crate) struct EventQuery {
     pub(crate) namespace: Option<String>,
     /// Empty for all.
     pub(crate) events: Vec<InstanceEvent>,
-    pub(crate) from: Option<i64>,
-    pub(crate) to: Option<i64>,
+    pub(crate) from: Option<Timestamp>,
+    pub(crate) to: Option<Timestamp>,
     pub(crate) limit: usize,
     /// Limits the search to the newest files.
     pub(crate) max_files: Option<usize>,
@@ -67,8 +67,8 @@ pub(crate) struct EventLog {
 #[derive(Default)]
 struct PendingEntries {
     encoded: Vec<u8>,
-    /// The time of the first one, in milliseconds since 1970.
-    since: i64,
+    /// The time of the first one.
+    since: Timestamp,
 }
 
 #[derive(Default)]
@@ -117,9 +117,9 @@ impl EventLog {
         }
     }
 
-    pub(crate) fn is_due(&self, now: i64) -> bool {
+    pub(crate) fn is_due(&self, now: Timestamp) -> bool {
         let pending = self.pending.lock();
-        let is_old = (now - pending.since).abs() > FLUSH_INTERVAL_MS;
+        let is_old = now.abs_diff(pending.since) > FLUSH_INTERVAL;
         pending.encoded.len() > FLUSH_BYTES || (!pending.encoded.is_empty() && is_old)
     }
 
@@ -301,7 +301,7 @@ mod tests {
         for (origin, zxid) in changes {
             event_log.instance_changed(&InstanceChange {
                 zxid,
-                at: 1,
+                at: Timestamp::from_millis(1),
                 namespace: "public",
                 directory: "/services/shop",
                 address: Address::parse("h:1"),
@@ -334,10 +334,10 @@ mod tests {
         let event_log = open();
         for number in 1..=5_000 {
             let address = Address::new("h", number);
-            let (zxid, at, event) = (Zxid(number.into()), number.into(), InstanceEvent::Expired);
+            let (zxid, event) = (Zxid(number.into()), InstanceEvent::Expired);
             event_log.instance_changed(&InstanceChange {
                 zxid,
-                at,
+                at: Timestamp::from_millis(number.into()),
                 namespace: "public",
                 directory: "/services/shop",
                 address,

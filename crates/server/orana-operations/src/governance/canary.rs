@@ -19,6 +19,7 @@ use orana_catalog::{
     Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot,
     Version,
 };
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_state::State;
 use orana_state::audit::AuditNote;
@@ -55,13 +56,16 @@ pub(super) fn require_release(config: &Config) -> OperationResult<&CanaryRelease
     })
 }
 
-/// In milliseconds since 1970.
-pub(super) fn open_since(config: &Config) -> Option<i64> {
+pub(super) fn open_since(config: &Config) -> Option<Timestamp> {
     open_release(config).map(|release| release.stored.modified_at)
 }
 
-/// The canary releases that the caller may see, each with its start in milliseconds since 1970.
-pub(crate) fn open_canary_releases(state: &State, caller: &Caller, namespace: Option<&str>) -> Vec<(ConfigName, i64)> {
+/// The canary releases that the caller may see, each with its start.
+pub(crate) fn open_canary_releases(
+    state: &State,
+    caller: &Caller,
+    namespace: Option<&str>,
+) -> Vec<(ConfigName, Timestamp)> {
     let ids = ConfigId::with_canary_release(state, namespace);
     let visible = ids.iter().filter(|id| id.is_visible(&[], caller));
     // The list of configurations reports a record that cannot be read.

@@ -1,15 +1,16 @@
 //! Applies intents, and shows and undoes changes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
-use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_core::{NamespaceId, Timestamp};
+use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, Zxid};
 
@@ -23,7 +24,7 @@ use crate::expiry::Timer;
 use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::{OperationError, OperationResult, Operations, audit, shorten};
 
-const IDEMPOTENCY_MS: i64 = 86_400_000;
+const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
 /// An intent is planned again if another client has changed one of its texts.
 const MAX_ATTEMPTS: usize = 16;
 const MAX_SERVICES: usize = 1_000;
@@ -127,7 +128,7 @@ impl RuleTemplateScope {
         Ok(RuleTemplateScope { namespace, services })
     }
 
-    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: i64) -> OperationResult<PlannedChange> {
+    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: Timestamp) -> OperationResult<PlannedChange> {
         let services: Vec<_> = self
             .services
             .iter()
@@ -235,11 +236,15 @@ impl Operations {
             let scope = RuleTemplateScope::find(&snapshot, caller, &request)?;
             let book = self.rule_index(&snapshot).await?;
             let template = request.clone();
-            let mut change = self.blocking(move |_| scope.plan(&book, &template, unix_ms())).await?;
+            let mut change = self
+                .blocking(move |_| scope.plan(&book, &template, wall_time()))
+                .await?;
             if let Some(key) = &key {
-                change
-                    .records
-                    .push(Timer::start(Area::IdempotencyKeys, key, unix_ms() + IDEMPOTENCY_MS));
+                change.records.push(Timer::start(
+                    Area::IdempotencyKeys,
+                    key,
+                    wall_time() + IDEMPOTENCY_PERIOD,
+                ));
             }
             match self.publish(snapshot, caller, change, &options).await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed => {}

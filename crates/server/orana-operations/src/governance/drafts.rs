@@ -2,12 +2,14 @@
 //! drafts, so that two operators do not edit one text without knowing.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use orana_api::{Written, message};
 use orana_catalog::{Access, ConfigId, CorruptRecord};
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
@@ -17,9 +19,9 @@ use crate::{OperationError, OperationResult, Operations};
 const MAX_DRAFTS: usize = 500;
 const MAX_DRAFTS_OF_AUTHOR: usize = 20;
 const MAX_DRAFT_BYTES: usize = 128 << 10;
-const RETENTION_MS: i64 = 30 * 86_400_000;
+const RETENTION: Duration = Duration::from_hours(30 * 24);
 /// The author of a younger draft counts as editing. The console saves a draft while the user types.
-const EDITING_MS: i64 = 5 * 60_000;
+const EDITING_PERIOD: Duration = Duration::from_mins(5);
 
 /// Stored as JSON.
 #[derive(Serialize, Deserialize)]
@@ -90,10 +92,10 @@ pub(super) fn has_draft(state: &State, id: &ConfigId, caller: &Caller) -> bool {
 }
 
 /// The removals of the drafts that were left alone for too long.
-pub(crate) fn old_drafts(state: &State, now: i64) -> Vec<RecordWrite> {
+pub(crate) fn old_drafts(state: &State, now: Timestamp) -> Vec<RecordWrite> {
     let old = state
         .records(Area::Drafts, &[])
-        .filter(|draft| now - draft.changed_at > RETENTION_MS);
+        .filter(|draft| now - draft.changed_at > RETENTION);
     old.map(|draft| DraftRecord::delete(&[draft.name]).expecting(draft.changed))
         .collect()
 }
@@ -105,10 +107,10 @@ impl Operations {
         let state = &snapshot.state;
         let own = record_name(state, &id, &author_of(caller));
         let prefix = record_name(state, &id, "");
-        let now = unix_ms();
+        let now = wall_time();
         let recent = state
             .records(Area::Drafts, &[])
-            .filter(|draft| draft.name != own && now - draft.changed_at < EDITING_MS);
+            .filter(|draft| draft.name != own && now - draft.changed_at < EDITING_PERIOD);
         Ok(DraftStatus {
             editors: recent
                 .filter_map(|draft| draft.name.strip_prefix(&prefix))

@@ -12,7 +12,7 @@ use orana_api::explain::{
 use orana_api::message;
 use orana_catalog::Instance;
 use orana_core::Address;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use super::{ServiceClauses, dry_run};
@@ -134,7 +134,7 @@ impl Operations {
         }
         let sees_secrets = sees_secrets(caller);
         self.blocking(move |_| {
-            let routed = book.routed(&service, unix_ms()).ok_or_else(not_a_dubbo_interface)?;
+            let routed = book.routed(&service, wall_time()).ok_or_else(not_a_dubbo_interface)?;
             let listed = routed.providers.iter().filter(|provider| provider.is_listed);
             Ok(ServiceUrls {
                 providers: listed.map(|provider| mask_url(&provider.url, sees_secrets)).collect(),

@@ -11,7 +11,7 @@ use orana_catalog::{
     check_permissions,
 };
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, State, Zxid};
 
@@ -222,7 +222,7 @@ impl Operations {
         let revision = snapshot.state.zxid();
         drop(snapshot);
 
-        let revert_at = options.revert_after.map(|duration| unix_ms() + duration.millis());
+        let revert_at = options.revert_after.map(|duration| wall_time() + duration.0);
         let mut written = None;
         if !options.dry_run && !plan.is_empty() {
             if let Some(due_at) = revert_at {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
-use orana_core::{NamespaceId, ServiceUrl};
-use orana_member::unix_ms;
+use orana_core::{NamespaceId, ServiceUrl, Timestamp};
+use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
 
 use super::routed_service::{
@@ -154,7 +154,7 @@ impl RuleIndex {
     }
 
     /// The service as the code of its consumers sees it; `None` unless it is a Dubbo interface.
-    pub(crate) fn routed(&self, service: &Service, now: i64) -> Option<RoutedService> {
+    pub(crate) fn routed(&self, service: &Service, now: Timestamp) -> Option<RoutedService> {
         let key = service.id.key()?;
         let providers = service.providers().map(|provider| {
             let health = provider.health(now);
@@ -195,7 +195,7 @@ impl Operations {
 
     /// As [`RuleIndex::routed`], with the consumers that only subscribe. It asks all members for them.
     pub(crate) async fn routed_with_subscribers(&self, book: &RuleIndex, service: &Service) -> Option<RoutedService> {
-        let routed = book.routed(service, unix_ms())?;
+        let routed = book.routed(service, wall_time())?;
         let directories = std::slice::from_ref(service.id.directory());
         let report = self.catalog.subscribers(directories, 0).await;
         let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);

@@ -12,7 +12,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{Config, ConfigId, Instance, Service};
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, ServiceKey, percent};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::State;
 use orana_state::audit::{AuditNote, AuditedChange};
 use serde::Deserialize;
@@ -122,7 +122,7 @@ impl Operations {
         };
         let is_wanted = |provider: &&Instance| match &request.address {
             Some(address) => provider.address == Address::parse(address),
-            None => provider.health(unix_ms()).is_listed(),
+            None => provider.health(wall_time()).is_listed(),
         };
         let (Some(key), Some(provider)) = (service.id.key(), service.providers().find(is_wanted)) else {
             return Err(OperationError::not_found(message!(

@@ -305,7 +305,7 @@ impl Operations {
 
 #[cfg(test)]
 mod tests {
-    use orana_core::NamespaceId;
+    use orana_core::{NamespaceId, Timestamp};
 
     use super::*;
 
@@ -318,7 +318,7 @@ mod tests {
         let entry = |zxid: i64, content: &str| HistoryEntry {
             number: zxid.unsigned_abs(),
             zxid: Zxid(zxid),
-            at: 0,
+            at: Timestamp::UNIX_EPOCH,
             version: Some(version(content)),
             audit: None,
         };
@@ -326,7 +326,7 @@ mod tests {
         let changes = [5, 4, 3].map(|zxid| CanaryChange {
             kind: CanaryEventKind::Updated,
             zxid: Zxid(zxid),
-            at: 0,
+            at: Timestamp::UNIX_EPOCH,
             audience: Audience::Label("zone=a".into()),
             version: version("a: 2"),
             audit: None,

@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::Address;
 
 use super::processes::describe_process;
@@ -73,7 +73,7 @@ impl Operations {
                     .map(|(side, instance)| (service_health, side, instance)),
             );
         }
-        let now = unix_ms();
+        let now = wall_time();
         let selected = self
             .pages(&request)
             .describing(&found, |(service_health, side, instance)| {

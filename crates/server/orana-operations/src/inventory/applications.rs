@@ -12,7 +12,7 @@ use orana_api::applications::{
 };
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 
 use super::processes::describe_process;
 use super::service_health::ServiceHealth;
@@ -209,7 +209,7 @@ impl Operations {
             processes.sort_by_cached_key(|(namespace, _, instance)| {
                 (*namespace, instance.address.to_string(), instance.process_id())
             });
-            let now = unix_ms();
+            let now = wall_time();
             let selected = operations
                 .pages(&request)
                 .describing(&processes, |(namespace, side, instance)| {

@@ -9,7 +9,7 @@ use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
 use orana_api::services as api;
 use orana_catalog::{DisabledCause, Health, Instance, Service, ServiceKind, StartPhase, UnhealthyCause};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::InstanceRecord;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
 use orana_state::status::InstanceFacts;
@@ -142,7 +142,7 @@ impl Operations {
             .drains_at(caller, &snapshot, &address, Some(&*service.id.namespace))
             .await?;
 
-        let now = unix_ms();
+        let now = wall_time();
         let rule = service_health.disabling_rule(provider);
         let cause = cause_of(&provider.health(now), rule.is_some() && provider.is_serving());
         let primary = provider.primary();

@@ -12,7 +12,8 @@ use orana_api::services::{
 };
 use orana_api::{Side, TextList, message};
 use orana_catalog::{Instance, Service, ServiceId, SettingChange};
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
 
@@ -36,7 +37,7 @@ fn describe(
     provider: &Instance,
     caller: &Caller,
     rates: &CallRates,
-    now: i64,
+    now: Timestamp,
 ) -> ServiceInstance {
     ServiceInstance {
         process: describe_process(provider, Side::Provider, service_health.disabling_rule(provider), now),
@@ -173,7 +174,7 @@ impl Operations {
                 let is_serving = provider.is_serving() && service_health.disabling_rule(provider).is_none();
                 (is_serving, provider.address.host.len(), provider.address.to_string())
             });
-            let now = unix_ms();
+            let now = wall_time();
             let selected = operations.pages(&request).describing(&providers, |provider| {
                 describe(&service_health, provider, &caller, &rates, now)
             })?;
@@ -274,7 +275,7 @@ impl Operations {
             provider_at(&service_health.service, &address)?,
             caller,
             &rates,
-            unix_ms(),
+            wall_time(),
         ))
     }
 

@@ -6,7 +6,7 @@ use orana_access::Caller;
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::InstanceEvent;
 
 use super::applications::summarize;
@@ -62,7 +62,7 @@ impl Operations {
                 .iter()
                 .filter(|drain| drain.is_visible(&caller) && drain.concerns(namespace));
             let mut sources = ProblemSources {
-                now: unix_ms(),
+                now: wall_time(),
                 of_server,
                 error_jumps,
                 canary_releases: open_canary_releases(state, &caller, namespace),

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use orana_api::configs::{ConfigName, RuleState, RuleSummary};
 use orana_api::drains::Drain;
@@ -10,21 +11,21 @@ use orana_api::overview::{ErrorShares, OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_api::{Message, Side, message};
 use orana_catalog::{CorruptRecord, Health, Instance, Service, UnhealthyCause};
+use orana_core::Timestamp;
 
 use super::service_health::ServiceHealth;
 use crate::monitor::jumps::ErrorJump;
 
 const MAX_PROBLEMS_OF_A_KIND: usize = 12;
 /// An expiry is a problem for this long.
-const RECENT_MS: i64 = 30 * 60_000;
+const RECENT_PERIOD: Duration = Duration::from_mins(30);
 /// After this time without a local instance, a service counts as moved to another site.
-const MOVE_MS: i64 = 24 * 60 * 60_000;
+const MOVE_PERIOD: Duration = Duration::from_hours(24);
 
 /// What the caller may see of the registry.
 #[derive(Default)]
 pub(super) struct ProblemSources<'a> {
-    /// Milliseconds since 1970.
-    pub(super) now: i64,
+    pub(super) now: Timestamp,
     /// Those of the members and of the cluster.
     pub(super) of_server: Vec<OpenProblem>,
     pub(super) services: &'a [ServiceHealth],
@@ -32,7 +33,7 @@ pub(super) struct ProblemSources<'a> {
     pub(super) departures: Vec<EventEntry>,
     pub(super) error_jumps: Vec<ErrorJump>,
     /// Each with its start.
-    pub(super) canary_releases: Vec<(ConfigName, i64)>,
+    pub(super) canary_releases: Vec<(ConfigName, Timestamp)>,
     pub(super) rules: Vec<RuleSummary>,
     pub(super) drains: Vec<Drain>,
     pub(super) corrupt: Vec<CorruptRecord>,
@@ -124,7 +125,7 @@ fn of_remote_only(service_health: &ServiceHealth, sources: &ProblemSources<'_>) 
     }
     let mut local = service.providers().filter(|provider| !provider.is_remote()).peekable();
     let at = last_departure(service, &sources.departures);
-    if local.peek().is_none() && at.is_none_or(|at| at < sources.now - MOVE_MS) {
+    if local.peek().is_none() && at.is_none_or(|at| at < sources.now - MOVE_PERIOD) {
         return None;
     }
     let serving = service.providers().filter(|one| one.is_remote() && one.is_serving());
@@ -161,7 +162,7 @@ fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
 }
 
 /// Why an instance is not serving, unless that is intended.
-fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
+fn fault_of(instance: &Instance, now: Timestamp) -> Option<Message> {
     let address = &instance.address;
     Some(match instance.health(now) {
         Health::Up | Health::Starting(_) | Health::Disabled(_) | Health::Drained => return None,
@@ -190,7 +191,7 @@ fn fault_of(instance: &Instance, now: i64) -> Option<Message> {
 
 /// When the latest instance stopped serving. A change of its status or its setting is no departure in the
 /// event log, but its registration has the time.
-fn last_departure(service: &Service, departures: &[EventEntry]) -> Option<i64> {
+fn last_departure(service: &Service, departures: &[EventEntry]) -> Option<Timestamp> {
     let key = service.id.key();
     let name = key.as_ref().map_or(&*service.id.name, |key| key.interface());
     let is_own = |entry: &&EventEntry| {
@@ -218,7 +219,7 @@ fn of_error_jump(jump: &ErrorJump) -> OpenProblem {
     }
 }
 
-fn of_canary_release((config, since): &(ConfigName, i64)) -> OpenProblem {
+fn of_canary_release((config, since): &(ConfigName, Timestamp)) -> OpenProblem {
     OpenProblem {
         namespaces: vec![config.namespace.clone()],
         at: Some(*since),
@@ -235,7 +236,7 @@ fn of_expiries(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         let is_preserved = entry.event == EventKind::SelfPreservation && entry.origin != EventOrigin::Provisional;
         let is_expiry = entry.event == EventKind::Expired || is_preserved;
         let is_local_provider = entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite;
-        is_expiry && is_local_provider && entry.at >= sources.now - RECENT_MS
+        is_expiry && is_local_provider && entry.at >= sources.now - RECENT_PERIOD
     };
     for entry in sources.departures.iter().filter(is_recent_expiry) {
         let host = orana_state::Address::parse(&entry.address).host.into_owned();
@@ -305,7 +306,7 @@ mod tests {
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
         EventEntry {
             revision: 1,
-            at: 1,
+            at: Timestamp::from_millis(1),
             event,
             origin: EventOrigin::Cluster,
             address: address.to_owned(),

@@ -6,6 +6,7 @@ use orana_access::ProtocolKind;
 use orana_api::processes::{Consumer, InstanceState, ListState, Process, Registration};
 use orana_api::{Protocol, Side};
 use orana_catalog::{DisabledCause, Health, Instance, Service};
+use orana_core::Timestamp;
 use orana_state::ClientProtocol;
 
 use crate::masking::{MASK, is_secret_entry};
@@ -47,7 +48,12 @@ fn unless_empty(text: &str) -> Option<String> {
 }
 
 /// `disabling_rule` is the override that disables the instance for all consumers.
-pub(super) fn describe_process(instance: &Instance, side: Side, disabling_rule: Option<&str>, now: i64) -> Process {
+pub(super) fn describe_process(
+    instance: &Instance,
+    side: Side,
+    disabling_rule: Option<&str>,
+    now: Timestamp,
+) -> Process {
     let primary = instance.primary();
     let record = instance.record();
     let url = instance.url();

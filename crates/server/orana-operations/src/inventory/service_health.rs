@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use orana_api::services::{BlockingRule, ServiceState};
 use orana_catalog::{Consumer, Instance, Service, ServiceId, Snapshot, Subscriber};
 use orana_member::panic_policy::Mutex;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
@@ -217,7 +217,7 @@ impl EvaluationCache {
             }
             _ => {}
         }
-        let Some(routed) = book.routed(service, unix_ms()) else {
+        let Some(routed) = book.routed(service, wall_time()) else {
             return Ok(Arc::default());
         };
         let texts = book.texts(&service.id.namespace);

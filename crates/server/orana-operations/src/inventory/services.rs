@@ -11,7 +11,7 @@ use orana_api::services::{
 };
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
 use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind};
-use orana_core::ServiceKey;
+use orana_core::{ServiceKey, Timestamp};
 use orana_state::{InstanceEvent, ServiceDirectory};
 
 use super::lookup::{has_words, interface_of, nearest_service};
@@ -60,7 +60,7 @@ fn count_withdrawn(service_health: &ServiceHealth) -> usize {
         return 0;
     }
     let is_withdrawn = |provider: &&Instance| {
-        matches!(provider.health(i64::MAX), Health::Drained | Health::Disabled(_))
+        matches!(provider.health(Timestamp::MAX), Health::Drained | Health::Disabled(_))
             || service_health.disabling_rule(provider).is_some()
     };
     service_health.service.providers().filter(is_withdrawn).count()

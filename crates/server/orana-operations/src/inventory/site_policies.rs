@@ -11,6 +11,7 @@ use orana_api::site_policies::{
 };
 use orana_api::sites::{LinkState, SiteLink};
 use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Snapshot, check_copy_directory};
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
@@ -82,7 +83,7 @@ fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInst
     let id = &service.id;
     // Without quorum, only the catalog knows which copies this member shows.
     let remote = service.instances.iter().filter(|instance| instance.is_remote());
-    let listed = remote.filter(|instance| instance.health(i64::MAX).is_listed());
+    let listed = remote.filter(|instance| instance.health(Timestamp::MAX).is_listed());
     let listed: BTreeSet<String> = listed.map(|instance| instance.address.to_string()).collect();
     let lease = LinkRecord::lease(state, &link.name);
     let mut copied = BTreeSet::new();

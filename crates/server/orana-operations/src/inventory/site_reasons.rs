@@ -6,6 +6,7 @@ use orana_api::site_policies::{RemoteInstances, SitePolicy, SiteSelection};
 use orana_api::sites::LinkState;
 use orana_api::{Message, message};
 use orana_catalog::{DisabledCause, Health, Instance, StartPhase, UnhealthyCause};
+use orana_core::Timestamp;
 
 /// Why a local instance does not keep the calls at its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +25,7 @@ impl LocalAbsence {
         if instance.serves_locally() {
             return None;
         }
-        Some(match instance.health(i64::MAX) {
+        Some(match instance.health(Timestamp::MAX) {
             Health::Drained => LocalAbsence::Drained,
             Health::Disabled(DisabledCause::ZeroWeight { .. } | DisabledCause::ZeroMetadataWeight) => {
                 LocalAbsence::WithoutWeight

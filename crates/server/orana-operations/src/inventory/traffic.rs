@@ -12,7 +12,7 @@ use orana_api::traffic::{
 };
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_core::Address;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 
 use super::processes::{describe_consumer, parameters};
 use super::service_health::ServiceHealth;
@@ -190,7 +190,7 @@ impl Operations {
         };
         let mut of_rules = None;
         let mut weighted = BTreeSet::new();
-        if let Some(routed) = book.routed(&service, unix_ms()) {
+        if let Some(routed) = book.routed(&service, wall_time()) {
             let routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
             let texts = book.texts(&namespace);
             of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);

@@ -72,6 +72,7 @@ impl ChartScope {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::Timestamp;
     use orana_core::audit::AuditEvent;
     use orana_state::Zxid;
     use orana_state::audit::AuditNote;
@@ -91,7 +92,7 @@ mod tests {
     fn entry(event: AuditEvent) -> AuditEntry {
         AuditEntry {
             zxid: Zxid(1),
-            at: 0,
+            at: Timestamp::UNIX_EPOCH,
             user: String::new(),
             protocol: String::new(),
             address: String::new(),

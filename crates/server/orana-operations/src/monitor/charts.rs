@@ -9,11 +9,12 @@ use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, St
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
 use orana_catalog::{Snapshot, application_directory};
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 use orana_state::InstanceEvent;
 
 use super::chart_scope::ChartScope;
-use super::query::minute_of;
+use super::query::{minute_of, start_of_minute};
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
 use crate::audit::AuditQuery;
 use crate::events::EventQuery;
@@ -27,12 +28,8 @@ const MAX_SPAN_MINUTES: u32 = 31 * 1_440;
 const MAX_RELEASE_MARKS: usize = 200;
 const MAX_CHANGE_MARKS: usize = 30;
 
-fn millis(minute: u32) -> i64 {
-    i64::from(minute) * 60_000
-}
-
 /// The query of a request at the time `now`, with steps that the store can give.
-fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<SeriesQuery> {
+fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> OperationResult<SeriesQuery> {
     let is_of_hosts = by == GroupBy::Host || request.host.is_some();
     if is_of_hosts && (request.service.is_some() || request.method.is_some()) {
         return Err(OperationError::invalid(
@@ -55,7 +52,9 @@ fn to_query(request: &GetSeries, by: GroupBy, now: i64) -> OperationResult<Serie
         ));
     }
     let resolution = store::resolution(minute_of(now).saturating_sub(from));
-    let wanted_step = request.step.map_or(0, |step| minute_of(step.millis()));
+    let wanted_step = request
+        .step
+        .map_or(0, |step| u32::try_from(step.0.as_secs() / 60).unwrap_or_default());
     Ok(SeriesQuery {
         by,
         is_by_namespace: false,
@@ -96,7 +95,7 @@ fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> O
 impl Operations {
     /// Shows calls, errors and times over time.
     pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> OperationResult<Series> {
-        let now = unix_ms();
+        let now = wall_time();
         let mut query = to_query(&request, GroupBy::Nothing, now)?;
         let snapshot = self.catalog.snapshot().await?;
         authorize(&mut query, &snapshot, caller)?;
@@ -120,15 +119,15 @@ impl Operations {
 
         let first_incomplete = minute_of(now) + 1 - INCOMPLETE_MINUTES;
         let points = points.iter().map(|(minute, totals)| SeriesPoint {
-            at: millis(*minute),
+            at: start_of_minute(*minute),
             complete: minute + query.step <= first_incomplete,
             calls: totals.describe(query.step),
         });
         Ok(Series {
             source: prometheus.map_or(StatisticsSource::Reports, |_| StatisticsSource::Prometheus),
-            from: millis(query.from),
-            to: millis(query.to),
-            step_ms: millis(query.step),
+            from: start_of_minute(query.from),
+            to: start_of_minute(query.to),
+            step_ms: u64::from(query.step) * 60_000,
             points: points.collect(),
             marks: marks.into_values().collect(),
         })
@@ -163,7 +162,7 @@ impl Operations {
             step: None,
             source,
         };
-        let mut query = to_query(&period, by.unwrap_or_default().into(), unix_ms())?;
+        let mut query = to_query(&period, by.unwrap_or_default().into(), wall_time())?;
         query.step = query.to - query.from;
         authorize(&mut query, &self.catalog.snapshot().await?, caller)?;
 
@@ -202,8 +201,8 @@ impl Operations {
             subjects: vec![subject.to_owned()],
             namespace: query.namespace.clone(),
             events: vec![InstanceEvent::Registered],
-            from: Some(millis(query.from)),
-            to: Some(millis(query.to)),
+            from: Some(start_of_minute(query.from)),
+            to: Some(start_of_minute(query.to)),
             limit: MAX_RELEASE_MARKS,
             max_files: Some(4),
         };
@@ -228,8 +227,8 @@ impl Operations {
     ) -> OperationResult<Vec<SeriesMark>> {
         let period = AuditQuery {
             namespace: query.namespace.clone(),
-            from: Some(millis(query.from)),
-            to: Some(millis(query.to)),
+            from: Some(start_of_minute(query.from)),
+            to: Some(start_of_minute(query.to)),
             limit: MAX_CHANGE_MARKS,
             ..AuditQuery::default()
         };
@@ -258,7 +257,7 @@ mod tests {
 
     #[test]
     fn the_step_fits_the_span_and_the_age() {
-        let now = millis(30_000_000);
+        let now = start_of_minute(30_000_000);
         for (from, step, expected) in [
             (None, None, Some(1)),
             (Some("1h"), Some("5m"), Some(5)),

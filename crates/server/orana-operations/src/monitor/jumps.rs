@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_catalog::Service;
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 
-use super::query::minute_of;
+use super::query::{minute_of, start_of_minute};
 use super::{CallTotals, GroupBy, INCOMPLETE_MINUTES, SeriesQuery, service};
 use crate::Operations;
 use crate::inventory::visible_services;
@@ -38,8 +39,7 @@ pub(crate) struct ErrorJump {
     pub(crate) error_share: f64,
     /// The share before the jump.
     pub(crate) usual_share: f64,
-    /// Milliseconds since 1970.
-    pub(crate) since: i64,
+    pub(crate) since: Timestamp,
 }
 
 struct MethodJump {
@@ -107,7 +107,7 @@ fn describe(service: &Service, methods: &[(String, MethodJump)]) -> ErrorJump {
         },
         error_share: share(&recent),
         usual_share: share(&usual),
-        since: i64::from(since) * 60_000,
+        since: start_of_minute(since),
     }
 }
 
@@ -117,7 +117,7 @@ impl Operations {
         if !service::is_offered(self) {
             return Vec::new();
         }
-        let now = minute_of(unix_ms());
+        let now = minute_of(wall_time());
         let mut failing = self.failing_methods(caller, namespace, now).await;
         failing.sort_by_key(|one| Reverse(one.errors));
         failing.truncate(MAX_METHODS);

@@ -18,7 +18,7 @@ mod targets;
 use std::collections::BTreeMap;
 
 use orana_api::monitor::CallStatistics;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
 use query::{SeriesPoint, minute_of};
@@ -44,7 +44,7 @@ impl CallRates {
         if !service::is_offered(operations) {
             return CallRates(PointsByName::new());
         }
-        let now = minute_of(unix_ms());
+        let now = minute_of(wall_time());
         let query = SeriesQuery {
             by,
             is_by_namespace: by != GroupBy::Host,
@@ -103,7 +103,7 @@ impl Operations {
 
     /// The calls of the last minute at a host or an address. `None` if it has not reported for an hour.
     pub(crate) async fn calls_at(&self, address: &str) -> Option<u64> {
-        let now = minute_of(unix_ms());
+        let now = minute_of(wall_time());
         let query = SeriesQuery {
             host: Some(address.to_owned()),
             from: now - 60,

@@ -1,10 +1,15 @@
 //! A question about statistics, and the numbers of its answer. Times are minutes since 1970.
 
 use orana_api::monitor::{CallStatistics, Grouping, TopRow};
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
-pub(super) fn minute_of(millis: i64) -> u32 {
-    u32::try_from(millis / 60_000).unwrap_or_default()
+pub(super) fn minute_of(time: Timestamp) -> u32 {
+    u32::try_from(time.as_secs() / 60).unwrap_or_default()
+}
+
+pub(super) fn start_of_minute(minute: u32) -> Timestamp {
+    Timestamp::from_secs(i64::from(minute) * 60)
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

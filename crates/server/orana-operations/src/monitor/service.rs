@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcReply, ServiceUrl};
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_rpc::dubbo::RpcServer;
 use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, WriteOp};
@@ -42,7 +42,7 @@ impl Service for MonitorService {
         Box::pin(async move {
             let DecodedUrl { url, .. } = decode_arguments(arguments, self.definition.methods.first()).next()?;
             let namespace = self.namespaces.of(&self.operations.catalog, &url).await;
-            self.operations.statistics.collect(&url, &namespace, unix_ms());
+            self.operations.statistics.collect(&url, &namespace, wall_time());
             Ok(RpcReply::null())
         })
     }
@@ -84,7 +84,7 @@ pub fn serve_monitor(
             .port(server.local_addr().port())
             .path(interface)
             .extend(parameters)
-            .set("timestamp", unix_ms())
+            .set("timestamp", wall_time())
             .build();
         let definition = ServiceDefinition::new(
             interface,

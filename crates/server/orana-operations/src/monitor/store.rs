@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use orana_core::ServiceUrl;
+use orana_core::{ServiceUrl, Timestamp};
 use orana_member::panic_policy::Mutex;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::Address;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -139,9 +140,8 @@ impl SeriesStore {
         }
     }
 
-    /// Adds a `count://` URL of `DubboMonitor` that has arrived at the time `now`, in milliseconds since
-    /// 1970.
-    pub(super) fn collect(&self, report: &ServiceUrl, namespace: &str, now: i64) {
+    /// Adds a `count://` URL of `DubboMonitor` that has arrived at the time `now`.
+    pub(super) fn collect(&self, report: &ServiceUrl, namespace: &str, now: Timestamp) {
         // Dubbo subtracts after each report, so some numbers can be negative.
         let number = |key| report.number_or::<i64>(key, 0).clamp(0, u32::MAX.into()) as u32;
         let calls = u64::from(number("success")) + u64::from(number("failure"));
@@ -157,8 +157,8 @@ impl SeriesStore {
             most_concurrent: number("max.concurrent"),
         };
         let sent_at = report
-            .number::<i64>("timestamp")
-            .filter(|sent_at| sent_at.abs_diff(now) <= 30_000)
+            .number::<Timestamp>("timestamp")
+            .filter(|sent_at| sent_at.abs_diff(now) <= Duration::from_secs(30))
             .unwrap_or(now);
         let limited = |name: &str| name.split_at(name.floor_char_boundary(MAX_NAME_BYTES)).0.to_owned();
         let text = |key| limited(report.parameter(key).unwrap_or_default());
@@ -191,12 +191,12 @@ impl SeriesStore {
             let key = key.with_room(&series, MAX_NAMED_SERIES);
             let cells = series.entry(key).or_default();
             // The middle of the reported minute.
-            (0..TIERS.len()).for_each(|tier| cells.add(tier, minute_of(sent_at - 30_000), &totals));
+            (0..TIERS.len()).for_each(|tier| cells.add(tier, minute_of(sent_at - Duration::from_secs(30)), &totals));
         }
     }
 
     pub(crate) fn query(&self, query: &SeriesQuery) -> Vec<SeriesPoint> {
-        self.query_at(query, minute_of(unix_ms()))
+        self.query_at(query, minute_of(wall_time()))
     }
 
     fn query_at(&self, query: &SeriesQuery, now: u32) -> Vec<SeriesPoint> {
@@ -241,7 +241,7 @@ impl SeriesStore {
     }
 
     /// Called once a minute: writes complete hours, drops old cells, and makes room for new series. Blocks.
-    pub(crate) fn maintain(&self, now: i64) {
+    pub(crate) fn maintain(&self, now: Timestamp) {
         let (now, files) = (minute_of(now), numbered_files(&self.directory));
         let complete = (now - 3) / 60;
         for hour in files
@@ -318,6 +318,7 @@ mod tests {
     use orana_api::services::DEFAULT_NAMESPACE;
 
     use super::*;
+    use crate::monitor::query::start_of_minute;
 
     const START: u32 = 30_000_000;
 
@@ -326,7 +327,11 @@ mod tests {
             "count://h:1/a.B/m?application=shop&success=2&failure=1&{parameters}"
         ))
         .unwrap();
-        store.collect(&url, DEFAULT_NAMESPACE, i64::from(minute) * 60_000 + 40_000);
+        store.collect(
+            &url,
+            DEFAULT_NAMESPACE,
+            start_of_minute(minute) + Duration::from_secs(40),
+        );
     }
 
     fn calls(store: &SeriesStore, by: GroupBy, now: u32) -> u64 {
@@ -352,7 +357,7 @@ mod tests {
         for (count, minute) in (1..).zip((START..START + 4 * 1_440).step_by(30)) {
             report(&store, minute, "consumer=web");
             report(&store, minute, "provider=h:1");
-            store.maintain(i64::from(minute) * 60_000);
+            store.maintain(start_of_minute(minute));
             assert_eq!(
                 [GroupBy::Method, GroupBy::Host].map(|by| calls(&store, by, minute)),
                 [3 * count; 2]
@@ -374,7 +379,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let store = SeriesStore::open(directory.path().into());
         (0..10_000).for_each(|number| report(&store, START, &format!("interface=S{}&method=m{number}", number / 2)));
-        store.maintain(i64::from(START + 10) * 60_000);
+        store.maintain(start_of_minute(START + 10));
         assert!(store.series.lock().len() <= MAX_SERIES + 4);
         assert_eq!(calls(&store, GroupBy::Service, START + 10), 30_000);
     }

@@ -7,8 +7,8 @@ use orana_api::client::ApiClient;
 use orana_api::site_offer::OfferPage;
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
-use orana_core::Backoff;
-use orana_member::unix_ms;
+use orana_core::{Backoff, Timestamp};
+use orana_member::wall_time;
 use orana_state::{State, Zxid};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -41,8 +41,8 @@ pub(crate) struct LinkStatus {
     pub(super) version: i64,
     pub(super) state: LinkState,
     pub(super) lag_ms: Option<u64>,
-    pub(super) responded_at: Option<i64>,
-    pub(super) copies_end_at: Option<i64>,
+    pub(super) responded_at: Option<Timestamp>,
+    pub(super) copies_end_at: Option<Timestamp>,
     pub(super) revision: Option<i64>,
     pub(super) skipped: usize,
     pub(super) error: Option<String>,
@@ -87,8 +87,8 @@ pub(super) struct SiteFollower {
     address: usize,
     pass: Option<OfferPass>,
     pass_interval: Duration,
-    /// The copies stay for `keep` after this time, in milliseconds since 1970.
-    last_contact_at: i64,
+    /// The copies stay for `keep` after this time.
+    last_contact_at: Timestamp,
 }
 
 impl SiteFollower {
@@ -106,7 +106,7 @@ impl SiteFollower {
             address: 0,
             pass: None,
             pass_interval: MIN_PASS_INTERVAL,
-            last_contact_at: unix_ms(),
+            last_contact_at: wall_time(),
         }
     }
 
@@ -186,7 +186,7 @@ impl SiteFollower {
             // The copies have expired in the meantime.
             return Ok(());
         }
-        self.last_contact_at = unix_ms();
+        self.last_contact_at = wall_time();
         let stored = self.operations.store_silence(&self.link.name, None).await;
         stored.map_err(LinkFailure::local)?;
         if !page.has_more {
@@ -274,10 +274,10 @@ impl SiteFollower {
 
     async fn note_failure(&self, failure: LinkFailure) {
         let name = &self.link.name;
-        let copies_end_at = self.last_contact_at.saturating_add(self.link.keep.as_millis() as i64);
+        let copies_end_at = self.last_contact_at + self.link.keep;
         let mut written = self.operations.store_silence(name, Some(self.last_contact_at)).await;
         // The lease alone would last longer after a change of leader, or in a mass expiry.
-        if unix_ms() >= copies_end_at
+        if wall_time() >= copies_end_at
             && self
                 .operations
                 .member

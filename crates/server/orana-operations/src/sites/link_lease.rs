@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use orana_catalog::LinkRecord;
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, CommandEffect, LeaseId, RecordWrite};
 
 use crate::{OperationError, OperationResult, Operations};
@@ -50,7 +51,7 @@ impl Operations {
 
     /// Stores the time of the last answer of a site, or forgets it. A new leader gives each lease its full period,
     /// but reads this.
-    pub(super) async fn store_silence(&self, name: &str, since: Option<i64>) -> OperationResult<()> {
+    pub(super) async fn store_silence(&self, name: &str, since: Option<Timestamp>) -> OperationResult<()> {
         if self.member.read(|state| LinkRecord::unresponsive_since(state, name)) == since {
             return Ok(());
         }

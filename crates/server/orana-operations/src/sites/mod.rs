@@ -25,8 +25,9 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::sites::{AddSite, AddedSite, LinkState, ListSites, RemoveSite, SiteLink, SiteList};
 use orana_api::{ProblemCode, TimeSpan};
 use orana_catalog::LinkRecord;
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, State};
 
@@ -43,12 +44,12 @@ use crate::{OperationError, OperationResult, Operations};
 const MAX_LINKS: usize = 32;
 
 /// The links in the state. `statuses` is `None` if no leader has told them.
-fn describe_all(state: &State, statuses: Option<&[LinkStatus]>, now: i64) -> Vec<SiteLink> {
+fn describe_all(state: &State, statuses: Option<&[LinkStatus]>, now: Timestamp) -> Vec<SiteLink> {
     let names = LinkRecord::names(state).into_iter();
     names.map(|name| describe(state, &name, statuses, now)).collect()
 }
 
-fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: i64) -> SiteLink {
+fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: Timestamp) -> SiteLink {
     let mut link = SiteLink {
         name: name.to_owned(),
         ..SiteLink::default()
@@ -80,7 +81,7 @@ fn describe(state: &State, name: &str, statuses: Option<&[LinkStatus]>, now: i64
             link.error = Some("this site has no leader, so it follows no other site now".to_owned());
         }
     }
-    link.age_ms = link.responded_at.map(|time| u64::try_from(now - time).unwrap_or(0));
+    link.age_ms = link.responded_at.map(|time| (now - time).as_millis() as u64);
     link
 }
 
@@ -234,7 +235,7 @@ impl Operations {
         };
         self.blocking(move |operations| {
             let state = operations.member.clone_state();
-            Ok(describe_all(&state, statuses.as_deref(), unix_ms()))
+            Ok(describe_all(&state, statuses.as_deref(), wall_time()))
         })
         .await
     }
@@ -242,7 +243,7 @@ impl Operations {
     /// The links, if this member leads. For metrics. Blocks.
     pub fn followed_links(&self) -> Vec<SiteLink> {
         match self.link_statuses() {
-            Some(statuses) => describe_all(&self.member.clone_state(), Some(&statuses), unix_ms()),
+            Some(statuses) => describe_all(&self.member.clone_state(), Some(&statuses), wall_time()),
             None => Vec::new(),
         }
     }

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use orana_access::{AccessControl, ProtocolKind};
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
+use orana_core::Timestamp;
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig};
@@ -264,7 +265,7 @@ impl ConnectedAdapters {
             pushes: Some(zookeeper.events.load(Relaxed) + dubbo.pushes.load(Relaxed)),
             average_ms: Some(average),
             slowest_ms: Some(slowest as f64),
-            certificate_expires_at: expiry.map(|seconds| seconds * 1_000),
+            certificate_expires_at: expiry.map(Timestamp::from_secs),
             backup_failure: self.backups.as_ref().and_then(|backups| backups.failure()),
             failing_tasks: Some(failing.map(|health| health.task.to_owned()).collect()),
             ..MemberLoad::default()

@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use orana_core::Timestamp;
+
 use super::encryption::encryptor;
 use super::schedule::{expired, file_name, time_of};
 
@@ -22,8 +24,8 @@ pub(super) struct BackupDirectory {
 }
 
 impl BackupDirectory {
-    /// The time of the latest backup of this member that is not after `now`, in milliseconds since 1970.
-    pub(super) fn latest_until(&self, now: i64) -> Result<Option<i64>, String> {
+    /// The time of the latest backup of this member that is not after `now`.
+    pub(super) fn latest_until(&self, now: Timestamp) -> Result<Option<Timestamp>, String> {
         let names = self.names()?;
         let times = names.iter().filter_map(|name| time_of(name, &self.member));
         Ok(times.filter(|time| *time <= now).max())
@@ -33,7 +35,7 @@ impl BackupDirectory {
     pub(super) fn write(
         &self,
         parts: impl Iterator<Item = Vec<u8>>,
-        created: i64,
+        created: Timestamp,
         bytes: u64,
     ) -> Result<PathBuf, String> {
         let name = file_name(&self.member, created, !self.recipients.is_empty());
@@ -122,10 +124,10 @@ mod tests {
             reserve_bytes: 0,
         };
         let write = |created| directory.write([b"state".to_vec()].into_iter(), created, 5).unwrap();
-        let stuck = file_name("a1", 1_000, false);
+        let stuck = file_name("a1", Timestamp::from_millis(1_000), false);
         fs::create_dir(root.path().join(&stuck)).unwrap();
-        let old = write(2_000);
-        let new = write(3_000);
+        let old = write(Timestamp::from_millis(2_000));
+        let new = write(Timestamp::from_millis(3_000));
         assert!(directory.remove_expired(&new).unwrap_err().contains(&stuck));
         assert!(!old.exists() && new.exists());
     }
@@ -141,13 +143,19 @@ mod tests {
             reserve_bytes: 0,
         };
         let parts = || [b"state".to_vec()].into_iter();
-        let first = directory.write(parts(), 1_000, 5).unwrap();
+        let first = directory.write(parts(), Timestamp::from_millis(1_000), 5).unwrap();
         directory.reserve_bytes = u64::MAX;
-        let failure = directory.write(parts(), 2_000, 5).unwrap_err();
+        let failure = directory.write(parts(), Timestamp::from_millis(2_000), 5).unwrap_err();
         assert!(failure.contains("`disk-reserve`"), "{failure}");
-        assert_eq!(directory.names().unwrap(), [file_name("a1", 1_000, false)]);
+        assert_eq!(
+            directory.names().unwrap(),
+            [file_name("a1", Timestamp::from_millis(1_000), false)]
+        );
         assert_eq!(fs::read(first).unwrap(), b"state");
-        assert_eq!(directory.latest_until(1_000), Ok(Some(1_000)));
-        assert_eq!(directory.latest_until(999), Ok(None));
+        assert_eq!(
+            directory.latest_until(Timestamp::from_millis(1_000)),
+            Ok(Some(Timestamp::from_millis(1_000)))
+        );
+        assert_eq!(directory.latest_until(Timestamp::from_millis(999)), Ok(None));
     }
 }

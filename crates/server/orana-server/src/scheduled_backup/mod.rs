@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_member::panic_policy::{Mutex, spawn_blocking};
-use orana_member::{MemberHandle, unix_ms};
+use orana_member::{MemberHandle, wall_time};
 use orana_state::audit::scheduled_backup_record;
 use orana_state::{Command, CommandAction};
 use tokio::time::sleep;
@@ -63,10 +63,10 @@ impl BackupScheduler {
         // The files are read only here: a script that moves them away must not cause further backups. If they cannot
         // be read, a backup is due, and reports the reason.
         let scheduler = self.clone();
-        let listed = spawn_blocking(move || scheduler.directory.latest_until(unix_ms())).await;
+        let listed = spawn_blocking(move || scheduler.directory.latest_until(wall_time())).await;
         let mut latest = listed.ok().and_then(Result::ok).flatten();
         loop {
-            let remaining = time_until_due(latest, self.interval, unix_ms());
+            let remaining = time_until_due(latest, self.interval, wall_time());
             if !remaining.is_zero() {
                 sleep(remaining.min(CHECK_INTERVAL)).await;
                 continue;
@@ -77,7 +77,7 @@ impl BackupScheduler {
                 sleep(QUORUM_INTERVAL).await;
                 continue;
             }
-            let created = backup.header().created as i64 * 1_000;
+            let created = backup.header().created;
             let size = self.member.state_usage().bytes;
             let scheduler = self.clone();
             let written = spawn_blocking(move || scheduler.directory.write(backup.encode(), created, size)).await;

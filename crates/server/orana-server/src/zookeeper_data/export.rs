@@ -127,8 +127,8 @@ fn convert_node(image: &NodeImage<'_>, acl: AclList, kinds: ExportedKinds) -> St
         stat: PersistedStat {
             czxid: image.czxid.0,
             mzxid: image.mzxid.0,
-            ctime: image.ctime,
-            mtime: image.mtime,
+            ctime: image.ctime.as_millis(),
+            mtime: image.mtime.as_millis(),
             version: image.version,
             created_children: image.created_children,
             aversion: image.aversion,

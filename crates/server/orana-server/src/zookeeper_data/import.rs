@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use orana_access::resources;
-use orana_member::{create_data_directory, unix_ms};
+use orana_core::Timestamp;
+use orana_member::{create_data_directory, wall_time};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeImage, NodeOwner, State, StateBuilder, Zxid};
 use orana_wire::zookeeper::Acl;
@@ -31,7 +32,7 @@ impl ZooKeeperImport {
     /// # Errors
     /// If the server seems to run, if files are corrupted or missing, or if a node cannot be stored.
     pub fn read(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MigrationError> {
-        ZooKeeperImport::convert(directories.load_stopped()?, unix_ms())
+        ZooKeeperImport::convert(directories.load_stopped()?, wall_time())
     }
 
     /// Like [`ZooKeeperImport::read`], but the server may run.
@@ -39,10 +40,10 @@ impl ZooKeeperImport {
     /// # Errors
     /// If files are corrupted or missing, or if a node cannot be stored.
     pub fn rehearse(directories: &ZooKeeperDirectories) -> Result<ZooKeeperImport, MigrationError> {
-        ZooKeeperImport::convert(directories.load()?, unix_ms())
+        ZooKeeperImport::convert(directories.load()?, wall_time())
     }
 
-    fn convert(loaded: LoadedDatabase, now: i64) -> Result<ZooKeeperImport, MigrationError> {
+    fn convert(loaded: LoadedDatabase, now: Timestamp) -> Result<ZooKeeperImport, MigrationError> {
         let LoadedDatabase {
             mut database,
             digest,
@@ -133,7 +134,7 @@ fn schemes_of(node: &StoredNode) -> impl Iterator<Item = &str> {
     entries.map(|entry| entry.scheme.as_deref().unwrap_or_default())
 }
 
-fn build_state(database: &Database, now: i64) -> Result<State, MigrationError> {
+fn build_state(database: &Database, now: Timestamp) -> Result<State, MigrationError> {
     let builder = StateBuilder::new(Zxid(database.zxid.saturating_add(ZXID_DISTANCE)), now);
     let mut builder = builder.ok_or(MigrationError::ZxidTooHigh(database.zxid))?;
     for (&session, &timeout_ms) in &database.sessions {
@@ -158,8 +159,8 @@ fn build_state(database: &Database, now: i64) -> Result<State, MigrationError> {
             czxid: Zxid(stat.czxid),
             mzxid: Zxid(stat.mzxid),
             pzxid: Zxid(stat.pzxid),
-            ctime: stat.ctime,
-            mtime: stat.mtime,
+            ctime: Timestamp::from_millis(stat.ctime),
+            mtime: Timestamp::from_millis(stat.mtime),
             version: stat.version,
             aversion: stat.aversion,
             created_children: stat.created_children,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use orana_core::Timestamp;
 use orana_state::{LeaseId, State, Zxid};
 
 use super::linearizability::{NodeAction, NodeContent, NodeOperation, NodeResponse, check_history};
@@ -20,8 +21,8 @@ pub(super) struct History {
     newest: Zxid,
     created: BTreeMap<String, Zxid>,
     without_effect: BTreeSet<String>,
-    /// When a member reported an unknown outcome for the creation of each path, in milliseconds since 1970.
-    timed_out: BTreeMap<String, i64>,
+    /// When a member reported an unknown outcome for the creation of each path.
+    timed_out: BTreeMap<String, Timestamp>,
     /// Number of requests and responses.
     length: u64,
     /// The operations on each shared node, by their start.
@@ -111,7 +112,7 @@ impl History {
     /// A member has reported that the outcome of the creation is unknown.
     pub(super) fn time_out(&mut self, path: String) {
         self.observe(&path);
-        self.timed_out.insert(path, orana_member::unix_ms());
+        self.timed_out.insert(path, orana_member::wall_time());
     }
 
     /// A client sends an operation on a shared node. `action` gets a unique value for its write. Returns the
@@ -175,9 +176,11 @@ impl History {
         }
         for (path, reported_at) in &self.timed_out {
             // The leader stamps an entry when it appends it, and all members of a world share one clock.
-            let late_ms = state.node(path).map_or(0, |node| node.stat().ctime - reported_at);
-            if late_ms > 0 {
-                let failure = format!("{path} entered the log {late_ms} ms after its client was told of a timeout");
+            if let Some(node) = state.node(path)
+                && node.stat().ctime > *reported_at
+            {
+                let delay = node.stat().ctime - *reported_at;
+                let failure = format!("{path} entered the log {delay:?} after its client was told of a timeout");
                 return self.fail(failure);
             }
         }

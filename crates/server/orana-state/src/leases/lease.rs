@@ -2,6 +2,8 @@
 //! by a connection, a heartbeat or a renewal. This crate does not measure time: the leader proposes
 //! [`crate::CommandAction::Revoke`] when a lease has expired.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::tree::owner_list::OwnerList;
@@ -16,4 +18,11 @@ pub struct Lease {
     /// Number of nodes owned by the lease.
     pub owned: u32,
     pub(crate) owned_nodes: OwnerList,
+}
+
+impl Lease {
+    /// [`Lease::period_ms`] as a duration.
+    pub fn period(&self) -> Duration {
+        Duration::from_millis(u64::from(self.period_ms))
+    }
 }

@@ -5,7 +5,9 @@ mod areas;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +33,7 @@ pub const USER_SCHEME: &str = "user";
 const SCHEDULED_BACKUP: [&str; 1] = ["latest"];
 
 /// An import has thousands of commands, and can run for days. It gets one entry in this time.
-const IMPORT_ENTRY_INTERVAL_MS: i64 = 3_600_000;
+const IMPORT_ENTRY_INTERVAL: Duration = Duration::from_hours(1);
 /// The number of recent entries among which the entry of an import is searched.
 const MAX_SEARCHED_ENTRIES: usize = 100;
 
@@ -71,8 +73,8 @@ pub struct AuditNote {
 pub struct AuditEntry {
     /// The command.
     pub zxid: Zxid,
-    /// Milliseconds since 1970.
-    pub at: i64,
+    /// The time of the command.
+    pub at: Timestamp,
     /// The authenticated user or token; empty for an anonymous client.
     pub user: String,
     /// The protocol adapter of the client; empty for the server itself.
@@ -101,9 +103,13 @@ pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     ]
 }
 
-/// The write that tells [`State::last_backup_at`] of a scheduled backup. `at` is in milliseconds since 1970.
-pub fn scheduled_backup_record(at: i64) -> RecordWrite {
-    RecordWrite::new(Area::Backups, &SCHEDULED_BACKUP, Some(at.to_le_bytes().to_vec()))
+/// The write that tells [`State::last_backup_at`] of a scheduled backup.
+pub fn scheduled_backup_record(at: Timestamp) -> RecordWrite {
+    RecordWrite::new(
+        Area::Backups,
+        &SCHEDULED_BACKUP,
+        Some(at.as_millis().to_le_bytes().to_vec()),
+    )
 }
 
 impl AuditNote {
@@ -163,8 +169,8 @@ impl State {
         later.into_iter().filter_map(decode).take(limit).collect()
     }
 
-    /// When a member last began to send a backup or wrote a scheduled one, in milliseconds since 1970.
-    pub fn last_backup_at(&self) -> Option<i64> {
+    /// When a member last began to send a backup or wrote a scheduled one.
+    pub fn last_backup_at(&self) -> Option<Timestamp> {
         let mut entries = self
             .newest_records(&[areas::ADMINISTRATION.id.name()])
             .filter_map(decode);
@@ -173,7 +179,7 @@ impl State {
             .map(|entry| entry.at);
         let record = self.record(Area::Backups, &SCHEDULED_BACKUP);
         let scheduled = record.and_then(|record| record.data.try_into().ok());
-        sent.max(scheduled.map(i64::from_le_bytes))
+        sent.max(scheduled.map(i64::from_le_bytes).map(Timestamp::from_millis))
     }
 
     /// The entry of a change.
@@ -226,7 +232,7 @@ impl State {
         let [user, _, address] = describe_client(&command.identities);
         let records = self.newest_records(&[areas::ADMINISTRATION.id.name()]);
         let entries = records.take(MAX_SEARCHED_ENTRIES).filter_map(decode);
-        let mut recent = entries.take_while(|entry| self.at - entry.at < IMPORT_ENTRY_INTERVAL_MS);
+        let mut recent = entries.take_while(|entry| self.at - entry.at < IMPORT_ENTRY_INTERVAL);
         recent.any(|entry| {
             let is_same_client = entry.user == user && entry.address == address;
             is_same_client && entry.note.event == *import

@@ -2,6 +2,9 @@
 //! of all protocols. The state does not interpret their content.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use orana_core::Timestamp;
 
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
@@ -25,7 +28,7 @@ const AREA: &str = Area::ConfigHistory.name();
 /// Limits for one text. The two newest versions stay in any case, so that the last change can be undone.
 const MAX_VERSIONS: usize = 100;
 const MAX_BYTES: usize = 8 << 20;
-const RETENTION_MS: i64 = 90 * 86_400_000;
+const RETENTION: Duration = Duration::from_hours(90 * 24);
 
 /// One version of a text.
 #[derive(Clone, Copy, Debug)]
@@ -34,8 +37,8 @@ pub struct ConfigVersion<'s> {
     pub number: u64,
     /// The command that has written it.
     pub zxid: Zxid,
-    /// Milliseconds since 1970.
-    pub at: i64,
+    /// When the version was written.
+    pub at: Timestamp,
     /// Empty if the text was deleted.
     pub data: &'s [u8],
     /// The record in [`Area::ConfigAttributes`]; empty if there was none.
@@ -173,7 +176,7 @@ impl State {
         let mut bytes = 0;
         let excess = self.versions(path).enumerate().find(|(position, version)| {
             bytes += version.data.len() + version.attributes.len();
-            *position >= 2 && (*position >= MAX_VERSIONS || bytes > MAX_BYTES || self.at - version.at > RETENTION_MS)
+            *position >= 2 && (*position >= MAX_VERSIONS || bytes > MAX_BYTES || self.at - version.at > RETENTION)
         });
         let kept = excess.map_or(usize::MAX, |(position, _)| position);
         while self.tree.node(versions).children as usize > kept {

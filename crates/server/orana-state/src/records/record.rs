@@ -5,6 +5,7 @@
 //! [`AttributeRecord`](crate::config_attributes::AttributeRecord): the state machine merges writes into it, so
 //! changing it needs a new log format.
 
+use orana_core::Timestamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -22,10 +23,10 @@ pub struct StoredRecord<R> {
     pub created: Zxid,
     /// The command that last changed the record.
     pub changed: Zxid,
-    /// Time of creation, in milliseconds since the Unix epoch.
-    pub created_at: i64,
-    /// Time of the last change, in milliseconds since the Unix epoch.
-    pub changed_at: i64,
+    /// Time of creation.
+    pub created_at: Timestamp,
+    /// Time of the last change.
+    pub changed_at: Timestamp,
 }
 
 /// A record that cannot be decoded. It must not be treated as missing, because a write would then replace it.

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::Zxid;
@@ -75,10 +76,10 @@ pub struct RecordRef<'s> {
     pub created: Zxid,
     /// The command that has last changed it.
     pub changed: Zxid,
-    /// Time of the creation in milliseconds since 1970.
-    pub created_at: i64,
-    /// Time of the last change in milliseconds since 1970.
-    pub changed_at: i64,
+    /// Time of the creation.
+    pub created_at: Timestamp,
+    /// Time of the last change.
+    pub changed_at: Timestamp,
 }
 
 impl State {

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 pub use orana_core::Address;
-use orana_core::Category;
 use orana_core::registry::tree;
+use orana_core::{Category, Timestamp};
 
 use crate::id::{LeaseId, Zxid};
 use crate::registry::classify::instance_address;
@@ -32,10 +32,10 @@ pub struct InstanceRef<'s> {
     pub client: Option<LeaseId>,
     /// `None` if the registration is persistent.
     pub lease: Option<LeaseId>,
-    /// Milliseconds since 1970.
-    pub registered_at: i64,
-    /// The last change of the data, in milliseconds since 1970.
-    pub changed_at: i64,
+    /// When it was first registered.
+    pub registered_at: Timestamp,
+    /// The last change of the data.
+    pub changed_at: Timestamp,
     /// Differs after each change of the name or the data.
     pub version: EntryVersion,
     pub(crate) state: &'s State,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction, WriteOp};
@@ -61,8 +62,8 @@ pub enum ChangeOrigin {
 pub struct InstanceChange<'a> {
     /// The command.
     pub zxid: Zxid,
-    /// Milliseconds since 1970.
-    pub at: i64,
+    /// The time of the command.
+    pub at: Timestamp,
     /// The namespace of the service.
     pub namespace: &'a str,
     /// The directory of the service.

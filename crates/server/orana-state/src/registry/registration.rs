@@ -24,6 +24,7 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{LeaseId, Zxid};
@@ -209,10 +210,10 @@ pub struct RegistrationRef<'s> {
     pub lease: Option<LeaseId>,
     /// The command that has last changed the record.
     pub changed: Zxid,
-    /// Time of the first registration in milliseconds since 1970.
-    pub registered_at: i64,
-    /// Time of the last change of the record in milliseconds since 1970.
-    pub changed_at: i64,
+    /// Time of the first registration.
+    pub registered_at: Timestamp,
+    /// Time of the last change of the record.
+    pub changed_at: Timestamp,
 }
 
 /// The directory and the name under which ZooKeeper clients see the registration that changed at `path`.
@@ -348,7 +349,7 @@ impl<'s> NodeRef<'s> {
 }
 
 /// A node of the system part, before it is inserted.
-pub(crate) fn system_tree_node(name: &str, data: &[u8], owner: NodeOwner, zxid: Zxid, at: i64) -> TreeNode {
+pub(crate) fn system_tree_node(name: &str, data: &[u8], owner: NodeOwner, zxid: Zxid, at: Timestamp) -> TreeNode {
     TreeNode::new(name.as_bytes(), Some(data), owner, AclTable::OPEN, zxid, at)
 }
 

@@ -9,10 +9,11 @@
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use orana_core::ServiceUrl;
 use orana_core::registry::tree;
 use orana_core::spring_metadata::{WEIGHT_KEY, is_zero_weight};
+use orana_core::{ServiceUrl, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::id::Zxid;
@@ -30,9 +31,9 @@ const AREA: &str = Area::InstanceSettings.name();
 /// The first byte of an encoded setting.
 const FORMAT: u8 = 1;
 
-/// How long a setting outlives its instance, in milliseconds. A client that only reconnects keeps it, and a
+/// How long a setting outlives its instance. A client that only reconnects keeps it, and a
 /// later process at the same address does not inherit it. Nacos has the same time.
-pub const SETTING_RETENTION_MS: i64 = 60_000;
+pub const SETTING_RETENTION: Duration = Duration::from_secs(60);
 
 /// Identifies an instance in its directory: `HOST:PORT`, followed by version and group for a provider of an
 /// interface.
@@ -52,8 +53,8 @@ pub struct InstanceSetting {
     pub check: Option<HealthCheck>,
     /// Replaces [`InstanceRecord::healthy`] of a persistent instance.
     pub checked: Option<CheckOutcome>,
-    /// The end of the last registration, in milliseconds since 1970. The state sets it.
-    pub vacant_since: Option<i64>,
+    /// The end of the last registration. The state sets it.
+    pub vacant_since: Option<Timestamp>,
 }
 
 /// An operator's decision whether an instance gets calls. Stored by position.
@@ -63,8 +64,8 @@ pub struct StatusOverride {
     pub status: OverrideStatus,
     /// The user, or the address of an anonymous client.
     pub by: String,
-    /// Milliseconds since 1970.
-    pub at: i64,
+    /// When the override was set.
+    pub at: Timestamp,
     /// The ids of Eureka registrations. If there are any, the switch ends with the last of them, and does not
     /// apply to Eureka registrations with other ids: those are other processes.
     pub holders: BTreeSet<String>,
@@ -182,10 +183,9 @@ impl InstanceSetting {
             && self.checked.is_none()
     }
 
-    /// Whether the setting has outlived its instance for too long. `now` is in milliseconds since 1970.
-    pub fn is_expired(&self, now: i64) -> bool {
-        self.vacant_since
-            .is_some_and(|since| now.saturating_sub(since) >= SETTING_RETENTION_MS)
+    /// Whether the setting has outlived its instance for too long.
+    pub fn is_expired(&self, now: Timestamp) -> bool {
+        self.vacant_since.is_some_and(|since| now - since >= SETTING_RETENTION)
     }
 
     /// The switch, if it applies to the registration with this protocol and name.

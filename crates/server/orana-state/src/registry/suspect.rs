@@ -11,7 +11,7 @@ mod providers;
 
 use std::sync::Arc;
 
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::id::LeaseId;
@@ -30,8 +30,8 @@ pub use providers::ProviderEntry;
 pub struct Suspicion {
     /// What the server has seen.
     pub cause: SuspicionCause,
-    /// The time of the command that has reported it, in milliseconds since 1970.
-    pub since: i64,
+    /// The time of the command that has reported it.
+    pub since: Timestamp,
 }
 
 /// What the server has seen of a client.

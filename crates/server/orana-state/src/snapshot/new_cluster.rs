@@ -6,6 +6,8 @@
 //! changes with a higher zxid. So the zxids of the new cluster are above all earlier ones, and each node
 //! counts as changed: clients with a watch read it again.
 
+use orana_core::Timestamp;
+
 use crate::id::Zxid;
 use crate::leases::members::Members;
 use crate::state::State;
@@ -15,7 +17,7 @@ use crate::state::State;
 const ZXIDS_PER_MS: i64 = 1 << 10;
 
 /// A clock before 2020 is wrong.
-const MIN_TIME_MS: i64 = 1_577_836_800_000;
+const MIN_TIME: Timestamp = Timestamp::from_millis(1_577_836_800_000);
 
 /// The distance to the zxids of the copy if the clock is wrong. It puts the cluster twelve days ahead of one
 /// that is restored by a correct clock.
@@ -23,12 +25,13 @@ const MIN_DISTANCE: i64 = 1 << 40;
 
 impl State {
     /// Raises all zxids, and forgets the members. Leases stay, so that clients can resume their sessions.
-    /// `now` is in milliseconds since 1970.
-    pub fn prepare_for_new_cluster(&mut self, now: i64) {
-        let by_time = Zxid::ORIGIN.0.saturating_add(now.saturating_mul(ZXIDS_PER_MS));
+    pub fn prepare_for_new_cluster(&mut self, now: Timestamp) {
+        let by_time = Zxid::ORIGIN
+            .0
+            .saturating_add(now.as_millis().saturating_mul(ZXIDS_PER_MS));
         let by_distance = self.zxid.0.saturating_add(MIN_DISTANCE);
         // A clock far in the future must not use up the zxids.
-        let is_plausible = now >= MIN_TIME_MS && self.zxid.0 < by_time && by_time < Zxid::ORIGIN.0 * 2;
+        let is_plausible = now >= MIN_TIME && self.zxid.0 < by_time && by_time < Zxid::ORIGIN.0 * 2;
         self.zxid = Zxid(if is_plausible { by_time } else { by_distance });
         let zxid = self.zxid;
         self.tree.change_all(|node| (node.mzxid, node.pzxid) = (zxid, zxid));
@@ -38,11 +41,13 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::{AclEntry, Command, CommandAction, CommandEffect, MemberBatch, NodeLifetime, WriteOp};
 
-    /// 2026, in milliseconds.
-    const NOW: i64 = 1_780_000_000_000;
+    /// In 2026.
+    const NOW: Timestamp = Timestamp::from_millis(1_780_000_000_000);
 
     fn perform(state: &mut State, member: u64, action: CommandAction) -> CommandEffect {
         let number = state.last_batch(member).map_or(0, |last| last.number + 1);
@@ -80,16 +85,16 @@ mod tests {
         assert_eq!(stat.czxid, backup.node("/a").expect("a node").stat().czxid);
         // Clients have seen a thousand changes, then the same backup is restored again.
         (0..1000).for_each(|number| _ = perform(&mut first, 1, create(&format!("/{number}"))));
-        second.prepare_for_new_cluster(NOW + 1);
+        second.prepare_for_new_cluster(NOW + Duration::from_millis(1));
         assert!(second.zxid() > first.zxid());
         // The same after a recovery of the restored cluster.
-        first.prepare_for_new_cluster(NOW + 2);
-        backup.prepare_for_new_cluster(NOW + 3);
+        first.prepare_for_new_cluster(NOW + Duration::from_millis(2));
+        backup.prepare_for_new_cluster(NOW + Duration::from_millis(3));
         assert!(backup.zxid() > first.zxid());
         assert!(State::decode(second.encode()).is_ok());
         // JSON numbers of browsers have 53 bits.
         assert!(second.zxid().0 < 1 << 53);
-        for wrong in [i64::MIN, 0, i64::MAX] {
+        for wrong in [Timestamp::MIN, Timestamp::UNIX_EPOCH, Timestamp::MAX] {
             let before = second.zxid();
             second.prepare_for_new_cluster(wrong);
             assert_eq!(second.zxid().0 - before.0, MIN_DISTANCE, "{wrong}");

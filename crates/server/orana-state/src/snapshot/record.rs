@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{LeaseId, Zxid};
@@ -43,7 +44,7 @@ pub(super) enum SnapshotRecord<'a> {
 pub(super) struct HeaderRecord {
     pub(super) index: u64,
     pub(super) zxid: Zxid,
-    pub(super) at: i64,
+    pub(super) at: Timestamp,
     pub(super) free_head: NodeSlot,
     pub(super) ephemerals: usize,
     pub(super) bytes: u64,

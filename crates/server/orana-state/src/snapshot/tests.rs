@@ -3,6 +3,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use orana_core::Timestamp;
 use proptest::prelude::*;
 
 use super::*;
@@ -48,7 +49,7 @@ fn delete(path: &str) -> CommandAction {
 /// A state with three levels, three leases, many access control lists and free slots: 131 nodes.
 fn sample_state() -> State {
     let mut state = State::new();
-    state.start_entry(1, 1_000);
+    state.start_entry(1, Timestamp::from_millis(1_000));
     for _ in 0..3 {
         let grant = CommandAction::Grant {
             period_ms: 4_000,
@@ -128,7 +129,7 @@ fn check_state_works(mut state: State) {
     }
     assert_eq!(paths.len() + 1, state.stats().nodes);
     assert_eq!(state.node("/").expect("the root").descendants(), paths.len());
-    state.reapable(i64::MAX, usize::MAX);
+    state.reapable(Timestamp::MAX, usize::MAX);
     for (id, lease) in state.leases() {
         assert_eq!(state.owned_paths(id).count(), lease.owned as usize);
     }
@@ -182,7 +183,7 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
             1 => header.ephemerals = number as usize,
             2 => header.bytes ^= u64::from(number),
             3 => header.zxid = Zxid(wide),
-            4 => header.at = -wide,
+            4 => header.at = Timestamp::from_millis(-wide),
             5 => header.reapable_nodes.first = slot,
             _ => header.reapable_nodes.last = slot,
         },
@@ -286,7 +287,7 @@ fn unchanged_records_are_accepted() {
 #[test]
 fn every_single_corruption_is_rejected_or_gives_a_usable_state() {
     let mut state = State::new();
-    state.start_entry(1, 1_000);
+    state.start_entry(1, Timestamp::from_millis(1_000));
     for _ in 0..2 {
         let grant = CommandAction::Grant {
             period_ms: 4_000,

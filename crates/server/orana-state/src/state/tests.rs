@@ -1,5 +1,9 @@
 //! Tests the rules of the state machine.
 
+use std::time::Duration;
+
+use orana_core::Timestamp;
+
 use super::*;
 use crate::command::{NodeLifetime, WriteOp};
 use crate::tree::change::ChangeKind;
@@ -7,7 +11,7 @@ use crate::tree::change::ChangeKind;
 struct Fixture {
     state: State,
     index: u64,
-    at: i64,
+    at: Timestamp,
 }
 
 impl Fixture {
@@ -15,7 +19,7 @@ impl Fixture {
         Fixture {
             state: State::new(),
             index: 0,
-            at: 1000,
+            at: Timestamp::from_millis(1000),
         }
     }
 
@@ -280,18 +284,24 @@ fn unused_containers_and_expired_ttl_nodes_are_reaped() {
         Err(RejectionReason::BadArguments)
     );
     assert!(
-        fixture.state.reapable(fixture.at + 50, 10).is_empty(),
+        fixture
+            .state
+            .reapable(fixture.at + Duration::from_millis(50), 10)
+            .is_empty(),
         "the container is unused and the node has not expired"
     );
     fixture.ok("/c/x");
     fixture.delete("/c/x").expect("delete");
-    assert_eq!(fixture.state.reapable(fixture.at + 51, 10), ["/c".into(), "/t".into()]);
+    assert_eq!(
+        fixture.state.reapable(fixture.at + Duration::from_millis(51), 10),
+        ["/c".into(), "/t".into()]
+    );
     assert_eq!(
         fixture.run(None, CommandAction::Reap("/t".into())).0.result,
         Err(RejectionReason::NotEmpty),
         "not expired yet"
     );
-    fixture.at += 51;
+    fixture.at += Duration::from_millis(51);
     assert_eq!(
         fixture.run(None, CommandAction::Reap("/t".into())).0.result,
         Ok(CommandEffect::Deleted)
@@ -303,7 +313,7 @@ fn unused_containers_and_expired_ttl_nodes_are_reaped() {
 fn timestamps_never_decrease() {
     let mut fixture = Fixture::new();
     fixture.ok("/a");
-    fixture.at -= 500;
+    fixture.at -= Duration::from_millis(500);
     fixture.ok("/b");
     assert_eq!(fixture.stat("/b").ctime, fixture.stat("/a").ctime);
 }

@@ -3,6 +3,7 @@
 
 use std::ops::Deref;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::ThinArc;
 
@@ -128,8 +129,8 @@ pub(crate) struct TreeNode {
     pub(crate) czxid: Zxid,
     pub(crate) mzxid: Zxid,
     pub(crate) pzxid: Zxid,
-    pub(crate) ctime: i64,
-    pub(crate) mtime: i64,
+    pub(crate) ctime: Timestamp,
+    pub(crate) mtime: Timestamp,
     // Siblings form a linked list in the order of creation. This needs no table per parent, and the order
     // depends only on the history of commands.
     pub(crate) parent: NodeSlot,
@@ -150,7 +151,14 @@ pub(crate) struct TreeNode {
 }
 
 impl TreeNode {
-    pub(crate) fn new(name: &[u8], data: Option<&[u8]>, owner: NodeOwner, acl: AclId, zxid: Zxid, at: i64) -> TreeNode {
+    pub(crate) fn new(
+        name: &[u8],
+        data: Option<&[u8]>,
+        owner: NodeOwner,
+        acl: AclId,
+        zxid: Zxid,
+        at: Timestamp,
+    ) -> TreeNode {
         TreeNode {
             name: name.into(),
             data: data.map(ArcBytes::from),

@@ -3,6 +3,8 @@
 
 use std::borrow::Cow;
 
+use orana_core::Timestamp;
+
 use crate::id::Zxid;
 use crate::registry::registration::PUBLIC_NAMESPACE;
 use crate::state::State;
@@ -47,8 +49,8 @@ pub struct NodeRevision {
     aversion: i32,
     // An import sets these without a new zxid.
     created: i32,
-    ctime: i64,
-    mtime: i64,
+    ctime: Timestamp,
+    mtime: Timestamp,
 }
 
 impl State {

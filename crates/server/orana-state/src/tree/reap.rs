@@ -3,6 +3,9 @@
 //! deletion. The condition is checked again when the command is applied.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use orana_core::Timestamp;
 
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::state::State;
@@ -11,10 +14,10 @@ use crate::tree::change::TreeChange;
 use crate::tree::node::{NodeOwner, TreeNode};
 
 impl State {
-    /// Returns the paths of at most `limit` nodes that can be reaped at `now` (milliseconds since 1970).
+    /// Returns the paths of at most `limit` nodes that can be reaped at `now`.
     /// This may scan all containers and nodes with a time to live. Call it on a clone of the state, so
     /// that writes are not blocked.
-    pub fn reapable(&self, now: i64, limit: usize) -> Vec<Arc<str>> {
+    pub fn reapable(&self, now: Timestamp, limit: usize) -> Vec<Arc<str>> {
         let mut paths = PathBuilder::new();
         let all = self.owned_from(self.reapable_nodes.first);
         let reapable = all.filter(|slot| is_reapable(self.tree.node(*slot), now));
@@ -40,12 +43,12 @@ impl State {
     }
 }
 
-fn is_reapable(node: &TreeNode, now: i64) -> bool {
+fn is_reapable(node: &TreeNode, now: Timestamp) -> bool {
     node.children == 0
         && match node.owner() {
             // A container that never had a child is kept until it is used.
             NodeOwner::Container => node.created != 0,
-            NodeOwner::Ttl(ms) => now.saturating_sub(node.mtime) > ms as i64,
+            NodeOwner::Ttl(ms) => now - node.mtime > Duration::from_millis(ms),
             NodeOwner::Persistent | NodeOwner::Lease(_) => false,
         }
 }

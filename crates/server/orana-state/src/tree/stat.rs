@@ -1,5 +1,7 @@
 //! Metadata of a node.
 
+use orana_core::Timestamp;
+
 use crate::id::Zxid;
 
 /// Metadata of a node as ZooKeeper clients see it (`Stat` in `zookeeper.jute`).
@@ -11,10 +13,10 @@ pub struct NodeStat {
     pub mzxid: Zxid,
     /// The command that last created or deleted a direct child, or created the node.
     pub pzxid: Zxid,
-    /// Time of `czxid` in milliseconds since 1970.
-    pub ctime: i64,
-    /// Time of `mzxid` in milliseconds since 1970.
-    pub mtime: i64,
+    /// Time of `czxid`.
+    pub ctime: Timestamp,
+    /// Time of `mzxid`.
+    pub mtime: Timestamp,
     /// Number of changes of the data.
     pub version: i32,
     /// Number of creations and deletions of direct children.

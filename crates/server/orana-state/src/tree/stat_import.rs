@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::Zxid;
@@ -48,13 +49,13 @@ pub struct ImportedVersions {
     pub acl: i32,
 }
 
-/// Milliseconds since 1970, not negative.
+/// The original times of a node. They must not precede the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportedTimes {
     /// The creation.
-    pub created_at: i64,
+    pub created_at: Timestamp,
     /// The last change of the data.
-    pub modified_at: i64,
+    pub modified_at: Timestamp,
 }
 
 impl ImportedStat {
@@ -68,7 +69,7 @@ impl ImportedStat {
             .is_some_and(|versions| versions.data == -1 || versions.acl == -1);
         let has_negative_time = self
             .times
-            .is_some_and(|times| times.created_at.min(times.modified_at) < 0);
+            .is_some_and(|times| times.created_at.min(times.modified_at) < Timestamp::UNIX_EPOCH);
         if has_any_version || has_negative_time {
             return false;
         }

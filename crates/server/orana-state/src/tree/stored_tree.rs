@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use orana_core::Timestamp;
+
 use crate::command::NodeLifetime;
 use crate::id::{LeaseId, Zxid};
 use crate::path;
@@ -31,9 +33,9 @@ pub struct NodeImage<'a> {
     /// As in [`NodeStat`](crate::NodeStat).
     pub pzxid: Zxid,
     /// As in [`NodeStat`](crate::NodeStat).
-    pub ctime: i64,
+    pub ctime: Timestamp,
     /// As in [`NodeStat`](crate::NodeStat).
-    pub mtime: i64,
+    pub mtime: Timestamp,
     /// As in [`NodeStat`](crate::NodeStat).
     pub version: i32,
     /// As in [`NodeStat`](crate::NodeStat).
@@ -68,9 +70,9 @@ pub struct StateBuilder {
 }
 
 impl StateBuilder {
-    /// Starts with the reserved nodes. All commands get zxids above `zxid`. `now` is in milliseconds since 1970.
+    /// Starts with the reserved nodes. All commands get zxids above `zxid`.
     /// `None` if `zxid` leaves too few of them.
-    pub fn new(zxid: Zxid, now: i64) -> Option<StateBuilder> {
+    pub fn new(zxid: Zxid, now: Timestamp) -> Option<StateBuilder> {
         let mut state = State::new();
         state.zxid = state.zxid.max(zxid);
         state.at = now;
@@ -201,8 +203,8 @@ mod tests {
             czxid: Zxid(1),
             mzxid: Zxid(2),
             pzxid: Zxid(3),
-            ctime: 4,
-            mtime: 5,
+            ctime: Timestamp::from_millis(4),
+            mtime: Timestamp::from_millis(5),
             version: 6,
             aversion: 7,
             created_children: 8,
@@ -215,7 +217,7 @@ mod tests {
             permissions: 1,
             ..AclEntry::open()
         }];
-        let mut builder = StateBuilder::new(Zxid(3), 0).unwrap();
+        let mut builder = StateBuilder::new(Zxid(3), Timestamp::UNIX_EPOCH).unwrap();
         let leases = [LeaseId(0x0100_000b_0932_0000), LeaseId(-5)];
         for lease in leases {
             builder.add_lease(lease, 4000, [1; 16]);
@@ -237,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_new_lease_never_gets_the_id_of_an_imported_one() {
-        let mut builder = StateBuilder::new(Zxid(0), 0).unwrap();
+        let mut builder = StateBuilder::new(Zxid(0), Timestamp::UNIX_EPOCH).unwrap();
         for distance in [1, 2] {
             builder.add_lease(LeaseId(Zxid::ORIGIN.0 + distance), 4000, [1; 16]);
         }
@@ -253,7 +255,7 @@ mod tests {
     #[test]
     fn a_node_that_would_make_the_state_inconsistent_is_rejected() {
         let open = [AclEntry::open()];
-        let mut builder = StateBuilder::new(Zxid(3), 0).unwrap();
+        let mut builder = StateBuilder::new(Zxid(3), Timestamp::UNIX_EPOCH).unwrap();
         builder.add_lease(LeaseId(1), 4000, [1; 16]);
         let ephemeral = image("/e", NodeOwner::Lease(LeaseId(1)), &open);
         builder.add_node(&ephemeral).unwrap();

@@ -1,5 +1,6 @@
 //! Drains, versions of texts and the audit log.
 
+use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{
@@ -161,7 +162,7 @@ fn a_text_keeps_its_last_hundred_versions() -> Result<(), RejectionReason> {
     assert_eq!(state.audit_log().count(), 150);
 
     // After a year, the next change removes the entries and all but two versions.
-    state.start_entry(1, 366 * 86_400_000);
+    state.start_entry(1, Timestamp::from_secs(366 * 86_400));
     apply(state, set_drain("h", true))?;
     assert_eq!((state.audit_log().count(), state.versions(RULE).count()), (1, 2));
     apply(

@@ -2,8 +2,9 @@
 //! between the lists before and after, and the lists must match the status of every entry, touched or not.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use orana_core::{NamespaceId, percent};
+use orana_core::{NamespaceId, Timestamp, percent};
 use orana_state::audit::AuditedChange;
 use orana_state::registration::KindSet;
 use orana_state::setting::{CheckOutcome, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride};
@@ -21,7 +22,7 @@ const APPLICATION: &str = "/services/shop";
 const PROVIDERS: &str = "/dubbo/a.B/providers";
 const CLIENTS: usize = 3;
 /// Long enough for the settings of absent instances to expire within a test.
-const STEP_MS: i64 = 10_000;
+const STEP: Duration = Duration::from_secs(10);
 
 type Event = (ChangeKind, String);
 
@@ -139,7 +140,7 @@ impl Entry {
         let status = |status| StatusOverride {
             status,
             by: "ann".into(),
-            at: 0,
+            at: Timestamp::UNIX_EPOCH,
             holders: BTreeSet::new(),
         };
         let mut setting = InstanceSetting::default();
@@ -263,7 +264,7 @@ fn apply(state: &mut State, client: usize, step: Step) -> Vec<Event> {
     };
     let applied = state.apply(&LogEntry {
         index: state.index() + 1,
-        at: state.at() + STEP_MS,
+        at: state.at() + STEP,
         commands: vec![command],
     });
     let events = applied

@@ -3,8 +3,8 @@
 
 use std::path::PathBuf;
 
-use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, DrainId};
+use orana_core::{NamespaceId, Timestamp};
 use orana_state::audit::AuditNote;
 use orana_state::config_attributes::{AttributePatch, AttributeWrite};
 use orana_state::{
@@ -344,7 +344,7 @@ fn sample_state() -> (State, Vec<CommandOutcome>) {
     let mut state = State::new();
     let applied = state.apply(&LogEntry {
         index: 42,
-        at: 1_700_000_000_000,
+        at: Timestamp::from_millis(1_700_000_000_000),
         commands: commands(),
     });
     (state, applied.outcomes)
@@ -389,7 +389,7 @@ fn setting_commands() -> Vec<Command> {
             status_override: Some(StatusOverride {
                 status,
                 by: "ann".into(),
-                at: 5,
+                at: Timestamp::from_millis(5),
                 holders: ["a1".into()].into(),
             }),
             weight: Some(250.0),
@@ -399,7 +399,7 @@ fn setting_commands() -> Vec<Command> {
                 is_healthy: false,
                 check: "TCP".into(),
             }),
-            vacant_since: Some(7),
+            vacant_since: Some(Timestamp::from_millis(7)),
         };
         CommandAction::SetInstance(Box::new(SettingWrite {
             directory: directory.clone(),
@@ -443,8 +443,8 @@ fn import_commands() -> Vec<Command> {
         expected: Zxid(2),
         versions: Some(ImportedVersions { data: 3, acl: 4 }),
         times: Some(ImportedTimes {
-            created_at: 5,
-            modified_at: 6,
+            created_at: Timestamp::from_millis(5),
+            modified_at: Timestamp::from_millis(6),
         }),
     };
     let import = StatImport {

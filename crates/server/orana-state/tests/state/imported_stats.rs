@@ -1,5 +1,6 @@
 //! Counters, versions and times that come from another registry.
 
+use orana_core::Timestamp;
 use orana_state::stat_import::{ImportedStat, ImportedTimes, ImportedVersions, StatImport};
 use orana_state::{
     AclEntry, ChangeKind, Command, CommandAction, CommandEffect, NodeLifetime, NodeStat, RejectionReason, State,
@@ -8,8 +9,8 @@ use orana_state::{
 
 const RULE: &str = "/dubbo/config/dubbo/shop.configurators";
 const TIMES: ImportedTimes = ImportedTimes {
-    created_at: 1_000,
-    modified_at: 2_000,
+    created_at: Timestamp::from_millis(1_000),
+    modified_at: Timestamp::from_millis(2_000),
 };
 
 fn state_with(path: &str) -> State {
@@ -99,7 +100,14 @@ fn watchers_learn_of_a_new_version_and_of_nothing_else() -> Result<(), Rejection
     assert_eq!(changes, [(ChangeKind::DataSet, RULE)]);
     let stat = stat_of(state, RULE);
     assert_eq!((stat.version, stat.aversion, stat.cversion), (7, 2, 6));
-    assert_eq!((stat.ctime, stat.mtime, stat.mzxid), (1_000, 2_000, state.zxid()));
+    assert_eq!(
+        (stat.ctime, stat.mtime, stat.mzxid),
+        (
+            Timestamp::from_millis(1_000),
+            Timestamp::from_millis(2_000),
+            state.zxid()
+        )
+    );
     assert_eq!(state.versions(RULE).count(), 1, "the text is the same");
 
     let restored = State::decode([&state.encode().flatten().collect::<Vec<u8>>()]).expect("a snapshot");
@@ -142,7 +150,7 @@ fn the_nodes_of_the_server_and_impossible_values_are_rejected() {
 fn the_many_commands_of_an_import_have_one_audit_entry_in_an_hour() -> Result<(), RejectionReason> {
     let state = &mut state_with("/a");
     for (index, minutes, entries) in [(1, 0, 1), (2, 59, 1), (3, 61, 2)] {
-        state.start_entry(index, minutes * 60_000);
+        state.start_entry(index, Timestamp::from_secs(minutes * 60));
         import(state, counter("/a", 1))?;
         assert_eq!(state.audit_log().count(), entries);
     }

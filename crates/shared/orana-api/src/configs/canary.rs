@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigPath, VersionSummary};
@@ -104,7 +105,7 @@ pub struct CanaryRelease {
     /// The label of its clients, as `KEY=VALUE`.
     pub label: Option<String>,
     /// When it was started or last changed, in milliseconds since the Unix epoch.
-    pub since: i64,
+    pub since: Timestamp,
     /// Stands for the version that was live at its start. It differs from the `etag` of the configuration if that was
     /// written since.
     #[serde(default)]
@@ -219,7 +220,7 @@ pub struct CanaryEvent {
     /// The number of the command.
     pub revision: i64,
     /// When it happened, in milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
     /// The addresses of the release's clients; empty if it selects them by label.
     pub addresses: Vec<String>,
     /// The label of its clients, as `KEY=VALUE`.

@@ -1,5 +1,6 @@
 //! Unpublished texts, one for each author and configuration.
 
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::ConfigPath;
@@ -38,7 +39,7 @@ pub struct Draft {
     /// The `etag` of the content that the author started from.
     pub based_on: Option<String>,
     /// When it was saved, in milliseconds since the Unix epoch.
-    pub at: i64,
+    pub at: Timestamp,
 }
 
 /// Saves a draft.

@@ -207,7 +207,7 @@ impl TokensTemplate<'_> {
             Some(at) => self
                 .request
                 .say("access-expires-in")
-                .markup("time", self.request.duration(at - self.request.now))
+                .markup("time", self.request.duration((at - self.request.now).as_millis()))
                 .html(),
         }
     }

@@ -115,11 +115,12 @@ impl DrainsTemplate<'_> {
                 request.say("drains-safe-later"),
             ),
             DrainState::Applying => (
-                (request.now - status.drain.at) as f64 / (safe_at - status.drain.at).max(1) as f64,
+                (request.now - status.drain.at).as_millis() as f64
+                    / (safe_at - status.drain.at).as_millis().max(1) as f64,
                 request.say("drains-applying-now"),
                 request
                     .say("drains-safe-in")
-                    .markup("duration", request.duration(safe_at - request.now + 999)),
+                    .markup("duration", request.duration((safe_at - request.now).as_millis() + 999)),
             ),
             DrainState::Safe => (
                 1.0,

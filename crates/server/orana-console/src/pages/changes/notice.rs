@@ -1,8 +1,11 @@
 //! Confirms a change on the page that follows it, and shows how many clients have it.
 
+use std::time::Duration;
+
 use askama::Template;
 use orana_api::changes::{ChangeDetails, GetChange};
 use orana_api::configs::{ListListeners, ListenerCounts};
+use orana_core::Timestamp;
 
 use super::ChangeRow;
 use super::preview::MAX_SHOWN_WRITES;
@@ -12,7 +15,7 @@ use crate::ui::{self, Level};
 use crate::words::Sentence;
 
 /// A client that polls is no listener between two requests, so the page keeps looking for this long.
-const SETTLING_MS: i64 = 10_000;
+const SETTLING_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Template)]
 #[template(path = "changes/notice.html")]
@@ -21,7 +24,7 @@ struct NoticeTemplate<'a> {
     row: ChangeRow<'a>,
     heading: Sentence,
     level: Level,
-    revert_at: Option<i64>,
+    revert_at: Option<Timestamp>,
     is_settling: bool,
 }
 
@@ -101,6 +104,6 @@ async fn describe(request: &PageRequest, id: &str) -> ApiResult<Html> {
         heading: delivery.heading(request),
         level: delivery.level(),
         revert_at: change.revert_at,
-        is_settling: delivery.level() == Level::Info || request.now - change.entry.at < SETTLING_MS,
+        is_settling: delivery.level() == Level::Info || request.now - change.entry.at < SETTLING_TIME,
     }))
 }

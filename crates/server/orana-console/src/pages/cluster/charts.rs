@@ -1,17 +1,20 @@
 //! The charts of one member in the last hour.
 
+use std::time::Duration;
+
 use orana_api::cluster::{MetricHistory, MetricSample};
+use orana_core::Timestamp;
 
 use crate::html::Html;
 use crate::request::PageRequest;
 use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart};
 use crate::words::Sentence;
 
-const HOUR_MS: i64 = 3_600_000;
+const MAX_PERIOD: Duration = Duration::from_hours(1);
 /// A member that has just started gets a shorter axis, but not shorter than this.
-const MIN_PERIOD_MS: i64 = 300_000;
+const MIN_PERIOD: Duration = Duration::from_mins(5);
 /// A step without writes has no latency. Its neighbors are joined if they are this close.
-const MAX_LATENCY_GAP_MS: i64 = 300_000;
+const MAX_LATENCY_GAP: Duration = Duration::from_mins(5);
 /// The protocol adapters, with the class of their line.
 const CLIENT_LINES: [(&str, &str); 5] = [
     ("nacos", "series-1"),
@@ -30,10 +33,10 @@ struct ChartMaker<'a> {
 pub(super) fn draw(request: &PageRequest, history: &MetricHistory, mut marks: Vec<ChartMark>) -> Vec<Html> {
     let first = history.samples.first().map_or(request.now, |sample| sample.at);
     let period = ChartPeriod {
-        from: first.clamp(request.now - HOUR_MS, request.now - MIN_PERIOD_MS),
+        from: first.clamp(request.now - MAX_PERIOD, request.now - MIN_PERIOD),
         to: request.now,
         // Samples are a little further apart than their step.
-        step: history.step_ms * 3 / 2,
+        step: Duration::from_millis(history.step_ms) * 3 / 2,
     };
     marks.retain(|mark| mark.at >= period.from);
     marks.sort_by_key(|mark| mark.at);
@@ -70,7 +73,7 @@ pub(super) fn draw(request: &PageRequest, history: &MetricHistory, mut marks: Ve
 }
 
 impl ChartMaker<'_> {
-    fn points(&self, value: impl Fn(&MetricSample) -> Option<f64>) -> Vec<(i64, f64)> {
+    fn points(&self, value: impl Fn(&MetricSample) -> Option<f64>) -> Vec<(Timestamp, f64)> {
         let samples = self.samples.iter().filter(|sample| sample.at >= self.period.from);
         samples.filter_map(|sample| Some((sample.at, value(sample)?))).collect()
     }
@@ -80,7 +83,7 @@ impl ChartMaker<'_> {
         let points = self.points(value);
         let mut period = self.period;
         if matches!(unit, ChartUnit::Millis) {
-            period.step = period.step.max(MAX_LATENCY_GAP_MS);
+            period.step = period.step.max(MAX_LATENCY_GAP);
         }
         LineChart {
             value: points.last().map(|(_, value)| *value),

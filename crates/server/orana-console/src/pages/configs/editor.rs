@@ -5,6 +5,7 @@ use orana_api::configs::{
     ConfigAttributes, ConfigName, DeleteDraft, GetDraft, GetVersion, ListConfigs, PutConfig, PutDraft,
 };
 use orana_api::{Message, MessageCode, Problem, ProblemCode, message};
+use orana_core::Timestamp;
 
 use super::content::{self, MAX_COLORED_BYTES};
 use super::line_endings::restore_line_endings;
@@ -170,8 +171,8 @@ async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
     content::syntax_status(request, syntax, &validation_warnings)
 }
 
-/// `saved` has the time of the draft, in milliseconds since 1970.
-fn draft_status(request: &PageRequest, saved: ApiResult<Option<i64>>) -> Html {
+/// `saved` has the time of the draft.
+fn draft_status(request: &PageRequest, saved: ApiResult<Option<Timestamp>>) -> Html {
     match saved {
         Ok(Some(at)) => ui::state(
             Level::Info,

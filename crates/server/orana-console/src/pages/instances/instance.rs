@@ -8,7 +8,7 @@ use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
 use orana_api::traffic::{GetTraffic, InstanceShare};
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
-use orana_core::Address;
+use orana_core::{Address, Timestamp};
 
 use super::facts::{self, Figure};
 use super::{level, link_of, read, service_link};
@@ -63,8 +63,7 @@ struct CauseNotice {
     level: Level,
     heading: Sentence,
     effect: Sentence,
-    /// Milliseconds since 1970.
-    since: Option<i64>,
+    since: Option<Timestamp>,
 }
 
 pub(super) async fn show(request: &PageRequest, service: &str, address: &str) -> PageResult {
@@ -171,7 +170,7 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
 }
 
 /// When a cause began, if the event log shows that. Its newest entry comes first.
-fn start_of(cause: StateCause, entries: &[EventEntry]) -> Option<i64> {
+fn start_of(cause: StateCause, entries: &[EventEntry]) -> Option<Timestamp> {
     let event = match cause {
         StateCause::SelfPreservation => EventKind::SelfPreservation,
         StateCause::Disconnected => EventKind::Disconnected,

@@ -1,7 +1,10 @@
 //! The charts of calls, errors and times: of all calls together, and with one line for each method.
 
+use std::time::Duration;
+
 use askama::Template;
 use orana_api::monitor::{CallStatistics, Series, SeriesMark};
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 
 use crate::html::Html;
@@ -9,7 +12,7 @@ use crate::request::PageRequest;
 use crate::ui::{self, ChartLine, ChartMark, ChartPeriod, ChartUnit, LineChart, drained_name};
 use crate::words::Sentence;
 
-pub(super) const DAY_MS: i64 = 86_400_000;
+pub(super) const DAY: Duration = Duration::from_hours(24);
 /// The colors of the lines of methods, and so their number.
 pub(super) const METHOD_CLASSES: [&str; 5] = ["series-1", "series-2", "series-3", "series-5", "series-4"];
 /// A share of errors from which a row is marked.
@@ -50,7 +53,7 @@ impl Measure {
 
     /// Reports of the last minutes are still missing, so their number of calls would look like a drop. It is shown
     /// only while there is nothing else.
-    fn points(self, series: &Series) -> Vec<(i64, f64)> {
+    fn points(self, series: &Series) -> Vec<(Timestamp, f64)> {
         let needs_complete = self == Measure::Calls && series.points.iter().any(|point| point.complete);
         let value = |calls: &CallStatistics| match self {
             Measure::Calls => calls.calls_per_minute,
@@ -78,7 +81,7 @@ impl Measure {
             period: ChartPeriod {
                 from: series.from,
                 to: series.to,
-                step: series.step_ms,
+                step: Duration::from_millis(series.step_ms),
             },
             lines: Vec::new(),
             marks: series.marks.iter().map(|mark| labeled(request, mark)).collect(),
@@ -167,7 +170,7 @@ pub(super) fn total_charts(request: &PageRequest, series: &Series, yesterday: Op
             chart.lines.push(ChartLine {
                 label: request.say("monitor-yesterday").html(),
                 class: "series-4",
-                points: points.map(|(at, value)| (at + DAY_MS, value)).collect(),
+                points: points.map(|(at, value)| (at + DAY, value)).collect(),
             });
         }
         chart.html()

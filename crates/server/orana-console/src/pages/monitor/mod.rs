@@ -3,11 +3,14 @@
 mod charts;
 mod top_list;
 
+use std::time::Duration;
+
 use askama::Template;
-use charts::{DAY_MS, METHOD_CLASSES, MethodSeries};
+use charts::{DAY, METHOD_CLASSES, MethodSeries};
 pub(super) use charts::{call_cells, call_charts};
 use orana_api::monitor::{GetSeries, Grouping, ListTop, Series, SeriesPoint};
 use orana_api::{PointInTime, Side};
+use orana_core::Timestamp;
 
 use crate::html::Html;
 use crate::link::Link;
@@ -17,9 +20,9 @@ use crate::ui::{self, service_name};
 use crate::words::Sentence;
 
 /// The shortest time that zooming in leads to.
-const MIN_SPAN_MS: i64 = 300_000;
+const MIN_SPAN: Duration = Duration::from_mins(5);
 /// The longest time that zooming out leads to.
-const MAX_SPAN_MS: i64 = 30 * DAY_MS;
+const MAX_SPAN: Duration = Duration::from_hours(30 * 24);
 const FILTERS: [&str; 4] = ["service", "method", "application", "host"];
 const SPANS: [&str; 5] = ["1h", "6h", "24h", "7d", "30d"];
 /// The rows of a top list.
@@ -160,8 +163,10 @@ async fn read_charts(request: &PageRequest, top: &ListTop, series: &Series) -> A
     let by_method = charts::method_charts(request, series, &read_methods(request, top).await?);
     let total = if request.flag("yesterday") {
         let query = GetSeries {
-            from: Some(PointInTime::At((series.from - DAY_MS).max(0))),
-            to: Some(PointInTime::At((series.to - 1 - DAY_MS).max(0))),
+            from: Some(PointInTime::At((series.from - DAY).max(Timestamp::UNIX_EPOCH))),
+            to: Some(PointInTime::At(
+                (series.to - Duration::from_millis(1) - DAY).max(Timestamp::UNIX_EPOCH),
+            )),
             ..series_of(top)
         };
         let yesterday = request.call(&query).await?;
@@ -261,15 +266,18 @@ impl MonitorTemplate<'_> {
     fn time_buttons(&self) -> [Shortcut; 4] {
         let request = self.request;
         let Series { from, to, .. } = *self.series;
-        let half = ((to - from) / 2).max(MIN_SPAN_MS);
-        let button = |from: i64, to: i64, label: Sentence| Shortcut {
-            link: request.here().with("from", from.max(0)).with("to", (to - 1).max(0)),
+        let half = ((to - from) / 2).max(MIN_SPAN);
+        let button = |from: Timestamp, to: Timestamp, label: Sentence| Shortcut {
+            link: request
+                .here()
+                .with("from", from.max(Timestamp::UNIX_EPOCH))
+                .with("to", (to - Duration::from_millis(1)).max(Timestamp::UNIX_EPOCH)),
             label,
         };
         [
             button(from - half, to - half, request.say("monitor-earlier")),
             button(from + half, to + half, request.say("monitor-later")),
-            button(to - MAX_SPAN_MS.min(4 * half), to, request.say("monitor-zoom-out")),
+            button(to - MAX_SPAN.min(half * 4), to, request.say("monitor-zoom-out")),
             button(to - half, to, request.say("monitor-zoom-in")),
         ]
     }

@@ -27,7 +27,7 @@ struct ExportTemplate<'a> {
 fn download(request: &PageRequest, exported: ExportedConfigs) -> PageResult {
     let bytes = BASE64_STANDARD.decode(exported.archive.unwrap_or_default());
     let bytes = bytes.map_err(|error| Problem::new(ProblemCode::Internal, error.to_string()))?;
-    let now = chrono::DateTime::from_timestamp_millis(request.now).unwrap_or_default();
+    let now = chrono::DateTime::from_timestamp_millis(request.now.as_millis()).unwrap_or_default();
     let disposition = format!(
         "attachment; filename=\"configs-{}-{}.zip\"",
         encode_segment(&request.namespace),

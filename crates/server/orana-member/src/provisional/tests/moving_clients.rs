@@ -8,10 +8,10 @@ fn a_change_is_merged_although_its_client_renews_at_the_quorum_since() {
     let mut overlay = quorum.isolate();
     overlay.write(&register(1, "new"), CUT, &[]);
     overlay.write(&register(2, "new"), CUT, &[]);
-    review(&mut overlay, CUT + PERIOD_MS, true);
-    overlay.forget_ended(CUT + PERIOD_MS);
+    review(&mut overlay, after_cut(PERIOD_MS), true);
+    overlay.forget_ended(after_cut(PERIOD_MS));
     assert!(listed(&overlay.state).is_empty());
-    quorum.merge(&overlay, CUT + PERIOD_MS);
+    quorum.merge(&overlay, after_cut(PERIOD_MS));
     assert_eq!(listed(&quorum.state), ["new:1"]);
 }
 
@@ -19,14 +19,14 @@ fn a_change_is_merged_although_its_client_renews_at_the_quorum_since() {
 fn an_expired_instance_does_not_return_with_an_outdated_record() {
     let mut quorum = Quorum::with_instances(&[1, 2]);
     // The fork has this one, although it has not changed the record.
-    quorum.request(register(2, "old"), CUT - 1);
+    quorum.request(register(2, "old"), CUT - Duration::from_millis(1));
     let mut overlay = quorum.isolate();
-    quorum.request(register(1, "new"), CUT + 1);
+    quorum.request(register(1, "new"), after_cut(1));
     for port in [1, 2] {
-        renew(&mut overlay, port, CUT + 2500);
-        quorum.expire(port, CUT + 4000);
+        renew(&mut overlay, port, after_cut(2500));
+        quorum.expire(port, after_cut(4000));
     }
-    quorum.merge(&overlay, CUT + 4000);
+    quorum.merge(&overlay, after_cut(4000));
     assert_eq!(listed(&quorum.state), ["old:2"]);
 }
 
@@ -35,13 +35,13 @@ fn a_registration_without_a_change_wins_over_an_earlier_ending_at_another_minori
     for is_ending_first in [false, true] {
         let mut quorum = Quorum::with_instances(&[1]);
         let mut overlays = [quorum.isolate(), quorum.isolate()];
-        overlays[0].write(&register(1, "old"), CUT + 1, &[]);
+        overlays[0].write(&register(1, "old"), after_cut(1), &[]);
         overlays[1].write(&deregister(1), CUT, &[]);
         if is_ending_first {
             overlays.reverse();
         }
         for overlay in &overlays {
-            quorum.merge(overlay, CUT + 100);
+            quorum.merge(overlay, after_cut(100));
         }
         assert_eq!(listed(&quorum.state), ["old:1"]);
     }
@@ -52,14 +52,14 @@ fn a_command_that_has_waited_counts_from_the_time_of_its_client() {
     let waiting = register(1, "new").with_client_time(CUT);
     let mut quorum = Quorum::default();
     let mut overlay = quorum.isolate();
-    quorum.request(deregister(1), CUT + 1000);
-    overlay.write(&waiting, CUT + 2000, &[]);
-    quorum.merge(&overlay, CUT + 2000);
+    quorum.request(deregister(1), after_cut(1000));
+    overlay.write(&waiting, after_cut(2000), &[]);
+    quorum.merge(&overlay, after_cut(2000));
     assert!(listed(&quorum.state).is_empty());
 
     let mut overlay = Quorum::default().isolate();
-    overlay.write(&deregister(1).with_client_time(CUT + 1000), CUT + 2000, &[]);
-    assert!(overlay.write(&waiting, CUT + 2000, &[]).result.is_ok());
+    overlay.write(&deregister(1).with_client_time(after_cut(1000)), after_cut(2000), &[]);
+    assert!(overlay.write(&waiting, after_cut(2000), &[]).result.is_ok());
     assert!(listed(&overlay.state).is_empty());
 }
 
@@ -67,11 +67,11 @@ fn a_command_that_has_waited_counts_from_the_time_of_its_client() {
 fn a_merge_repairs_what_a_late_command_has_overwritten() {
     let mut quorum = Quorum::default();
     let mut overlay = quorum.isolate();
-    overlay.write(&register(1, "new"), CUT + 1, &[]);
+    overlay.write(&register(1, "new"), after_cut(1), &[]);
     // Another member of the minority merges first.
-    quorum.merge(&overlay, CUT + 100);
-    quorum.apply(&register(1, "old").with_client_time(CUT), CUT + 101);
-    quorum.merge(&overlay, CUT + 102);
+    quorum.merge(&overlay, after_cut(100));
+    quorum.apply(&register(1, "old").with_client_time(CUT), after_cut(101));
+    quorum.merge(&overlay, after_cut(102));
     assert_eq!(listed(&quorum.state), ["new:1"]);
 }
 
@@ -83,9 +83,9 @@ fn a_member_does_not_take_over_what_its_log_has_superseded() {
     early.write(&deregister(2), CUT, &[]);
     early.write(&register(3, "early"), CUT, &[]);
     for command in [register(1, "late"), register(2, "late"), deregister(3)] {
-        quorum.request(command, CUT + 1);
+        quorum.request(command, after_cut(1));
     }
-    let mut late = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT + 2);
+    let mut late = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), after_cut(2));
     late.receive_update(early.update_after(Cursor::default()), &quorum.actions, &[]);
     assert_eq!(listed(&late.state), ["late:1", "late:2"]);
 }
@@ -100,9 +100,9 @@ fn a_member_that_has_expired_an_instance_too_early_gets_it_again() {
     let update = first.update_after(Cursor::default());
     let cursor = update.next;
     second.receive_update(update, &quorum.actions, &[]);
-    renew(&mut first, 1, CUT + PERIOD_MS - 1);
-    review(&mut first, CUT + PERIOD_MS, false);
-    review(&mut second, CUT + PERIOD_MS, false);
+    renew(&mut first, 1, after_cut(PERIOD_MS - 1));
+    review(&mut first, after_cut(PERIOD_MS), false);
+    review(&mut second, after_cut(PERIOD_MS), false);
     assert!(!second.receive_update(first.update_after(cursor), &quorum.actions, &[]));
     assert!(second.receive_update(first.update_after(Cursor::default()), &quorum.actions, &[]));
     assert_eq!(listed(&second.state), ["new:1"]);
@@ -114,11 +114,11 @@ fn a_new_fork_does_not_list_again_what_has_renewed_nowhere() {
     let mut overlay = quorum.isolate();
     renew(&mut overlay, 1, CUT);
     renew(&mut overlay, 2, CUT);
-    renew(&mut overlay, 3, CUT + 2000);
-    review(&mut overlay, CUT + PERIOD_MS, false);
+    renew(&mut overlay, 3, after_cut(2000));
+    review(&mut overlay, after_cut(PERIOD_MS), false);
     assert_eq!(listed(&overlay.state), ["old:3"]);
-    quorum.request(register(2, "new"), CUT + PERIOD_MS);
-    overlay.rebase(quorum.state.clone(), &quorum.actions, CUT + PERIOD_MS);
+    quorum.request(register(2, "new"), after_cut(PERIOD_MS));
+    overlay.rebase(quorum.state.clone(), &quorum.actions, after_cut(PERIOD_MS));
     assert_eq!(listed(&overlay.state), ["new:2", "old:3"]);
     assert_eq!(overlay.unresponsive_leases(&overlay.base).len(), 2);
 }

@@ -37,7 +37,7 @@ fn add(port: u16) -> Command {
 fn quorum_with(commands: impl IntoIterator<Item = Command>) -> Quorum {
     let mut quorum = Quorum::default();
     for command in commands {
-        quorum.request(command, 0);
+        quorum.request(command, Timestamp::UNIX_EPOCH);
     }
     quorum
 }
@@ -63,9 +63,9 @@ fn an_expired_lease_returns_whole_or_not_at_all() {
         if let Some(command) = at_minority {
             overlay.write(&command, CUT, &[]);
         }
-        overlay.renew(lease(), CUT + 2500, &[]);
-        quorum.apply(&expire(), CUT + 4000);
-        quorum.merge(&overlay, CUT + 4000);
+        overlay.renew(lease(), after_cut(2500), &[]);
+        quorum.apply(&expire(), after_cut(4000));
+        quorum.merge(&overlay, after_cut(4000));
         assert_eq!(listed(&quorum.state), expected, "case {number}");
         assert_eq!(
             quorum.state.lease(lease()).is_some(),
@@ -80,8 +80,8 @@ fn a_registration_is_merged_although_its_lease_is_renewed_at_the_quorum_since() 
     let mut quorum = quorum_with([grant(), add(1)]);
     let mut overlay = quorum.isolate();
     overlay.write(&add(2), CUT, &[]);
-    review(&mut overlay, CUT + PERIOD_MS, true);
-    quorum.merge(&overlay, CUT + PERIOD_MS);
+    review(&mut overlay, after_cut(PERIOD_MS), true);
+    quorum.merge(&overlay, after_cut(PERIOD_MS));
     assert_eq!(listed(&quorum.state), ["shared:1", "shared:2"]);
 }
 
@@ -89,10 +89,10 @@ fn a_registration_is_merged_although_its_lease_is_renewed_at_the_quorum_since() 
 fn a_zookeeper_session_is_neither_retained_nor_granted_again() {
     let mut quorum = quorum_with([grant()]);
     let mut overlay = quorum.isolate();
-    assert!(overlay.renew(lease(), CUT + 2500, &[]));
+    assert!(overlay.renew(lease(), after_cut(2500), &[]));
     assert!(overlay.retained.is_empty());
-    quorum.apply(&expire(), CUT + 4000);
-    assert!(overlay.plan(&quorum.state, &quorum.actions, CUT + 4000).is_empty());
+    quorum.apply(&expire(), after_cut(4000));
+    assert!(overlay.plan(&quorum.state, &quorum.actions, after_cut(4000)).is_empty());
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn each_member_of_a_minority_retains_a_provisional_lease_until_it_ends() {
     for overlay in [&mut first, &mut second] {
         assert_eq!(overlay.newly_retained, [lease()]);
         assert!(overlay.take_ended_retained().is_empty());
-        review(overlay, CUT + PERIOD_MS, false);
+        review(overlay, after_cut(PERIOD_MS), false);
         assert_eq!(overlay.take_ended_retained(), [lease()]);
     }
 }

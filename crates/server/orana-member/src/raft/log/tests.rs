@@ -9,6 +9,7 @@ use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftS
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::vote::leader_id_adv::LeaderId;
 use openraft::{EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftLogReader, RaftSnapshotBuilder};
+use orana_core::Timestamp;
 use orana_state::{Command, CommandAction};
 use parking_lot::Mutex;
 use tempfile::TempDir;
@@ -108,7 +109,7 @@ fn entry(term: u64, index: u64) -> RaftEntry {
         number: index,
     };
     let commands = CommandEntry {
-        at: 1_700_000_000_000,
+        at: Timestamp::from_millis(1_700_000_000_000),
         first: CommandBatch {
             origin,
             commands: Arc::default(),

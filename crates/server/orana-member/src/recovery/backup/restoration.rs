@@ -9,7 +9,7 @@ use orana_state::State;
 use super::{BackupChecker, BackupError, BackupHeader, random_id};
 use crate::peer::ClusterId;
 use crate::raft::LogEnd;
-use crate::runtime::clock::unix_ms;
+use crate::runtime::clock::wall_time;
 use crate::store::{MemberIdentity, MemberStore, StoreError};
 
 const BUFFER_BYTES: usize = 256 << 10;
@@ -30,7 +30,7 @@ pub fn restore_backup(
 ) -> Result<(BackupHeader, ClusterId), BackupError> {
     expect_empty(directory)?;
     let (header, mut state) = read_backup(backup)?;
-    state.prepare_for_new_cluster(unix_ms());
+    state.prepare_for_new_cluster(wall_time());
     Ok((header, create_data_directory(directory, state)?))
 }
 

@@ -2,8 +2,10 @@
 //! memory: a member that lacks one asks the follower again.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
 use orana_api::site_drains::{DrainReport, FollowerDrain, FollowerDrainState};
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -13,9 +15,9 @@ use crate::governance::dry_run::MAX_LISTED;
 use crate::sites::printable;
 
 /// A follower that has an open drain reports several times in each second.
-const RESPONSE_MS: i64 = 5_000;
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// An answer from before the drain can be on its way to the follower for this time.
-const TRANSIT_MS: i64 = 5_000;
+const MAX_TRANSIT_TIME: Duration = Duration::from_secs(5);
 const MAX_CONSUMERS: usize = 10_000_000;
 
 /// By the id of the follower.
@@ -24,8 +26,7 @@ pub(crate) struct FollowerContacts(Mutex<HashMap<String, FollowerContact>>);
 
 #[derive(Default)]
 struct FollowerContact {
-    /// Milliseconds since 1970.
-    last_contact_at: i64,
+    last_contact_at: Timestamp,
     /// By the revision of the drain.
     reports: HashMap<i64, DrainReport>,
 }
@@ -35,8 +36,15 @@ struct FollowerContact {
 pub(crate) struct HeardFollower {
     pub(super) id: String,
     /// The clocks of the members can differ, so this is no point in time.
-    pub(super) silent_ms: i64,
+    silent_ms: u64,
     report: Option<DrainReport>,
+}
+
+impl HeardFollower {
+    /// The time since the member last heard from the follower.
+    pub(super) fn silence(&self) -> Duration {
+        Duration::from_millis(self.silent_ms)
+    }
 }
 
 /// Another site has written all of it.
@@ -62,7 +70,7 @@ impl FollowerContacts {
         follower: &FollowerRecord,
         reports: Vec<DrainReport>,
         running: &BTreeSet<i64>,
-        now: i64,
+        now: Timestamp,
     ) -> BTreeSet<i64> {
         let mut contacts = self.0.lock();
         let contact = contacts.entry(follower.id()).or_default();
@@ -77,10 +85,10 @@ impl FollowerContacts {
     }
 
     /// Each follower, with its report on the drain with this revision.
-    pub(crate) fn heard(&self, drain: Option<i64>, now: i64) -> Vec<HeardFollower> {
+    pub(crate) fn heard(&self, drain: Option<i64>, now: Timestamp) -> Vec<HeardFollower> {
         let describe = |(id, contact): (&String, &FollowerContact)| HeardFollower {
             id: id.clone(),
-            silent_ms: now - contact.last_contact_at,
+            silent_ms: (now - contact.last_contact_at).as_millis() as u64,
             report: drain.and_then(|revision| contact.reports.get(&revision).cloned()),
         };
         self.0.lock().iter().map(describe).collect()
@@ -98,23 +106,23 @@ pub(super) fn evaluate(
     follower: &FollowerRecord,
     drain: &DrainRecord,
     heard: &[HeardFollower],
-    now: i64,
+    now: Timestamp,
 ) -> FollowerDrain {
     let id = follower.id();
     let own = heard.iter().filter(|one| one.id == id);
-    let reports = own.filter_map(|one| Some((one.report.as_ref()?, one.silent_ms)));
+    let reports = own.filter_map(|one| Some((one.report.as_ref()?, one.silence())));
     // A confirmation stays true. Of the other reports, the newest one counts.
-    let best = reports.min_by_key(|(report, silent_ms)| (!report.is_notified, *silent_ms));
-    let silent_ms = best.map_or(now - drain.at, |(_, silent_ms)| silent_ms);
+    let best = reports.min_by_key(|(report, silence)| (!report.is_notified, *silence));
+    let silence = best.map_or(now - drain.at, |(_, silence)| silence);
     let report = best.map(|(report, _)| report);
     // Either the follower has read the list without the instance by then, or its copies have expired. Its consumers
     // that poll need about as long to notice that as to apply a list.
-    let waits_until = drain.at + TRANSIT_MS + follower.keep_ms() + drain.apply_ms;
+    let waits_until = drain.at + MAX_TRANSIT_TIME + follower.keep + drain.apply_time();
     let state = if report.is_some_and(|report| report.is_notified) {
         FollowerDrainState::Notified
     } else if now >= waits_until {
         FollowerDrainState::Expired
-    } else if silent_ms > RESPONSE_MS {
+    } else if silence > RESPONSE_TIMEOUT {
         FollowerDrainState::NoResponse
     } else {
         FollowerDrainState::Notifying
@@ -130,8 +138,6 @@ pub(super) fn evaluate(
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use orana_api::drains::DrainConsumers;
     use orana_api::site_drains::FollowerDrainState::{Expired, NoResponse, Notified, Notifying};
 
@@ -144,7 +150,7 @@ mod tests {
             site: "west".to_owned(),
             account: account.to_owned(),
             keep: Duration::from_secs(60),
-            written_at: 0,
+            written_at: Timestamp::UNIX_EPOCH,
         }
     }
 
@@ -172,8 +178,10 @@ mod tests {
             (&[("own", 1_000, true), ("own", 9_000, false)], 99_000, Notified),
             (&[("other", 9_000, true)], 10_000, NoResponse),
         ] {
+            let now = Timestamp::from_millis(now);
             let mut heard = Vec::new();
             for &(account, at, is_notified) in reports {
+                let at = Timestamp::from_millis(at);
                 let member = FollowerContacts::default();
                 member.note(&west(account), vec![report(DRAIN, is_notified)], &[DRAIN].into(), at);
                 heard.extend(member.heard(Some(DRAIN), now));
@@ -189,12 +197,25 @@ mod tests {
         let mut large = report(DRAIN, true);
         large.consumers.notified = usize::MAX;
         large.without_provider = vec!["\x1b".repeat(10_000); 100];
-        let confirmed = contacts.note(&west(""), vec![large, report(DRAIN + 1, true)], &[DRAIN].into(), 0);
+        let confirmed = contacts.note(
+            &west(""),
+            vec![large, report(DRAIN + 1, true)],
+            &[DRAIN].into(),
+            Timestamp::UNIX_EPOCH,
+        );
         assert_eq!(confirmed, BTreeSet::from([DRAIN]));
 
-        let kept = contacts.heard(Some(DRAIN), 0).remove(0).report.unwrap();
+        let kept = contacts
+            .heard(Some(DRAIN), Timestamp::UNIX_EPOCH)
+            .remove(0)
+            .report
+            .unwrap();
         assert_eq!((kept.consumers.notified, kept.without_provider.len()), (0, MAX_LISTED));
         assert!(kept.without_provider[0].len() < 3_000 && !kept.without_provider[0].contains('\x1b'));
-        assert!(contacts.note(&west(""), Vec::new(), &BTreeSet::new(), 0).is_empty());
+        assert!(
+            contacts
+                .note(&west(""), Vec::new(), &BTreeSet::new(), Timestamp::UNIX_EPOCH)
+                .is_empty()
+        );
     }
 }

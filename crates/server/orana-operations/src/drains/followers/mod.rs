@@ -19,8 +19,9 @@ use orana_api::site_drains::{
 };
 use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_api::{TimeSpan, message};
+use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
 
@@ -40,7 +41,7 @@ pub(super) const MAX_OPEN_DRAINS: usize = 256;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_FOLLOWERS_OF_ACCOUNT: usize = 16;
 /// A follower that has not asked for this time does not answer.
-const SILENCE_MS: i64 = 60_000;
+const MAX_SILENCE: Duration = Duration::from_secs(60);
 /// No record can be written without quorum, so a new leader first gives each follower this time to ask.
 const LEADER_GRACE: Duration = Duration::from_secs(60);
 
@@ -86,7 +87,7 @@ impl Operations {
             let running: BTreeSet<i64> = drains.iter().map(|drain| drain.created.0).collect();
             let confirmed = self
                 .followers
-                .note(&follower, std::mem::take(&mut reports), &running, unix_ms());
+                .note(&follower, std::mem::take(&mut reports), &running, wall_time());
             drains.retain(|drain| !confirmed.contains(&drain.created.0));
             // Those that the follower works on stay open.
             drains.sort_by_key(|drain| !reported.contains(&drain.created.0));
@@ -133,7 +134,7 @@ impl Operations {
             site: request.follower.clone(),
             account: account.to_owned(),
             keep,
-            written_at: 0,
+            written_at: Timestamp::UNIX_EPOCH,
         })
     }
 
@@ -141,7 +142,7 @@ impl Operations {
         let mut of_account = self.member.read(FollowerRecord::all);
         of_account.retain(|known| known.account == follower.account);
         match of_account.iter().find(|known| known.site == follower.site) {
-            Some(known) if !known.is_outdated(follower.keep, unix_ms()) => Ok(()),
+            Some(known) if !known.is_outdated(follower.keep, wall_time()) => Ok(()),
             None if of_account.len() >= MAX_FOLLOWERS_OF_ACCOUNT => Err(OperationError::conflict(format!(
                 "{MAX_FOLLOWERS_OF_ACCOUNT} sites follow this one with the same token; give each site its own"
             ))),
@@ -191,16 +192,18 @@ impl Operations {
             return Vec::new();
         }
         let heard: Vec<HeardFollower> = self.ask_members(&MemberQuery::Followers(None)).await;
-        let now = unix_ms();
+        let now = wall_time();
         let sees_accounts = !caller.is_guest() && caller.scopes().is_none();
         let describe = |follower: FollowerRecord| {
             let id = follower.id();
             let own = heard.iter().filter(|one| one.id == id);
-            let last_contact_at = own.map(|one| now - one.silent_ms).fold(follower.written_at, i64::max);
+            let last_contact_at = own
+                .map(|one| now - one.silence())
+                .fold(follower.written_at, Timestamp::max);
             SiteFollower {
                 name: follower.site,
                 account: Some(follower.account).filter(|account| sees_accounts && !account.is_empty()),
-                responsive: now - last_contact_at < SILENCE_MS,
+                responsive: now - last_contact_at < MAX_SILENCE,
                 last_contact_at,
                 keep: TimeSpan(follower.keep),
             }
@@ -216,12 +219,12 @@ impl Operations {
         }
         let query = MemberQuery::Followers(Some(drain.created.0));
         let heard: Vec<HeardFollower> = self.ask_members(&query).await;
-        let now = unix_ms();
+        let now = wall_time();
         followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
     }
 
     /// Forgets the followers whose copies must have gone.
-    pub(crate) fn forget_abandoned_followers(&self, now: i64) {
+    pub(crate) fn forget_abandoned_followers(&self, now: Timestamp) {
         let followers = self.member.read(FollowerRecord::all);
         self.followers.retain(&followers);
         if self.member.status().leading_for < Some(LEADER_GRACE) || !self.member.has_quorum() {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
@@ -10,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::MAX_KEEP;
 
 /// A follower that goes on asking gets its record written again after this time.
-const REFRESH_MS: i64 = 300_000;
+const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
 /// Covers the wait of a question, and clocks that differ.
-const FORGET_MARGIN_MS: i64 = 60_000;
+const FORGET_MARGIN: Duration = Duration::from_secs(60);
 
 /// The stored part of a [`FollowerRecord`].
 #[derive(Serialize, Deserialize)]
@@ -33,8 +34,7 @@ pub(super) struct FollowerRecord {
     pub(super) account: String,
     /// How long it keeps its copies after the last answer.
     pub(super) keep: Duration,
-    /// Milliseconds since 1970.
-    pub(super) written_at: i64,
+    pub(super) written_at: Timestamp,
 }
 
 impl FollowerRecord {
@@ -73,18 +73,14 @@ impl FollowerRecord {
         FollowerSettings::delete(&[&self.id()])
     }
 
-    pub(super) fn keep_ms(&self) -> i64 {
-        self.keep.as_millis() as i64
-    }
-
     /// Whether a question of the follower at `now` must write the record again.
-    pub(super) fn is_outdated(&self, keep: Duration, now: i64) -> bool {
-        self.keep != keep || now >= self.written_at + REFRESH_MS
+    pub(super) fn is_outdated(&self, keep: Duration, now: Timestamp) -> bool {
+        self.keep != keep || now >= self.written_at + REFRESH_INTERVAL
     }
 
     /// Whether the follower has been silent for so long that its copies must have gone.
-    pub(super) fn is_abandoned(&self, now: i64) -> bool {
-        now > self.written_at + REFRESH_MS + self.keep_ms() + FORGET_MARGIN_MS
+    pub(super) fn is_abandoned(&self, now: Timestamp) -> bool {
+        now > self.written_at + REFRESH_INTERVAL + self.keep + FORGET_MARGIN
     }
 }
 
@@ -99,7 +95,7 @@ mod tests {
             site: "west".to_owned(),
             account: String::new(),
             keep,
-            written_at: 0,
+            written_at: Timestamp::UNIX_EPOCH,
         };
         for (now, is_outdated, is_abandoned) in [
             (299_999, false, false),
@@ -107,9 +103,10 @@ mod tests {
             (960_000, true, false),
             (960_001, true, true),
         ] {
+            let now = Timestamp::from_millis(now);
             assert_eq!(record.is_outdated(keep, now), is_outdated, "at {now}");
             assert_eq!(record.is_abandoned(now), is_abandoned, "at {now}");
         }
-        assert!(record.is_outdated(keep * 2, 1));
+        assert!(record.is_outdated(keep * 2, Timestamp::from_millis(1)));
     }
 }

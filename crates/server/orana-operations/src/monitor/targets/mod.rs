@@ -20,7 +20,8 @@ use orana_access::Caller;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, PrometheusTargets};
 use orana_api::processes::InstanceState;
 use orana_catalog::{Instance, Service};
-use orana_member::unix_ms;
+use orana_core::Timestamp;
+use orana_member::wall_time;
 
 use crate::inventory::{describe_health, may_read_details, visible_services};
 use crate::{OperationError, OperationResult, Operations};
@@ -30,8 +31,7 @@ use labels::LabelSet;
 struct ReadableServices {
     services: Vec<Arc<Service>>,
     overrides_acls: bool,
-    /// Milliseconds since 1970.
-    now: i64,
+    now: Timestamp,
 }
 
 /// An instance, or a registered consumer.
@@ -153,7 +153,7 @@ impl Operations {
             Ok(list(&ReadableServices {
                 services,
                 overrides_acls: caller.overrides_acls(),
-                now: unix_ms(),
+                now: wall_time(),
             }))
         })
         .await

@@ -1,6 +1,7 @@
 //! The targets of a state with Dubbo processes and instances of applications.
 
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, TargetKind};
+use orana_core::Timestamp;
 use serde_json::{Value, json};
 
 use super::{ReadableServices, nacos, processes};
@@ -26,7 +27,7 @@ fn registry(nodes: impl IntoIterator<Item = FixtureNode>) -> ReadableServices {
     ReadableServices {
         services: snapshot_of_nodes(nodes).services.to_vec(),
         overrides_acls: false,
-        now: i64::MAX,
+        now: Timestamp::MAX,
     }
 }
 

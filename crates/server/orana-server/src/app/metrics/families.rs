@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use orana_access::{AccessControl, ProtocolKind};
 use orana_catalog::{Catalog, ClientScope, ConfigId, Health};
-use orana_member::{DurationCounts, MemberHandle, unix_ms};
+use orana_member::{DurationCounts, MemberHandle, wall_time};
 use prometheus_client::encoding::EncodeMetric;
 use prometheus_client::metrics::TypedMetric;
 use prometheus_client::metrics::counter::ConstCounter;
@@ -125,7 +125,7 @@ impl MetricsPage<'_> {
 
     pub(super) fn add_inventory(&mut self, catalog: &Catalog) {
         let snapshot = catalog.snapshot_blocking();
-        let now = unix_ms();
+        let now = wall_time();
         let mut instances = [0; HEALTH_LABELS.len()];
         for instance in snapshot.services.iter().flat_map(|service| service.instances.iter()) {
             instances[health_position(&instance.health(now))] += 1;
@@ -186,9 +186,9 @@ impl MetricsPage<'_> {
         }
         if let Some(at) = server.member.clone_state().last_backup_at() {
             self.about("Time of the latest backup of any member, as a Unix timestamp. Absent before the first one")
-                .seconds("last_backup_timestamp", at as f64 / 1_000.0);
+                .seconds("last_backup_timestamp", at.as_millis() as f64 / 1_000.0);
             self.about("Time since the latest backup of any member. Absent before the first one")
-                .seconds("last_backup_age", (unix_ms() - at).max(0) as f64 / 1_000.0);
+                .seconds("last_backup_age", (wall_time() - at).as_secs_f64());
         }
     }
 }

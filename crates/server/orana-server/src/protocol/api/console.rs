@@ -61,7 +61,7 @@ async fn serve(
         prefix: backend.prefix.0,
         site: backend.operations.site().map(str::to_owned),
         revision: backend.operations.revision(),
-        now: orana_member::unix_ms(),
+        now: orana_member::wall_time(),
     };
     Ok(orana_console::serve(context, &head, &body).await)
 }

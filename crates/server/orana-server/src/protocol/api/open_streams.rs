@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use orana_access::ProtocolKind;
 use orana_catalog::{ClientCollector, ClientLabel, SubscriberSource};
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::LeaseId;
 
 /// Has one entry for each open request, so the limit of requests bounds it.
@@ -22,7 +23,7 @@ struct OpenStream {
     address: SocketAddr,
     label: ClientLabel,
     lease: Option<LeaseId>,
-    opened_at: i64,
+    opened_at: Timestamp,
 }
 
 /// Dropping it removes the stream from the list.
@@ -43,7 +44,7 @@ impl OpenStreams {
             address,
             label,
             lease,
-            opened_at: unix_ms(),
+            opened_at: wall_time(),
         };
         self.streams.lock().insert(number, stream);
         StreamEntry {

@@ -18,7 +18,7 @@ use std::sync::atomic::{
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_core::{RpcError, ServiceUrl};
+use orana_core::{RpcError, ServiceUrl, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, LeaseDeadline, LeaseHolder, PendingWakeups, TrackedConnection};
 use orana_state::{LeaseId, NodeLifetime};
@@ -45,8 +45,7 @@ pub(super) struct ClientSession {
     /// Unique within the protocol adapter.
     pub(super) id: u64,
     pub(super) peer: SocketAddr,
-    /// Milliseconds since 1970.
-    pub(super) connected_at: i64,
+    pub(super) connected_at: Timestamp,
     pub(super) adapter: Arc<DubboAdapter>,
     registrar: RegistrationWriter,
     /// Not locked while the member's state is read, because the thread that applies commands also locks
@@ -96,7 +95,7 @@ impl ClientSession {
             weak_self: me.clone(),
             id: number,
             peer,
-            connected_at: orana_member::unix_ms(),
+            connected_at: orana_member::wall_time(),
             tracked: track_connection(&adapter, peer, me.clone()),
             share: adapter.member.subscription_budget().share(peer.ip()),
             registrar: RegistrationWriter::new(adapter.member.clone(), peer.ip()),

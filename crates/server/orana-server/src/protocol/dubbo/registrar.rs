@@ -160,7 +160,7 @@ fn first_rejection(outcome: CommandOutcome) -> Result<(), RejectionReason> {
 
 #[cfg(test)]
 mod tests {
-    use orana_core::ServiceUrl;
+    use orana_core::{ServiceUrl, Timestamp};
     use orana_state::LogEntry;
 
     use super::*;
@@ -173,7 +173,7 @@ mod tests {
         };
         let entry = LogEntry {
             index: state.index() + 1,
-            at: 1,
+            at: Timestamp::from_millis(1),
             commands: vec![command],
         };
         state.apply(&entry).outcomes.remove(0)

@@ -13,6 +13,7 @@ use std::time::Duration;
 use ahash::RandomState;
 use bytes::Bytes;
 use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
+use orana_core::Timestamp;
 use orana_state::{ClientProtocol, ServiceDirectory, path};
 use orana_wire::eureka::{
     ActionType, ApplicationsHead, DocumentFormat, InstanceDetail, InstanceInfo, InstanceStatus, hash_code,
@@ -65,15 +66,13 @@ pub(super) struct ApplicationEntry<'a> {
 struct LastChange {
     status: InstanceStatus,
     action: ActionType,
-    /// Milliseconds since 1970.
-    at: i64,
+    at: Timestamp,
 }
 
 #[derive(Clone)]
 struct RemovedInstance {
     info: Arc<InstanceInfo>,
-    /// Milliseconds since 1970.
-    removed_at: i64,
+    removed_at: Timestamp,
 }
 
 impl ApplicationList {
@@ -82,14 +81,14 @@ impl ApplicationList {
         self.generation == Some(catalog.generation())
     }
 
-    /// Follows the catalog. `now` is in milliseconds since 1970. Blocks.
-    pub(super) fn update(&mut self, catalog: &Catalog, now: i64) {
+    /// Follows the catalog. Blocks.
+    pub(super) fn update(&mut self, catalog: &Catalog, now: Timestamp) {
         // Before the first read, so that no change is missed.
         self.generation = Some(catalog.generation());
         self.replace(catalog.application_listings(), now);
     }
 
-    fn replace(&mut self, listings: Vec<Arc<Listing>>, now: i64) {
+    fn replace(&mut self, listings: Vec<Arc<Listing>>, now: Timestamp) {
         let mut by_name: BTreeMap<String, Vec<Arc<Listing>>> = BTreeMap::new();
         for listing in listings {
             self.revision = self.revision.max(listing.revision);
@@ -110,7 +109,7 @@ impl ApplicationList {
                 self.replace_application(name.into(), listings, previous.as_deref(), now);
             }
         }
-        let since = retained_since(now);
+        let since = now - CHANGE_RETENTION;
         Arc::make_mut(&mut self.removed).retain(|_, removed| {
             removed.retain(|removed| removed.removed_at >= since);
             !removed.is_empty()
@@ -122,7 +121,7 @@ impl ApplicationList {
         name: Arc<str>,
         listings: Vec<Arc<Listing>>,
         previous: Option<&Application>,
-        now: i64,
+        now: Timestamp,
     ) {
         let mut application = Application {
             name: name.clone(),
@@ -211,8 +210,8 @@ impl ApplicationList {
     }
 
     /// The instances that have changed, as a document.
-    pub(super) fn encode_changes(&self, style: DocumentStyle, now: i64) -> String {
-        let since = retained_since(now);
+    pub(super) fn encode_changes(&self, style: DocumentStyle, now: Timestamp) -> String {
+        let since = now - CHANGE_RETENTION;
         let names: BTreeSet<&Arc<str>> = self.applications.keys().chain(self.removed.keys()).collect();
         let encoded = names.into_iter().filter_map(|name| {
             let changed = self
@@ -292,7 +291,7 @@ impl Application {
         self.entries().into_iter().zip(self.changes.iter().copied())
     }
 
-    fn changed_since(&self, since: i64) -> Vec<(InstanceInfo, ActionType)> {
+    fn changed_since(&self, since: Timestamp) -> Vec<(InstanceInfo, ActionType)> {
         if self.changes.iter().all(|change| change.at < since) {
             return Vec::new();
         }
@@ -303,7 +302,7 @@ impl Application {
     /// The application as a part of a document.
     pub(super) fn encoded(&self, catalog: &Catalog, style: DocumentStyle) -> Bytes {
         catalog.encoded_document(&format!("eureka {style:?} {}", self.name), self.serial, || {
-            let instances = self.changed_since(i64::MIN);
+            let instances = self.changed_since(Timestamp::MIN);
             let instances = instances.iter().map(|(info, action)| (info, *action));
             style
                 .format
@@ -329,10 +328,6 @@ fn service_name(directory: &ServiceDirectory) -> &str {
     path::split(&directory.path).map_or("", |(_, name)| name)
 }
 
-fn retained_since(now: i64) -> i64 {
-    now.saturating_sub_unsigned(CHANGE_RETENTION.as_millis() as u64)
-}
-
 #[cfg(test)]
 mod tests {
     use orana_catalog::application_directory;
@@ -341,7 +336,7 @@ mod tests {
     use super::super::instance_record::registration_key;
     use super::*;
 
-    const MINUTE: i64 = 60_000;
+    const MINUTE: Duration = Duration::from_mins(1);
 
     fn listings(ids: &[&str]) -> Vec<Arc<Listing>> {
         let directory = application_directory("shop");
@@ -361,7 +356,7 @@ mod tests {
         vec![Arc::new(Listing::read(&state, &directory, None))]
     }
 
-    fn changes(list: &ApplicationList, now: i64) -> Vec<String> {
+    fn changes(list: &ApplicationList, now: Timestamp) -> Vec<String> {
         let style = DocumentStyle {
             format: DocumentFormat::Json,
             detail: InstanceDetail::Full,
@@ -375,16 +370,16 @@ mod tests {
 
     #[test]
     fn a_new_list_has_every_instance_in_its_changes_for_three_minutes() {
-        let start = 1000 * MINUTE;
+        let start = Timestamp::UNIX_EPOCH + MINUTE * 1000;
         let mut list = ApplicationList::default();
         list.replace(listings(&["a", "b"]), start);
-        assert_eq!(changes(&list, start + 3 * MINUTE), ["ADDED a", "ADDED b"]);
-        assert_eq!(changes(&list, start + 3 * MINUTE + 1), [""; 0]);
+        assert_eq!(changes(&list, start + MINUTE * 3), ["ADDED a", "ADDED b"]);
+        assert_eq!(changes(&list, start + MINUTE * 3 + Duration::from_millis(1)), [""; 0]);
 
-        list.replace(listings(&["a"]), start + 4 * MINUTE);
-        assert_eq!(changes(&list, start + 7 * MINUTE), ["DELETED b"]);
-        assert_eq!(changes(&list, start + 7 * MINUTE + 1), [""; 0]);
-        list.replace(listings(&["a", "b"]), start + 5 * MINUTE);
-        assert_eq!(changes(&list, start + 5 * MINUTE), ["ADDED b"]);
+        list.replace(listings(&["a"]), start + MINUTE * 4);
+        assert_eq!(changes(&list, start + MINUTE * 7), ["DELETED b"]);
+        assert_eq!(changes(&list, start + MINUTE * 7 + Duration::from_millis(1)), [""; 0]);
+        list.replace(listings(&["a", "b"]), start + MINUTE * 5);
+        assert_eq!(changes(&list, start + MINUTE * 5), ["ADDED b"]);
     }
 }

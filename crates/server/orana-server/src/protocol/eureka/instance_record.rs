@@ -1,6 +1,7 @@
 //! Translates between the instances of Eureka and the records that all protocols share.
 
 use orana_catalog::{ListedEntry, NewRegistration, application_directory};
+use orana_core::Timestamp;
 use orana_state::setting::OverrideStatus;
 use orana_state::{
     Address, ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
@@ -17,11 +18,11 @@ use super::status_rules::effective_status;
 /// The secure port that Spring's clients send if they have none.
 const UNUSED_SECURE_PORT: u16 = 443;
 
-/// The time of a registration and of its last change, in milliseconds since 1970.
+/// The time of a registration and of its last change.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordTimes {
-    pub(super) registered_at: i64,
-    pub(super) changed_at: i64,
+    pub(super) registered_at: Timestamp,
+    pub(super) changed_at: Timestamp,
 }
 
 /// The directory of an instance. Eureka knows the name of an application only in capitals. Spring Cloud sends
@@ -231,7 +232,7 @@ pub(super) fn to_override_status(status: InstanceStatus) -> OverrideStatus {
 
 fn set_times(instance: &mut InstanceInfo, times: RecordTimes) {
     let [registered_at, changed_at] =
-        [times.registered_at, times.changed_at].map(|time| u64::try_from(time).unwrap_or_default());
+        [times.registered_at, times.changed_at].map(|time| u64::try_from(time.as_millis()).unwrap_or_default());
     instance.last_updated = changed_at;
     instance.lease = LeaseInfo {
         registered_at,
@@ -276,8 +277,8 @@ mod tests {
             (InstanceKind::Plain, "10.0.0.1:8080")
         );
         let times = RecordTimes {
-            registered_at: 1000,
-            changed_at: 2000,
+            registered_at: Timestamp::from_millis(1000),
+            changed_at: Timestamp::from_millis(2000),
         };
         let mut listed = from_record("SHOP", "a1", record, times).expect("an instance");
         assert_eq!((listed.last_updated, listed.lease.registered_at), (2000, 1000));
@@ -316,8 +317,8 @@ mod tests {
     #[test]
     fn an_instance_of_another_protocol_has_the_fields_that_eureka_clients_need() {
         let times = RecordTimes {
-            registered_at: 1000,
-            changed_at: 2000,
+            registered_at: Timestamp::from_millis(1000),
+            changed_at: Timestamp::from_millis(2000),
         };
         for (tls_port, page, port_enabled, secure) in [
             (None, "http://[::1]:80/", true, (443, false)),

@@ -13,7 +13,7 @@ use ahash::RandomState;
 use bytes::Bytes;
 use orana_catalog::Catalog;
 use orana_member::panic_policy::Mutex;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 
 use super::application_list::{ApplicationList, DocumentStyle};
 use super::error::EurekaError;
@@ -98,7 +98,7 @@ impl ListCache {
             return Ok(list.clone());
         }
         let updated = self.catalog.blocking(move |catalog| {
-            list.update(catalog, unix_ms());
+            list.update(catalog, wall_time());
             list.clone()
         });
         Ok(updated.await?)
@@ -151,7 +151,7 @@ impl ListCache {
 impl ListKey {
     fn encode(self, catalog: &Catalog, list: &ApplicationList) -> Vec<u8> {
         let text = if self.only_changes {
-            list.encode_changes(self.style, unix_ms())
+            list.encode_changes(self.style, wall_time())
         } else {
             list.encode_all(catalog, self.style)
         };

@@ -13,7 +13,7 @@ use orana_catalog::{
     Author, Catalog, CorruptRecord, Deregistration, DeregistrationOutcome, DeregistrationTarget, NewRegistration,
     Requester, ServiceId, SettingChange, application_directory,
 };
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_state::setting::{InstanceKey, StatusOverride};
 use orana_state::{ClientProtocol, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path};
 use orana_wire::eureka::{InstanceInfo, InstanceStatus, MetadataEntries};
@@ -105,7 +105,7 @@ impl EurekaRegistrar<'_> {
         check_name("app", &instance.app)?;
         check_name("instanceId", &instance.instance_id)?;
         if instance.last_dirty == 0 {
-            instance.last_dirty = unix_ms().unsigned_abs();
+            instance.last_dirty = wall_time().as_millis().unsigned_abs();
         }
         // The client was registered at another server, which knew the status.
         let brought = Some(instance.overridden_status).filter(|status| *status != InstanceStatus::Unknown);
@@ -333,7 +333,7 @@ impl EurekaRegistrar<'_> {
         mut instance: InstanceInfo,
     ) -> Result<InstanceKey, EurekaError> {
         if instance.status == InstanceStatus::Up && instance.lease.up_since == 0 {
-            instance.lease.up_since = unix_ms().unsigned_abs();
+            instance.lease.up_since = wall_time().as_millis().unsigned_abs();
         }
         let (kind, record) = to_record(&instance);
         let key = instance_key(&record);

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering::R
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_member::panic_policy::{Mutex, isolate};
 use orana_member::{
     ClientShare, Completion, LeaseHolder, MemberError, PendingWakeups, TaskNotify, TrackedConnection, WakeTarget,
@@ -59,7 +60,7 @@ pub(super) struct ClientConnection {
     /// Watches on directories that the client could not list; see `missing_directory.rs`. Removed like
     /// `watcher`.
     pub(super) missing_directories: Mutex<Option<WatchHandle>>,
-    pub(super) connected_at: std::time::SystemTime,
+    pub(super) connected_at: Timestamp,
     pub(super) stats: ConnectionStats,
     /// Set if the queued output of all clients takes too many bytes, and this connection has the most.
     pub(super) is_evicted: AtomicBool,
@@ -107,7 +108,7 @@ impl ClientConnection {
             permissions: super::access::ConnectionPermissions::new(&adapter, route, certificate),
             watched_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
-            connected_at: std::time::SystemTime::now(),
+            connected_at: orana_member::wall_time(),
             stats: ConnectionStats::default(),
             is_evicted: AtomicBool::new(false),
             local_port: route.server.port(),

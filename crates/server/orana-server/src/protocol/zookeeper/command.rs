@@ -321,8 +321,8 @@ pub(super) fn wire_stat(stat: &NodeStat) -> wire::Stat {
     wire::Stat {
         czxid: stat.czxid.0,
         mzxid: stat.mzxid.0,
-        ctime: stat.ctime,
-        mtime: stat.mtime,
+        ctime: stat.ctime.as_millis(),
+        mtime: stat.mtime.as_millis(),
         version: stat.version,
         cversion: stat.cversion,
         aversion: stat.aversion,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use chrono::DateTime;
 use orana_state::{LeaseId, State};
@@ -18,10 +18,10 @@ pub(super) fn render(adapter: &ZooKeeperAdapter, connections: &[Arc<ClientConnec
     let member = &adapter.member;
     let state = member.read(State::clone);
     let now = Instant::now();
-    let unix_time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let wall_now = orana_member::wall_time();
     let expiry_of = |session: Option<LeaseId>| {
         let remaining = session.and_then(|session| member.lease_remaining(session, now));
-        (unix_time + remaining.unwrap_or_default()).as_secs() as i64
+        (wall_now + remaining.unwrap_or_default()).as_secs()
     };
 
     let mut text = "SessionTracker dump:\n".to_owned();

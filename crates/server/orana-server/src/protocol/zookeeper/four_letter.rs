@@ -169,14 +169,13 @@ impl FourLetterReport<'_> {
             let _ = write!(text, " /{}[1](queued={queued},recved={received},sent={sent}", one.peer);
             if let Some(session) = one.session.get().filter(|_| with_session) {
                 let (min, average, max) = one.stats.latency.millis();
-                let established = one.connected_at.duration_since(std::time::UNIX_EPOCH);
                 let _ = write!(
                     text,
                     ",sid=0x{:x},lop={},est={},to={},lcxid=0x{:x},lzxid=0x{last_zxid:x},lresp={},llat={},minlat={min},\
                      avglat={},maxlat={max}",
                     session.lease.0,
                     short_name(one.stats.last_op.load(Relaxed)),
-                    established.unwrap_or_default().as_millis(),
+                    one.connected_at.as_millis(),
                     session.timeout_ms,
                     one.stats.last_xid.load(Relaxed),
                     one.stats.last_reply_at_ms.load(Relaxed),

@@ -2,7 +2,7 @@
 //! change removes the watch, and the next read sets it again.
 
 use std::collections::{BTreeMap, HashMap};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_access::ProtocolKind;
@@ -91,9 +91,8 @@ impl SubscriberSource for ZooKeeperAdapter {
             let Some(session) = connection.session.get() else {
                 continue;
             };
-            let connected_at = connection.connected_at.duration_since(UNIX_EPOCH).unwrap_or_default();
             let mut client = collector.client(ProtocolKind::ZooKeeper, connection.peer);
-            client.set_connection(connected_at.as_millis() as i64, Some(session.lease));
+            client.set_connection(connection.connected_at, Some(session.lease));
             client.count(connection.watcher.lock().as_ref().map_or(0, WatchHandle::len));
             let watched = match scope {
                 ClientScope::Counts => Vec::new(),

@@ -1,6 +1,8 @@
 //! The areas of the audit log with their limits. Each kind of entry has its own area, so that a client that can
 //! cause many entries of one kind cannot displace those of another.
 
+use std::time::Duration;
+
 use super::decode;
 use crate::records::area::Area;
 use crate::state::State;
@@ -34,7 +36,7 @@ pub(super) const AREAS: [AuditArea; 7] = [
     FAILED_LOGINS,
 ];
 
-const RETENTION_MS: i64 = 365 * 86_400_000;
+const RETENTION: Duration = Duration::from_hours(365 * 24);
 
 impl AuditArea {
     const fn new(id: Area, max_entries: u32, max_bytes: u64) -> AuditArea {
@@ -103,7 +105,7 @@ impl State {
         while let Some(oldest) = self.tree.node(slot).first_child.some()
             && (self.tree.node(slot).children > area.max_entries
                 || bytes > area.max_bytes
-                || self.at - self.tree.node(oldest).ctime > RETENTION_MS)
+                || self.at - self.tree.node(oldest).ctime > RETENTION)
         {
             if let Some(entry) = self.record_ref(oldest).and_then(decode) {
                 for path in entry.configs.iter().chain(&entry.canaries) {

@@ -1,6 +1,6 @@
 //! Registrations of other protocols, and how ZooKeeper clients see them.
 
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Timestamp};
 
 use super::*;
 use crate::records::system::SYSTEM_PREFIX;
@@ -44,7 +44,7 @@ impl Registry {
         };
         let mut applied = self.state.apply(&LogEntry {
             index: self.index,
-            at: 1000 + self.index as i64,
+            at: Timestamp::from_millis(1000 + self.index as i64),
             commands: vec![command],
         });
         let restored = State::decode(self.state.encode()).expect("the snapshot is consistent");

@@ -1,6 +1,8 @@
 //! Settings, as ZooKeeper clients see them, and their ends.
 
-use orana_core::NamespaceId;
+use std::time::Duration;
+
+use orana_core::{NamespaceId, Timestamp};
 
 use super::*;
 use crate::{
@@ -13,7 +15,7 @@ const SHOP: &str = "/services/shop";
 #[derive(Default)]
 struct Fixture {
     state: State,
-    now: i64,
+    now: Timestamp,
 }
 
 fn directory() -> ServiceDirectory {
@@ -124,15 +126,18 @@ fn a_switch_hides_the_nodes_of_all_clients_of_an_instance() {
 
 #[test]
 fn a_setting_outlives_its_instance_for_a_minute() {
-    for (absence, listed) in [(SETTING_RETENTION_MS - 1, 0), (SETTING_RETENTION_MS, 1)] {
+    for (absence, listed) in [
+        (SETTING_RETENTION - Duration::from_millis(1), 0),
+        (SETTING_RETENTION, 1),
+    ] {
         let mut fixture = Fixture::default();
         fixture.register(key(ClientProtocol::Nacos, "h:1"));
         fixture.status_override(OverrideStatus::OutOfService, &[]);
-        fixture.now += 10 * SETTING_RETENTION_MS;
+        fixture.now += SETTING_RETENTION * 10;
         fixture.deregister(key(ClientProtocol::Nacos, "h:1"));
         fixture.now += absence;
         fixture.register(key(ClientProtocol::Nacos, "h:1"));
-        assert_eq!(fixture.listed().len(), listed, "after {absence} ms");
+        assert_eq!(fixture.listed().len(), listed, "after {absence:?}");
         assert_eq!(fixture.state.has_settings(), listed == 0);
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use orana_core::Category;
 use orana_core::registry::tree;
+use orana_core::{Category, Timestamp};
 
 use super::ServiceDirectory;
 use crate::id::LeaseId;
@@ -23,8 +23,8 @@ pub struct ProviderEntry {
     pub instance: String,
     /// `None` if the registration is persistent.
     pub lease: Option<LeaseId>,
-    /// Milliseconds since 1970.
-    pub registered_at: i64,
+    /// When it was first registered.
+    pub registered_at: Timestamp,
 }
 
 fn has_providers(directory: &ServiceDirectory) -> bool {

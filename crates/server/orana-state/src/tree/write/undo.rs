@@ -1,5 +1,7 @@
 //! Rolls back the operations of a multi when a later one is rejected.
 
+use orana_core::Timestamp;
+
 use crate::id::Zxid;
 use crate::registry::classify::EntryClass;
 use crate::state::State;
@@ -43,7 +45,7 @@ pub(super) struct SavedData {
     pub(super) class: Option<EntryClass>,
     pub(super) version: i32,
     pub(super) mzxid: Zxid,
-    pub(super) mtime: i64,
+    pub(super) mtime: Timestamp,
     pub(super) bytes: u64,
 }
 

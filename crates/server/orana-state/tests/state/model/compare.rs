@@ -1,6 +1,7 @@
 //! Compares everything that is visible of a state with the model.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use orana_state::{NodeRef, State, StateStats, TreeChange, Zxid};
 
@@ -86,7 +87,7 @@ pub(crate) fn all(state: &State, model: &Model, index: u64) {
         );
         ephemerals += owned.len();
     }
-    for now in [model.at, model.at + 100] {
+    for now in [model.at, model.at + Duration::from_millis(100)] {
         let reapable: Vec<_> = state
             .reapable(now, usize::MAX)
             .iter()

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use orana_core::Timestamp;
 use orana_state::{AclEntry, Command, CommandAction, LogEntry, NodeLifetime, State, WriteOp};
 use proptest::prelude::*;
 
@@ -39,7 +40,7 @@ static WRITTEN: LazyLock<(Vec<Vec<u8>>, u128)> = LazyLock::new(|| {
     }
     state.apply(&LogEntry {
         index: 1,
-        at: 5,
+        at: Timestamp::from_millis(5),
         commands,
     });
     let blocks: Vec<_> = state.encode().collect();

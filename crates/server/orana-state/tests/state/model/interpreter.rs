@@ -1,5 +1,8 @@
 //! Turns the steps of a script into log entries, depending on the current content of the model.
 
+use std::time::Duration;
+
+use orana_core::Timestamp;
 use orana_state::{
     AclEntry, ClientIdentity, Command, CommandAction, CommandOutcome, LeaseId, LogEntry, NodeLifetime, RejectionReason,
     WriteOp,
@@ -14,7 +17,7 @@ pub(crate) struct History {
     pub(crate) model: Model,
     pub(crate) entries: Vec<LogEntry>,
     ended_leases: Vec<LeaseId>,
-    at: i64,
+    at: Timestamp,
 }
 
 /// A log entry with the outcomes and changes that the model predicts.
@@ -30,7 +33,7 @@ impl History {
             model: Model::new(),
             entries: Vec::new(),
             ended_leases: vec![LeaseId(0), LeaseId(i64::MAX)],
-            at: 1_000,
+            at: Timestamp::from_millis(1_000),
         }
     }
 
@@ -38,7 +41,7 @@ impl History {
         for step in steps {
             if let Step::Wait(ms) = step {
                 // Sometimes the clock of the proposer goes backwards.
-                self.at += i64::from(*ms) - 50;
+                self.at = self.at + Duration::from_millis(u64::from(*ms)) - Duration::from_millis(50);
             }
         }
         self.model.begin(self.at);

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use orana_core::Timestamp;
 use orana_state::{
     AclEntry, ChangeKind, ClientIdentity, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime,
     NodeStat, Permission, RejectionReason, WriteOp, Zxid,
@@ -17,7 +19,7 @@ pub(crate) struct Model {
     pub(crate) nodes: BTreeMap<String, ModelNode>,
     pub(crate) leases: BTreeMap<LeaseId, (u32, [u8; 16])>,
     pub(crate) zxid: i64,
-    pub(crate) at: i64,
+    pub(crate) at: Timestamp,
     creation_order: u64,
 }
 
@@ -28,7 +30,7 @@ pub(crate) struct ModelNode {
     pub(crate) lifetime: NodeLifetime,
     pub(crate) owner: Option<LeaseId>,
     pub(crate) zxids: [i64; 3],
-    pub(crate) times: [i64; 2],
+    pub(crate) times: [Timestamp; 2],
     pub(crate) version: i32,
     pub(crate) aversion: i32,
     pub(crate) created: i32,
@@ -67,7 +69,7 @@ impl Model {
                 lifetime: NodeLifetime::Persistent,
                 owner: None,
                 zxids: [0; 3],
-                times: [0; 2],
+                times: [Timestamp::UNIX_EPOCH; 2],
                 version: 0,
                 aversion: 0,
                 created: 0,
@@ -83,12 +85,12 @@ impl Model {
             nodes,
             leases: BTreeMap::new(),
             zxid: 1 << 52,
-            at: 0,
+            at: Timestamp::UNIX_EPOCH,
             creation_order: 4,
         }
     }
 
-    pub(crate) fn begin(&mut self, at: i64) {
+    pub(crate) fn begin(&mut self, at: Timestamp) {
         self.at = self.at.max(at);
     }
 
@@ -417,14 +419,14 @@ impl Model {
         self.in_order(|_, node| node.owner == Some(lease))
     }
 
-    pub(crate) fn reapable(&self, now: i64) -> Vec<String> {
+    pub(crate) fn reapable(&self, now: Timestamp) -> Vec<String> {
         self.in_order(|path, node| self.is_reapable(path, node, now))
     }
 
-    fn is_reapable(&self, path: &str, node: &ModelNode, now: i64) -> bool {
+    fn is_reapable(&self, path: &str, node: &ModelNode, now: Timestamp) -> bool {
         let over = match node.lifetime {
             NodeLifetime::Container => node.created > 0,
-            NodeLifetime::Ttl(ms) => now > node.times[1] + ms as i64,
+            NodeLifetime::Ttl(ms) => now > node.times[1] + Duration::from_millis(ms),
             NodeLifetime::Persistent | NodeLifetime::Ephemeral => false,
         };
         over && self.children(path).is_empty()

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 
 use orana_api::configs::CanaryEventKind;
 use orana_catalog::{Audience, CanaryChange, HistoryEntry, Version};
+use orana_core::Timestamp;
 
 /// One change.
 pub(super) struct NacosHistoryEntry<'h> {
@@ -15,8 +16,7 @@ pub(super) struct NacosHistoryEntry<'h> {
     pub(super) version: &'h Version,
     pub(super) user: &'h str,
     pub(super) address: &'h str,
-    /// Milliseconds since 1970.
-    pub(super) at: i64,
+    pub(super) at: Timestamp,
     /// The name of the canary release; `None` for a version for all clients.
     pub(super) gray_name: Option<&'static str>,
 }

@@ -13,6 +13,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use orana_catalog::{Audience, ConfigId, StoredVersion};
+use orana_core::Timestamp;
 use orana_operations::Operations;
 use orana_wire::nacos::archive::ArchiveForm;
 use orana_wire::nacos::config::NacosConfigKey;
@@ -358,7 +359,7 @@ async fn remove(request: &ConfigRequest) -> Result<(), ConfigError> {
 }
 
 /// The time of a header.
-fn http_date(millis: i64) -> String {
-    let time = chrono::DateTime::from_timestamp_millis(millis).unwrap_or_default();
+fn http_date(at: Timestamp) -> String {
+    let time = chrono::DateTime::from_timestamp_millis(at.as_millis()).unwrap_or_default();
     time.format("%a, %d %b %Y %H:%M:%S GMT").to_string()
 }

@@ -81,7 +81,7 @@ fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Paylo
         content,
         content_type: format_of(version),
         md5: &md5,
-        last_modified: release.stored.modified_at,
+        last_modified: release.stored.modified_at.as_millis(),
         encrypted_data_key: Some(&*version.data_key).filter(|key| !key.is_empty()),
         is_beta: matches!(release.audience, Some(Audience::Addresses(_) | Audience::Label(_))),
         tag: match release.audience {

@@ -141,11 +141,11 @@ impl NacosGrpcAdapter {
 
 impl SubscriberSource for NacosGrpcAdapter {
     fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
-        let now = orana_member::unix_ms();
+        let now = orana_member::wall_time();
         for connection in self.connections.all() {
             let age = connection.connected_at.elapsed();
             let mut client = collector.client(ProtocolKind::Nacos, connection.peer);
-            client.set_connection(now - age.as_millis() as i64, connection.lease());
+            client.set_connection(now - age, connection.lease());
             client.describe(&connection.label());
             let unacknowledged = connection.pushes.unacknowledged();
             for topic in connection.services.lock().keys() {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_catalog::{DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ServiceId, listed};
-use orana_core::Address;
+use orana_core::{Address, Timestamp};
 use orana_state::InstanceKind;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
@@ -55,8 +55,7 @@ pub(super) struct ServiceList<'s> {
     pub(super) instances: Vec<NamedInstance>,
     /// `None` if the service has no settings.
     pub(super) protect_threshold: Option<f64>,
-    /// Milliseconds since 1970.
-    pub(super) read_at: i64,
+    pub(super) read_at: Timestamp,
 }
 
 impl InstanceFilter {
@@ -155,7 +154,7 @@ impl ServiceList<'_> {
                 NameStyle::GroupedWithPushes | NameStyle::Plain => REFRESH_MS,
             },
             hosts: hosts.collect(),
-            last_ref_time: self.read_at,
+            last_ref_time: self.read_at.as_millis(),
             checksum: "",
             all_ips: false,
             reach_protection_threshold: is_protected,
@@ -200,7 +199,7 @@ mod tests {
             service: &ServiceId::new(&NamespaceId::public(), "g", "shop"),
             instances: instances.collect(),
             protect_threshold,
-            read_at: 0,
+            read_at: Timestamp::UNIX_EPOCH,
         };
         serde_json::from_slice(&list.encode(filter, NameStyle::Grouped)).expect("json")
     }

@@ -134,7 +134,7 @@ fn entry(
 
 fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) -> Value {
     let version = entry.version;
-    let time = chrono::DateTime::from_timestamp_millis(entry.at).unwrap_or_default();
+    let time = chrono::DateTime::from_timestamp_millis(entry.at.as_millis()).unwrap_or_default();
     let time = time.format("%Y-%m-%dT%H:%M:%S%.3f+0000").to_string();
     json!({
         "id": entry.number.to_string(),

@@ -12,7 +12,7 @@ use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, Transfer
 use orana_api::{MessageCode, ProblemCode};
 use orana_catalog::{ConfigId, StoredVersion};
 use orana_core::audit::AuditEvent;
-use orana_member::unix_ms;
+use orana_member::wall_time;
 use orana_operations::{OperationError, Operations};
 use orana_wire::nacos::archive::{self, ArchiveForm, ArchivedConfig};
 use serde::Deserialize;
@@ -130,7 +130,7 @@ pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result
     let zipped = zipped.map_err(|error| ConfigError::Failed(error.to_string()))?;
     request.caller.audit(AuditEvent::ConfigsExported { namespace: source });
 
-    let now = chrono::DateTime::from_timestamp_millis(unix_ms()).unwrap_or_default();
+    let now = chrono::DateTime::from_timestamp_millis(wall_time().as_millis()).unwrap_or_default();
     let disposition = format!(
         "attachment;filename=nacos_config_export_{}.zip",
         now.format("%Y%m%d%H%M%S")
