@@ -107,7 +107,8 @@ impl ConsoleClient {
         if let Some(description) = description {
             path += &format!("&description={}", encode(&version_text(description)));
         }
-        self.http.send(request("PUT", &path, &[], version_text(content))).await
+        let condition = if content == 0 { "if-none-match" } else { "if-match" };
+        self.http.send(request("PUT", &path, &[(condition, "*")], version_text(content))).await
     }
 }
 
