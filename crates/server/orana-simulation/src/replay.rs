@@ -72,10 +72,8 @@ fn run_deployment() -> bool {
             known.insert(format!("{} (issue {})", bug.summary, bug.issue));
             continue;
         }
-        if reported.is_empty() {
-            timeline::print_excerpt(violation.topic, violation.at);
-        }
         if reported.insert(violation.invariant) {
+            timeline::print_excerpt(violation.topic, violation.at);
             println!(
                 "{VIOLATION}{:?} at {:.3?}: {}",
                 violation.invariant, violation.at, violation.description

@@ -1,8 +1,11 @@
 //! The history of a world in words, for the person who investigates a failure.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use tracing::Level;
 use tracing_subscriber::Layer;
@@ -18,10 +21,13 @@ use crate::os::{disk, host};
 
 /// The number of lines about its topic that the report of a violation shows.
 const REPORTED_LINES: usize = 60;
+const REPETITION_WINDOW: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 struct Timeline {
     lines: Vec<Line>,
+    /// When each host last reported each incident.
+    incidents: BTreeMap<(Ipv4Addr, String), Time>,
     is_verbose: bool,
 }
 
@@ -53,7 +59,16 @@ pub(crate) fn note(topic: Topic, text: String) {
 
 /// Adds a line, and returns it for the history.
 pub(crate) fn incident(topic: Topic, description: String) -> Incident {
-    note(topic, description.clone());
+    // A client that retries would fill the report.
+    let is_repeated = TIMELINE.with_borrow_mut(|timeline| {
+        let last = timeline
+            .incidents
+            .insert((host::current_ip(), description.clone()), now());
+        last.is_some_and(|last| now() < last + REPETITION_WINDOW)
+    });
+    if !is_repeated {
+        note(topic, description.clone());
+    }
     Incident {
         at: now(),
         topic,

@@ -108,7 +108,9 @@ impl ConsoleClient {
             path += &format!("&description={}", encode(&version_text(description)));
         }
         let condition = if content == 0 { "if-none-match" } else { "if-match" };
-        self.http.send(request("PUT", &path, &[(condition, "*")], version_text(content))).await
+        self.http
+            .send(request("PUT", &path, &[(condition, "*")], version_text(content)))
+            .await
     }
 }
 

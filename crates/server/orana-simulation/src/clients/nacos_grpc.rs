@@ -27,7 +27,7 @@ use crate::model::instances::HEARTBEAT_INTERVAL;
 use crate::model::names::Service;
 use crate::os::host::current_ip;
 
-/// The Java client waits this long for the server to register its connection.
+/// The time between two checks whether the server has registered a new connection.
 const SETUP_DELAY: Duration = Duration::from_millis(100);
 /// The compression flag and the length of a gRPC message.
 const PREFIX_BYTES: usize = 5;
@@ -268,7 +268,9 @@ impl Connection {
             .ok()?;
         let (received, pushes) = mpsc::channel(MAX_WAITING_PUSHES);
         tasks.spawn(acknowledge_pushes(response, stream, received));
-        sleep(SETUP_DELAY).await;
+        while exchange(&requests, frame("HealthCheckRequest", &json!({}), None)).await?["resultCode"] != 200 {
+            sleep(SETUP_DELAY).await;
+        }
         Some(Connection {
             requests,
             pushes,

@@ -17,6 +17,7 @@ use crate::cluster::{PASSWORD, Port};
 use crate::model::history::{ConfigView, Contact, ListView, Version};
 use crate::model::instances::{HEARTBEAT_INTERVAL, LEASE};
 use crate::model::names::Service;
+use crate::os::host::current_ip;
 
 /// The shortest that the server accepts.
 const LONG_POLL: Duration = Duration::from_secs(10);
@@ -178,9 +179,8 @@ impl Subscriber for NacosHttpClient {
         if !self.is_retrying {
             sleep(HEARTBEAT_INTERVAL).await;
         }
-        let response = self
-            .call_naming("GET", "ns/instance/list", service, Fields::new())
-            .await?;
+        let subscriber = vec![("clientIP", current_ip().to_string())];
+        let response = self.call_naming("GET", "ns/instance/list", service, subscriber).await?;
         Ok(select_instances(&response.json(), response.contact))
     }
 }

@@ -17,7 +17,13 @@ pub(crate) struct KnownBug {
     is_lasting: bool,
 }
 
-const KNOWN_BUGS: &[KnownBug] = &[];
+const KNOWN_BUGS: &[KnownBug] = &[KnownBug {
+    summary: "a balancer restart unlists gRPC instances",
+    issue: 52,
+    faults: &[Fault::BalancerRestart],
+    invariants: &[Invariant::LiveInstanceIsListed, Invariant::NewInstanceIsListed],
+    is_lasting: false,
+}];
 
 /// The known bug that explains a violation, if any.
 pub(crate) fn find(violation: &Violation, disturbances: &Disturbances) -> Option<&'static KnownBug> {

@@ -54,6 +54,8 @@ pub(crate) struct Provider {
     pub(crate) registrations: Vec<Contact>,
     /// Its acknowledged registrations and heartbeats.
     pub(crate) heartbeats: Vec<Contact>,
+    /// When it has given up the connection or the session that owned its registration.
+    pub(crate) lease_losses: Vec<Time>,
     /// Until when a request that it has given up on may still take effect.
     pub(crate) in_doubt_until: Time,
     /// When it was killed, or began to deregister.

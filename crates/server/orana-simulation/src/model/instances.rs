@@ -35,7 +35,9 @@ impl Provider {
         let end = self.heartbeats.partition_point(|contact| contact.at <= period.end);
         let covering = &self.heartbeats[first..(end + 1).min(self.heartbeats.len())];
         let is_regular = covering.windows(2).all(|pair| pair[1].at - pair[0].at <= MAX_SILENCE);
-        (is_regular && covering.last()?.at + HEARTBEAT_INTERVAL >= period.end).then_some(covering)
+        let covered = covering.first()?.at..covering.last()?.at + HEARTBEAT_INTERVAL;
+        let has_kept_lease = !self.lease_losses.iter().any(|at| covered.contains(at));
+        (is_regular && has_kept_lease && covered.end >= period.end).then_some(covering)
     }
 }
 

@@ -87,6 +87,7 @@ fn start_provider(site: &Rc<Site>, service: Service, end: Time) {
             started: now(),
             registrations: Vec::new(),
             heartbeats: Vec::new(),
+            lease_losses: Vec::new(),
             in_doubt_until: Time::ZERO,
             stopped: None,
             deregistered: None,
@@ -206,6 +207,13 @@ impl ProviderProcess {
             }
             let reply = client.heartbeat(&self.registration).await;
             is_retrying = reply.is_err();
+            // A gRPC client closes a connection that does not respond, and an expired session is final, as in ZooKeeper.
+            if matches!(
+                (self.protocol, &reply),
+                (Protocol::NacosGrpc, Err(_)) | (Protocol::ZooKeeper, Ok(None))
+            ) {
+                self.record(|provider| provider.lease_losses.push(now()));
+            }
             match reply {
                 Ok(Some(contact)) => self.record(|provider| provider.heartbeats.push(contact)),
                 Ok(None) => return note(self.topic(), self.describe("has to register again")),
