@@ -18,7 +18,7 @@ use crate::os::process::Process;
 use crate::os::script::{self, execute, wait};
 use crate::plan::Plan;
 use crate::timeline::note;
-use crate::workload::{configs, consumers, intruder, locks, operator, providers};
+use crate::workload::{browser, configs, consumers, intruder, locks, operator, providers};
 
 /// How long deployments, operators and faults keep starting something new.
 const ACTIVE_TIME: Duration = Duration::from_secs(45);
@@ -92,7 +92,7 @@ fn start_services(site: &Rc<Site>, end: Time) -> Vec<Process> {
     processes
 }
 
-/// Configs, locks and accounts do not cross sites, so one site is enough for them.
+/// Configs, locks, accounts and console pages do not cross sites, so one site is enough for them.
 fn start_coordination(site: &Rc<Site>, end: Time) -> Vec<Process> {
     let mut processes: Vec<_> = site
         .plan
@@ -108,6 +108,9 @@ fn start_coordination(site: &Rc<Site>, end: Time) -> Vec<Process> {
             )
         };
         processes.extend((0..2).map(contender));
+    }
+    if site.plan.has_browser {
+        processes.push(Process::start(&site.new_client_host(), browser::browse(site.clone())));
     }
     if site.plan.has_auth {
         processes.push(Process::start(

@@ -25,6 +25,7 @@ pub(crate) struct Plan {
     /// The teams that change their config.
     pub(crate) config_teams: Vec<Team>,
     pub(crate) has_lock: bool,
+    pub(crate) has_browser: bool,
     pub(crate) faults: Vec<Fault>,
     /// The longest time from the start of one fault to the start of the next.
     pub(crate) max_fault_interval: Duration,
@@ -88,6 +89,7 @@ impl Plan {
             operations,
             config_teams: sample(&Team::ALL, pick(&[0, 1, 1, 2])),
             has_lock: one_in(3),
+            has_browser: one_in(3),
             faults: sample(&faults, pick(&[0, 1, 1, 1, 2, 2, 3, 4])),
             max_fault_interval: Duration::from_secs(pick(&[10, 25, 60])),
         }

@@ -38,7 +38,7 @@ impl ApplicationClient {
 fn instance_path(registration: &Registration) -> String {
     format!(
         "/v1/instances/{}/{}",
-        registration.instance.service.name(),
+        encode(registration.instance.service.name()),
         registration.id()
     )
 }
@@ -71,7 +71,7 @@ impl Registrar for ApplicationClient {
 
 impl Subscriber for ApplicationClient {
     async fn next_list(&mut self, service: Service) -> Reply<ListView> {
-        let mut path = format!("/v1/instances/{}", service.name());
+        let mut path = format!("/v1/instances/{}", encode(service.name()));
         if let Some(revision) = self.list["revision"].as_i64() {
             path += &format!("?wait={}s&revision={revision}", HEARTBEAT_INTERVAL.as_secs());
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::http::{HttpClient, found};
+use super::http::{HttpClient, encode, found};
 use super::registration::Registration;
 use super::route::Route;
 use super::{Registrar, Reply, Subscriber, elements, list_view, text, url_address};
@@ -75,7 +75,10 @@ impl EurekaClient {
 }
 
 fn application_path(registration: &Registration) -> String {
-    format!("/eureka/apps/{}", registration.instance.service.name().to_uppercase())
+    format!(
+        "/eureka/apps/{}",
+        encode(&registration.instance.service.name().to_uppercase())
+    )
 }
 
 impl Registrar for EurekaClient {

@@ -116,7 +116,7 @@ impl Response {
     }
 }
 
-pub(super) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: String) -> Request<String> {
+pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: String) -> Request<String> {
     let mut request = Request::builder()
         .method(method)
         .uri(path)

@@ -121,18 +121,16 @@ impl NacosGrpcClient {
             let token = NacosHttpClient::new(self.route.clone()).log_in().await;
             self.access_token = Some(token.map_err(|failure| Failure::NotConnected(format!("login: {failure}")))?);
         }
-        if !self.is_connected() {
+        // A server can ask the client to move while the connection is still being set up.
+        while !self.is_connected() {
             let socket = self.route.connect(Port::NacosGrpc).await?;
             let module = if kind.starts_with("Config") { "config" } else { "naming" };
-            self.connection = timeout(REQUEST_TIMEOUT, Connection::open(socket, module))
-                .await
-                .ok()
-                .flatten();
+            let Ok(Some(connection)) = timeout(REQUEST_TIMEOUT, Connection::open(socket, module)).await else {
+                return Err(Failure::NotConnected("the server check failed".to_owned()));
+            };
+            self.connection = Some(connection);
         }
-        let connection = self
-            .connection
-            .as_ref()
-            .ok_or_else(|| Failure::NotConnected("the server check failed".to_owned()))?;
+        let connection = self.connection.as_ref().expect("the client has just connected");
         let response = timeout(
             REQUEST_TIMEOUT,
             exchange(&connection.requests, frame(kind, &body, self.access_token.as_deref())),
@@ -180,7 +178,7 @@ impl NacosGrpcClient {
 }
 
 fn service_key(service: Service) -> Value {
-    json!({"namespace": service.team().namespace(), "groupName": GROUP, "serviceName": service.name()})
+    json!({"namespace": service.team().namespace(), "groupName": service.nacos_group(), "serviceName": service.name()})
 }
 
 impl Registrar for NacosGrpcClient {
@@ -268,7 +266,9 @@ impl Connection {
             .ok()?;
         let (received, pushes) = mpsc::channel(MAX_WAITING_PUSHES);
         tasks.spawn(acknowledge_pushes(response, stream, received));
-        while exchange(&requests, frame("HealthCheckRequest", &json!({}), None)).await?["resultCode"] != 200 {
+        while !pushes.is_closed()
+            && exchange(&requests, frame("HealthCheckRequest", &json!({}), None)).await?["resultCode"] != 200
+        {
             sleep(SETUP_DELAY).await;
         }
         Some(Connection {

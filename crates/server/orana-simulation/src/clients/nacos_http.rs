@@ -92,7 +92,7 @@ impl NacosHttpClient {
             self.http.route.pick_random_server();
         }
         fields.push(("namespaceId", service.team().namespace().to_owned()));
-        fields.push(("serviceName", format!("{GROUP}@@{}", service.name())));
+        fields.push(("serviceName", format!("{}@@{}", service.nacos_group(), service.name())));
         let reply = self.call(method, path, &[], fields).await;
         self.is_retrying = reply.is_err();
         reply

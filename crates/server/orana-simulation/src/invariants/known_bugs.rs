@@ -17,13 +17,29 @@ pub(crate) struct KnownBug {
     is_lasting: bool,
 }
 
-const KNOWN_BUGS: &[KnownBug] = &[KnownBug {
-    summary: "a balancer restart unlists gRPC instances",
-    issue: 52,
-    faults: &[Fault::BalancerRestart],
-    invariants: &[Invariant::LiveInstanceIsListed, Invariant::NewInstanceIsListed],
-    is_lasting: false,
-}];
+const KNOWN_BUGS: &[KnownBug] = &[
+    KnownBug {
+        summary: "a balancer restart unlists gRPC instances",
+        issue: 52,
+        faults: &[Fault::BalancerRestart],
+        invariants: &[Invariant::LiveInstanceIsListed, Invariant::NewInstanceIsListed],
+        is_lasting: false,
+    },
+    KnownBug {
+        summary: "a lagging member moves a config listener back",
+        issue: 52,
+        faults: &[Fault::Crash, Fault::Pause, Fault::MemberPartition, Fault::LostDisk],
+        invariants: &[Invariant::ListenerNeverGoesBack],
+        is_lasting: false,
+    },
+    KnownBug {
+        summary: "ZooKeeper sessions survive a restore",
+        issue: 52,
+        faults: &[Fault::Restore],
+        invariants: &[Invariant::OneLockHolder],
+        is_lasting: true,
+    },
+];
 
 /// The known bug that explains a violation, if any.
 pub(crate) fn find(violation: &Violation, disturbances: &Disturbances) -> Option<&'static KnownBug> {

@@ -121,14 +121,17 @@ impl Disturbances {
                 .map_or(at, |first| first.start)
                 .saturating_sub(PROPAGATION)
         };
-        let restore = self
+        // Each site can be restored once.
+        let restored = self
             .0
             .iter()
-            .find(|period| period.fault == Fault::Restore && period.start <= at);
+            .filter(|period| period.fault == Fault::Restore && period.start <= at)
+            .map(|restore| horizon(restore.start)..restore.end)
+            .reduce(|first, second| first.start..first.end.max(second.end));
         ReadWindow {
             horizon: horizon(at),
             at,
-            restored: restore.map_or_else(Range::default, |restore| horizon(restore.start)..restore.end),
+            restored: restored.unwrap_or_default(),
         }
     }
 }

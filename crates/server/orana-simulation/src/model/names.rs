@@ -22,9 +22,12 @@ pub(crate) enum Team {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Service {
     Shop,
+    /// Its name needs escaping in every URL.
     Pay,
     /// Has the same name as `Shop`, in the other namespace.
     DevelopmentShop,
+    /// Has the same name as `Shop`, in another Nacos group.
+    GroupedShop,
     /// Two groups of one Dubbo interface, which share a ZooKeeper directory.
     InterfaceGroupA,
     InterfaceGroupB,
@@ -106,10 +109,11 @@ impl Team {
 }
 
 impl Service {
-    pub(crate) const ALL: [Service; 6] = [
+    pub(crate) const ALL: [Service; 7] = [
         Service::Shop,
         Service::Pay,
         Service::DevelopmentShop,
+        Service::GroupedShop,
         Service::InterfaceGroupA,
         Service::InterfaceGroupB,
         Service::DubboApplication,
@@ -118,8 +122,8 @@ impl Service {
     /// Its name for applications. For a Dubbo interface, that is the name in Nacos.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Service::Shop | Service::DevelopmentShop => "shop",
-            Service::Pay => "pay",
+            Service::Shop | Service::DevelopmentShop | Service::GroupedShop => "shop",
+            Service::Pay => "pay+ment&co=1%41;a.b",
             Service::InterfaceGroupA => "providers:org.example.Stock:1.0:a",
             Service::InterfaceGroupB => "providers:org.example.Stock:1.0:b",
             Service::DubboApplication => "warehouse",
@@ -129,7 +133,15 @@ impl Service {
     pub(crate) fn console_name(self) -> String {
         match self.dubbo_group() {
             Some(group) => format!("{group}/{INTERFACE}:1.0"),
-            None => self.name().to_owned(),
+            None if self.is_dubbo() => self.name().to_owned(),
+            None => format!("{}@{}@{}", self.name(), self.nacos_group(), self.team().namespace()),
+        }
+    }
+
+    pub(crate) fn nacos_group(self) -> &'static str {
+        match self {
+            Service::GroupedShop => "outlet",
+            _ => "DEFAULT_GROUP",
         }
     }
 
@@ -158,7 +170,7 @@ impl Service {
         use Protocol::{Eureka, Http, NacosGrpc, NacosHttp, ZooKeeper};
         match self {
             Service::Shop | Service::Pay => &[NacosGrpc, NacosHttp, Eureka, Http, ZooKeeper],
-            Service::DevelopmentShop => &[NacosGrpc, NacosHttp],
+            Service::DevelopmentShop | Service::GroupedShop => &[NacosGrpc, NacosHttp],
             _ => &[NacosGrpc, NacosHttp, ZooKeeper],
         }
     }

@@ -27,6 +27,7 @@ thread_local! {
 /// Turns this thread into a world. The thread must be new, because some crates keep random numbers per thread.
 pub(crate) fn boot(seed: u64) {
     random::set_seed(seed);
+    random::control_hash_keys();
     disk::start();
     IS_SIMULATED.set(true);
 }

@@ -35,7 +35,20 @@ impl RandomStream {
     }
 }
 
-pub(super) fn set_seed(seed: u64) {
+/// By default, ahash mixes memory addresses into its keys, and those differ from run to run.
+struct HashKeys;
+
+impl ahash::random_state::RandomSource for HashKeys {
+    fn gen_hasher_seed(&self) -> usize {
+        ENTROPY.with(next) as usize
+    }
+}
+
+pub(super) fn control_hash_keys() {
+    ahash::random_state::set_random_source(HashKeys).expect("no hash map exists yet");
+}
+
+pub(crate) fn set_seed(seed: u64) {
     CURRENT.set(RandomStream(seed));
     ENTROPY.set(RandomStream::fork());
 }

@@ -1,5 +1,6 @@
 //! The applications and operators of a world. They drive the client libraries, and record the results in the history.
 
+pub(crate) mod browser;
 pub(crate) mod configs;
 pub(crate) mod consumers;
 pub(crate) mod intruder;
