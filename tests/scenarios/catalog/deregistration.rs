@@ -164,7 +164,7 @@ fn a_reconnected_client_withdraws_its_registrations_without_quorum() {
     });
 }
 
-#[tier(basic)]
+#[tier(quick)]
 fn an_unresponsive_follower_does_not_make_a_deregistration_time_out() {
     run_scenario("deregister-unresponsive", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;

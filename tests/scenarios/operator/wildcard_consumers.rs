@@ -38,7 +38,11 @@ fn a_wildcard_consumer_is_a_consumer_of_each_matching_service() {
         let api = &AdminClient::new(ports.http);
 
         register(ports, "10.0.1.1", "application=web&group=*&version=1")?;
-        wait_for(api, "services", json!({"totals": {"services": 1, "problems": 1}}))?;
+        wait_for(
+            api,
+            "services?sort=worst",
+            json!({"totals": {"services": 1, "problems": 1}}),
+        )?;
 
         register(ports, "10.0.0.1:20880", "application=stock&group=a&version=1")?;
         register(ports, "10.0.0.2:20880", "application=stock&group=c&version=1")?;
@@ -64,7 +68,11 @@ fn a_wildcard_consumer_is_a_consumer_of_each_matching_service() {
             let expected = json!({"state": "ok", "consumers": callers.len(), "called_by": callers});
             wait_for(api, &format!("services/{STOCK}:{service}"), expected)?;
         }
-        wait_for(api, "services", json!({"totals": {"services": 3, "problems": 0}}))?;
+        wait_for(
+            api,
+            "services?sort=worst",
+            json!({"totals": {"services": 3, "problems": 0}}),
+        )?;
         let names = nacos.expect(200, "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=10", "")?;
         ensure_fields(&names, json!({"count": 4, "doms": [name]}))?;
         let explain = format!("services/{STOCK}:1:c/explain?method=find");

@@ -222,37 +222,38 @@ impl State {
     /// history. `public` also has the tree. Visits all nodes.
     pub fn namespace_bytes(&self) -> BTreeMap<NamespaceId, u64> {
         let mut sizes = BTreeMap::new();
-        let mut add = |namespace: &str, top: NodeSlot| {
+        let mut add = |namespace: &str, bytes: u64| {
             let owner = NamespaceId::from_stored(namespace).owner();
-            *sizes.entry(owner).or_default() += self.bytes_below(top);
+            *sizes.entry(owner).or_default() += bytes;
         };
-        add(PUBLIC_NAMESPACE, NodeSlot::ROOT);
+        add(PUBLIC_NAMESPACE, self.bytes_below(NodeSlot::ROOT));
         let by_namespace = Area::ALL
             .iter()
             .filter(|area| area.growth() == AreaGrowth::NamespaceData);
         for area in by_namespace.filter_map(|area| self.system_node(&[area.name()])) {
             for namespace in self.tree.children(area) {
-                add(self.tree.node(namespace).system_name(), namespace);
+                add(self.tree.node(namespace).system_name(), self.bytes_below(namespace));
             }
         }
         for (path, versions) in self.histories().filter(|(path, _)| !self.stored_text(path).is_empty()) {
-            add(namespace_of_config(path), versions);
+            add(namespace_of_config(path), self.bytes_below(versions));
         }
         if let Some(area) = self.system_node(&[Area::ConfigAttributes.name()]) {
             for attributes in self.tree.children(area) {
                 let path = self.tree.node(attributes).system_name();
-                add(namespace_of_config(path), attributes);
+                add(namespace_of_config(path), self.bytes_of(attributes));
             }
         }
         sizes
     }
 
     pub(crate) fn bytes_below(&self, top: NodeSlot) -> u64 {
-        let bytes = |slot| self.tree.name_len(slot) + self.tree.node(slot).data().map_or(0, <[u8]>::len);
-        self.tree
-            .descendants(top)
-            .map(|slot| bytes(slot) as u64 + NODE_BYTES)
-            .sum()
+        self.tree.descendants(top).map(|slot| self.bytes_of(slot)).sum()
+    }
+
+    fn bytes_of(&self, slot: NodeSlot) -> u64 {
+        let data = self.tree.node(slot).data().map_or(0, <[u8]>::len);
+        (self.tree.name_len(slot) + data) as u64 + NODE_BYTES
     }
 }
 

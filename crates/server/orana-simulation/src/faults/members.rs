@@ -88,7 +88,7 @@ pub(super) async fn transfer_leadership(site: &Site) {
     change_membership(site, "transfer", pick(&site.member_hosts())).await;
 }
 
-/// Runs `orana cluster ACTION MEMBER` once. Other faults can make it fail.
+/// Transfers leadership to a member, or removes it, without retries. Other faults can make it fail.
 pub(super) async fn change_membership(site: &Site, action: &'static str, member: Ipv4Addr) {
     let mut console = site.console(Team::Production);
     let command = async move {

@@ -335,6 +335,7 @@ fn change_node(records: &mut [SnapshotRecord<'_>], slot: NodeSlot, change: impl 
     let mut places = records.iter_mut().filter(|record| record.rank() == 3);
     match places.nth(slot.0 as usize) {
         Some(SnapshotRecord::Node(node)) => change(node.to_mut()),
+        Some(SnapshotRecord::NodeWithRecentData(node, _)) => change(node),
         _ => panic!("{slot:?} is vacant"),
     }
 }
