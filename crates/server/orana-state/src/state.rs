@@ -304,12 +304,13 @@ impl State {
 
     /// Returns the node at `path`. The empty path is the root.
     pub fn node(&self, path: &str) -> Option<NodeRef<'_>> {
-        match self.tree.find(path) {
-            Some(slot) => Some(NodeRef::new(self, slot)),
-            None => self
-                .visible_registration(path)
-                .map(|slot| NodeRef::of_registration(self, slot)),
+        let znode = self.tree.find(path);
+        if znode.is_none_or(|slot| !self.tree.node(slot).is_listed)
+            && let Some(slot) = self.visible_registration(path)
+        {
+            return Some(NodeRef::of_registration(self, slot));
         }
+        znode.map(|slot| NodeRef::new(self, slot))
     }
 
     /// Returns the lease, if it exists.

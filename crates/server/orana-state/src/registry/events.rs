@@ -160,8 +160,9 @@ impl State {
         let previous = znode.filter(|slot| self.tree.node(*slot).was_listed_before(self.zxid));
         let previous = previous.or_else(|| self.visible_registration(path));
         let current = match znode {
-            Some(slot) => self.is_listable(directory, slot).then_some(slot),
-            None => self.registration_to_list(directory, name),
+            Some(slot) if !self.is_entry_hidden(slot) => self.is_listable(directory, slot).then_some(slot),
+            // The znode of a dead process must not mask its successor, which may use another protocol.
+            _ => self.registration_to_list(directory, name),
         };
         entry.was_listed |= previous.is_some();
         entry.is_listed = current.is_some();

@@ -200,32 +200,30 @@ fn corrupt(record: &mut SnapshotRecord<'_>, field: usize, number: u32) {
         },
         SnapshotRecord::Vacant(next) => *next = slot,
         SnapshotRecord::Suspicion(lease, _) | SnapshotRecord::Hidden(lease, _) => *lease = LeaseId(wide),
-        SnapshotRecord::NodeWithRecentData(_, position) => *position ^= 1,
-        SnapshotRecord::Node(node) => {
-            let node = node.to_mut();
-            match field % 16 {
-                0 => node.children = number,
-                1 => node.acl.0 = number,
-                2 => {
-                    node.name = ["", ".", "a/b", "b1", "e0", "\u{1}"][number as usize % 6]
-                        .as_bytes()
-                        .into()
-                }
-                3 => node.data = None,
-                4 => node.set_owner(NodeOwner::Lease(LeaseId((1 << 52) + wide % 6))),
-                5 => node.set_owner(NodeOwner::Container),
-                6 => node.set_owner(NodeOwner::Persistent),
-                7 => node.set_owner(NodeOwner::Ttl(u64::from(number) << 10)),
-                8 => *[&mut node.czxid, &mut node.mzxid, &mut node.pzxid][number as usize % 3] = Zxid(wide << 40),
-                9 => node.parent = slot,
-                10 => node.previous = slot,
-                11 => node.next = slot,
-                12 => node.first_child = slot,
-                13 => node.last_child = slot,
-                14 => node.previous_owned = slot,
-                _ => node.next_owned = slot,
+        SnapshotRecord::NodeWithRecentData(_, position) if field == 3 => *position ^= 1,
+        SnapshotRecord::Node(Cow::Borrowed(_)) => unreachable!("decoded records own their nodes"),
+        SnapshotRecord::Node(Cow::Owned(node)) | SnapshotRecord::NodeWithRecentData(node, _) => match field % 16 {
+            0 => node.children = number,
+            1 => node.acl.0 = number,
+            2 => {
+                node.name = ["", ".", "a/b", "b1", "e0", "\u{1}"][number as usize % 6]
+                    .as_bytes()
+                    .into()
             }
-        }
+            3 => node.data = None,
+            4 => node.set_owner(NodeOwner::Lease(LeaseId((1 << 52) + wide % 6))),
+            5 => node.set_owner(NodeOwner::Container),
+            6 => node.set_owner(NodeOwner::Persistent),
+            7 => node.set_owner(NodeOwner::Ttl(u64::from(number) << 10)),
+            8 => *[&mut node.czxid, &mut node.mzxid, &mut node.pzxid][number as usize % 3] = Zxid(wide << 40),
+            9 => node.parent = slot,
+            10 => node.previous = slot,
+            11 => node.next = slot,
+            12 => node.first_child = slot,
+            13 => node.last_child = slot,
+            14 => node.previous_owned = slot,
+            _ => node.next_owned = slot,
+        },
         SnapshotRecord::Attachment(lease, _) => *lease = LeaseId(wide),
         SnapshotRecord::Batch(member, _) => *member = u64::from(number),
         SnapshotRecord::MissedHeartbeats(lease, _) => *lease = LeaseId(wide),

@@ -9,7 +9,7 @@ use orana_state::audit::AuditedChange;
 use orana_state::registration::KindSet;
 use orana_state::setting::{CheckOutcome, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride};
 use orana_state::site::{CopyWrite, SiteCopy, SitePolicy};
-use orana_state::status::ServingStatus;
+use orana_state::status::{Liveness, ServingStatus};
 use orana_state::{
     AclEntry, Address, Area, ChangeKind, ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId,
     LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner, ServiceDirectory, State,
@@ -284,7 +284,9 @@ fn lists(state: &State) -> BTreeMap<String, Vec<u8>> {
         assert_eq!(node.stat().num_children as usize, node.children().count());
         for child in node.children() {
             let data = child.data().unwrap_or_default().to_vec();
-            assert_eq!(listed.insert(format!("{directory}/{}", child.name()), data), None);
+            let path = format!("{directory}/{}", child.name());
+            assert_eq!(state.node(&path).expect("a listed node").data(), child.data());
+            assert_eq!(listed.insert(path, data), None);
         }
     }
     listed
@@ -300,7 +302,10 @@ fn expected_paths(state: &State) -> BTreeSet<String> {
         let others = records.iter().filter_map(|record| record.kind).collect();
         let kinds = KindSet::visible(own, others, InstanceKind::DubboApplication);
         let visible = records.iter().filter(|record| {
-            record.kind.is_some_and(|kind| kinds.contains(kind)) && znodes.iter().all(|znode| znode.name != record.name)
+            let is_masked = znodes
+                .iter()
+                .any(|znode| znode.name == record.name && znode.liveness() != Liveness::Hidden);
+            record.kind.is_some_and(|kind| kinds.contains(kind)) && !is_masked
         });
         for entry in znodes.iter().chain(visible) {
             if entry.status(&directory).is_none_or(ServingStatus::is_callable) {
@@ -464,6 +469,17 @@ fn an_instance_with_weight_zero_is_neither_listed_nor_counted() {
         apply(&mut state, 2, Step::Override(FIRST, None)),
         [(ChangeKind::Created, FIRST.path())]
     );
+}
+
+#[test]
+fn a_hidden_znode_does_not_mask_a_live_registration_with_its_name() {
+    let mut state = State::new();
+    apply(&mut state, 0, Step::Write(FIRST.create(NodeLifetime::Ephemeral)));
+    apply(&mut state, 0, Step::Disconnect);
+    apply(&mut state, 1, register(FIRST, Condition::Ready));
+    assert_eq!(apply(&mut state, 0, Step::Hide), [(ChangeKind::DataSet, FIRST.path())]);
+    assert!(state.node(&FIRST.path()).expect("a node").registration().is_some());
+    assert_eq!(apply(&mut state, 0, Step::Revoke), []);
 }
 
 #[test]

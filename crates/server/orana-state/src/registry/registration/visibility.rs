@@ -56,7 +56,7 @@ impl State {
         named.find(|slot| self.tree.node(*slot).is_listed)
     }
 
-    /// The registration that ZooKeeper clients should see under a name that no znode has.
+    /// The registration that ZooKeeper clients should see under a name whose znode is missing or hidden.
     pub(crate) fn registration_to_list(&self, directory: &str, name: &str) -> Option<NodeSlot> {
         let registrations = self.registration_directory(PUBLIC_NAMESPACE, directory)?;
         let kinds = self.kind_counts(registrations).visible();
