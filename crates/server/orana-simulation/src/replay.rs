@@ -39,7 +39,10 @@ pub(crate) fn run(seed: u64, planted_bug: Option<Bug>, is_verbose: bool) -> ! {
     let report_panic = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         timeline::print_excerpt(Topic::Cluster, now());
-        report_panic(panic);
+        println!("{VIOLATION}{}", panic.to_string().replace('\n', " "));
+        if is_verbose {
+            report_panic(panic);
+        }
         exit(2);
     }));
     let world = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {

@@ -54,7 +54,6 @@ impl Report {
         self.status.success()
     }
 
-    /// `None` also if the world has crashed.
     pub(crate) fn violation(&self) -> Option<&str> {
         self.lines_with(VIOLATION).next()
     }

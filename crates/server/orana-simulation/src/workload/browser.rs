@@ -11,6 +11,7 @@ use crate::cluster::Site;
 use crate::model::names::{Team, Topic};
 use crate::os::random::{millis, one_in, pick, sample};
 
+const CANNOT_UNDO: i64 = 409;
 const BOOKMARKS: [&str; 6] = [
     "/",
     "/services",
@@ -31,6 +32,7 @@ pub(crate) async fn browse(site: Rc<Site>) {
         // The subject of a link can be gone by now.
         match found(http.send(request("GET", &path, &headers, String::new())).await) {
             Ok(page) => link = page.and_then(|page| pick_link(&String::from_utf8_lossy(&page.body))),
+            Err(failure) if failure.has_code(CANNOT_UNDO) && path.contains("/undo") => {}
             Err(failure) => record_failure(Topic::Cluster, &format!("a browser opens {path}"), &failure),
         }
     }
