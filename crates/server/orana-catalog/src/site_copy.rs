@@ -12,7 +12,7 @@ use orana_state::site::{SITE_KEY, SiteCopy};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, ServiceDirectory, path};
 
 use crate::instance::{check_metadata_size, omit_url_metadata};
-use crate::{DEFAULT_CLUSTER, DisabledCause, EntryRole, Health, Instance, Listing, Registration, ServiceId, health};
+use crate::{DEFAULT_CLUSTER, EntryRole, Instance, Listing, Registration, ServiceId, health};
 
 /// The metadata, or the parameter of a URL, with which Spring Cloud and Dubbo name a zone.
 const ZONE_KEY: &str = "zone";
@@ -119,10 +119,7 @@ fn listed_registrations(instance: &Instance) -> impl Iterator<Item = &Registrati
             || instance
                 .best_of(local.clone().filter(is_rival))
                 .is_some_and(|best| std::ptr::eq(best, registration));
-        let health = health(instance, registration, Timestamp::MAX);
-        // The other site reads only the weight field of a copy, so it would count this instance as serving.
-        let has_zero_metadata_weight = health == Health::Disabled(DisabledCause::ZeroMetadataWeight);
-        is_needed && health.is_listed() && !has_zero_metadata_weight
+        is_needed && health(instance, registration, Timestamp::MAX).is_listed()
     })
 }
 

@@ -97,8 +97,6 @@ pub enum StateCause {
     DisabledByRule,
     /// Its client or an operator has set its weight to 0.
     ZeroWeight,
-    /// It is registered through Eureka or ZooKeeper, and its metadata entry `weight` is 0.
-    ZeroMetadataWeight,
     /// A drain hides it.
     Drained,
 }

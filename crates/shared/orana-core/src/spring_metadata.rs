@@ -1,10 +1,10 @@
-//! The Spring Cloud instance metadata that decides whether an instance gets calls. The server and the SDK must read
-//! these entries in the same way.
+//! The Spring Cloud instance metadata for status and weight. The server and the SDK read the status in the same way.
 
 /// The key under which Spring Cloud Zookeeper keeps the status of an instance.
 pub const STATUS_KEY: &str = "instance_status";
 
-/// The key of the weight in registries that have no field for it, such as Eureka and ZooKeeper.
+/// The key of the weight in registries that have no field for it, such as Eureka and ZooKeeper. The server ignores
+/// it, because Spring Cloud still calls an instance for which it is 0.
 pub const WEIGHT_KEY: &str = "weight";
 
 /// Whether a value of [`STATUS_KEY`] allows calls: it is blank, or `UP` in any case.
@@ -17,9 +17,4 @@ pub fn is_up(status: &str) -> bool {
 pub fn parse_weight(text: &str) -> Option<f64> {
     let weight: f64 = text.trim().parse().ok()?;
     (weight.is_finite() && weight >= 0.0).then_some(weight)
-}
-
-/// Whether a value of [`WEIGHT_KEY`] asks for no calls.
-pub fn is_zero_weight(text: &str) -> bool {
-    parse_weight(text) == Some(0.0)
 }

@@ -61,8 +61,6 @@ pub enum DisabledCause {
         /// Whether only its Dubbo URL says so. Consumers still receive that URL, because a rule can change its weight.
         is_in_url: bool,
     },
-    /// Its metadata entry `weight` is 0. It stays listed, because only some consumers read that entry.
-    ZeroMetadataWeight,
     /// An operator or a script has switched it off.
     Operator {
         /// The user, or the address of an anonymous client.
@@ -103,7 +101,6 @@ fn explain(reason: NotServingReason, instance: &Instance, registration: &Registr
         }
         NotServingReason::ReportedUnhealthy if registration.is_starting => Health::Starting(StartPhase::NotReady),
         NotServingReason::ReportedUnhealthy => Health::Unhealthy(UnhealthyCause::Reported),
-        NotServingReason::ZeroMetadataWeight => Health::Disabled(DisabledCause::ZeroMetadataWeight),
         NotServingReason::ZeroWeight => Health::Disabled(DisabledCause::ZeroWeight {
             is_in_url: instance.effective_facts(registration).has_weight,
         }),
@@ -122,10 +119,7 @@ impl Health {
             Health::Up | Health::Suspect | Health::Disconnected => true,
             Health::Starting(phase) => *phase == StartPhase::WarmingUp,
             Health::Unhealthy(cause) => *cause == UnhealthyCause::MissedHeartbeats,
-            Health::Disabled(cause) => matches!(
-                cause,
-                DisabledCause::ZeroWeight { is_in_url: true } | DisabledCause::ZeroMetadataWeight
-            ),
+            Health::Disabled(cause) => *cause == DisabledCause::ZeroWeight { is_in_url: true },
             Health::Hidden | Health::Drained => false,
         }
     }
@@ -160,7 +154,6 @@ impl fmt::Display for Health {
             Health::Disabled(DisabledCause::Registered) => f.write_str("its client has registered it as disabled"),
             Health::Disabled(DisabledCause::Operator { by, .. }) => write!(f, "`{by}` disabled it"),
             Health::Disabled(DisabledCause::ZeroWeight { .. }) => f.write_str("its weight is 0"),
-            Health::Disabled(DisabledCause::ZeroMetadataWeight) => f.write_str("its metadata entry `weight` is 0"),
             Health::Drained => f.write_str("its address is drained"),
         }
     }

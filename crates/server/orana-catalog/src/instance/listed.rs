@@ -310,13 +310,12 @@ mod tests {
     }
 
     #[test]
-    fn a_metadata_weight_of_zero_stays_listed_but_is_not_serving_without_a_weight_field() {
-        for (protocol, registered, set, is_serving) in [
-            (Eureka, "0", None, false),
-            (Eureka, "0", Some("1"), true),
-            (Eureka, "1", Some("0.0"), false),
-            (Nacos, "0", None, true),
-            (Http, "1", Some("0"), true),
+    fn a_metadata_weight_of_zero_does_not_stop_an_instance_from_serving() {
+        for (protocol, registered, set) in [
+            (Eureka, "0", None),
+            (Eureka, "1", Some("0.0")),
+            (Nacos, "0", None),
+            (Http, "1", Some("0")),
         ] {
             // A large record is stored compressed.
             for details in [None, Some("x".repeat(1000))] {
@@ -341,12 +340,8 @@ mod tests {
                 let listing = fixture.listing("/services/shop");
                 let entry = listing.listed(ListReader::Eureka)[0];
                 assert!(entry.is_callable() && fixture.state.node("/services/shop/a").is_some());
-                assert_eq!(
-                    entry.instance.is_serving(),
-                    is_serving,
-                    "{protocol:?} {registered} {set:?}"
-                );
-                assert_eq!(DirectoryOffer::of(&listing).entries.len(), usize::from(is_serving));
+                assert!(entry.instance.is_serving(), "{protocol:?} {registered} {set:?}");
+                assert_eq!(DirectoryOffer::of(&listing).entries.len(), 1);
             }
         }
     }

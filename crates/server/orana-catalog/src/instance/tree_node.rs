@@ -278,12 +278,12 @@ mod tests {
     }
 
     #[test]
-    fn the_status_and_weight_of_a_node_count_wherever_its_metadata_is() {
+    fn the_status_of_a_node_counts_wherever_its_metadata_is_but_the_weight_does_not() {
         for (metadata, is_enabled, is_serving) in [
             (r#"{"instance_status":"up","weight":"2"}"#, true, true),
             (r#"{"instance_status":"DOWN"}"#, false, false),
-            (r#"{"weight":"0"}"#, true, false),
-            (r#"{"weight":0}"#, true, false),
+            (r#"{"weight":"0"}"#, true, true),
+            (r#"{"weight":0}"#, true, true),
             (r#"{"weight":"-1"}"#, true, true),
         ] {
             for field in [

@@ -81,7 +81,6 @@ fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
         Health::Disabled(DisabledCause::Registered) => StateCause::DisabledByClient,
         Health::Disabled(DisabledCause::Operator { .. }) => StateCause::DisabledByOperator,
         Health::Disabled(DisabledCause::ZeroWeight { .. }) => StateCause::ZeroWeight,
-        Health::Disabled(DisabledCause::ZeroMetadataWeight) => StateCause::ZeroMetadataWeight,
         Health::Drained => StateCause::Drained,
     })
 }

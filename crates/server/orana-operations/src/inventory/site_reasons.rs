@@ -27,9 +27,7 @@ impl LocalAbsence {
         }
         Some(match instance.health(Timestamp::MAX) {
             Health::Drained => LocalAbsence::Drained,
-            Health::Disabled(DisabledCause::ZeroWeight { .. } | DisabledCause::ZeroMetadataWeight) => {
-                LocalAbsence::WithoutWeight
-            }
+            Health::Disabled(DisabledCause::ZeroWeight { .. }) => LocalAbsence::WithoutWeight,
             Health::Disabled(_) => LocalAbsence::Disabled,
             Health::Suspect | Health::Disconnected | Health::Hidden => LocalAbsence::MissedHeartbeats,
             Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => LocalAbsence::MissedHeartbeats,

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::path;
 use crate::registry::instance::Address;
 use crate::registry::instance_record::InstanceRecord;
-use crate::registry::registration::{ClientProtocol, InstanceKind, RegistrationKey};
+use crate::registry::registration::{InstanceKind, RegistrationKey};
 use crate::registry::status::{InstanceFacts, Restriction};
 use crate::tree::node::TreeNode;
 
@@ -91,11 +91,7 @@ pub(crate) fn classify_znode(directory: &str, name: &str, node: &TreeNode) -> Op
 /// Classifies a registration of Nacos, Eureka or `/v1`, or a copy from another registry or site.
 pub(crate) fn classify_record(key: &RegistrationKey, kind: InstanceKind, record: &[u8]) -> EntryClass {
     // A record that a newer version wrote during a rolling upgrade stays listed.
-    let mut facts = InstanceRecord::decode_facts(record).unwrap_or(InstanceFacts::READY);
-    if key.protocol != ClientProtocol::Eureka {
-        // Where a protocol has a weight field, that field decides, not the metadata.
-        facts.restriction = None;
-    }
+    let facts = InstanceRecord::decode_facts(record).unwrap_or(InstanceFacts::READY);
     match tree::category_of_directory(&key.directory) {
         Some(category) => classify_url(category, &key.name, facts),
         None => EntryClass {

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::spring_metadata::{WEIGHT_KEY, is_zero_weight};
 use orana_core::{Address, join_host_port};
 use serde::{Deserialize, Serialize};
 
 use crate::registry::registration::InstanceKind;
-use crate::registry::status::{InstanceFacts, Restriction};
+use crate::registry::status::InstanceFacts;
 
 /// An instance as its client has registered it. The fields are encoded by position: add new ones at the end, with a
 /// new format.
@@ -101,11 +100,10 @@ impl InstanceRecord {
             return plain;
         }
         let fields = &plain[1..];
-        let metadata_weight = self.metadata.get(WEIGHT_KEY).map(String::as_str);
         let head = CompressedHead {
             host: &self.host,
             port: self.port,
-            facts: facts_of(self.weight, metadata_weight, self.enabled, self.healthy),
+            facts: facts_of(self.weight, self.enabled, self.healthy),
             field_bytes: fields.len(),
         };
         let mut compressed = postcard::to_allocvec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
@@ -146,16 +144,11 @@ impl InstanceRecord {
         }
         let (head, mut rest) = postcard::take_from_bytes::<(&[u8], u16, usize)>(fields_of(bytes)?).ok()?;
         let (_host, _port, metadata_entries) = head;
-        let mut metadata_weight = None;
         for _ in 0..metadata_entries {
-            let ((key, value), after) = postcard::take_from_bytes::<(&[u8], &[u8])>(rest).ok()?;
-            if key == WEIGHT_KEY.as_bytes() {
-                metadata_weight = std::str::from_utf8(value).ok();
-            }
-            rest = after;
+            (_, rest) = postcard::take_from_bytes::<(&[u8], &[u8])>(rest).ok()?;
         }
         let (weight, enabled, healthy): (f64, bool, bool) = postcard::from_bytes(rest).ok()?;
-        Some(facts_of(weight, metadata_weight, enabled, healthy))
+        Some(facts_of(weight, enabled, healthy))
     }
 
     /// `HOST:PORT` in the client's spelling, with brackets around an IPv6 address.
@@ -184,14 +177,12 @@ fn fields_of(record: &[u8]) -> Option<&[u8]> {
     (FORMAT..=COMPRESSED_FORMAT).contains(format).then_some(fields)
 }
 
-fn facts_of(weight: f64, metadata_weight: Option<&str>, is_enabled: bool, is_healthy: bool) -> InstanceFacts {
+fn facts_of(weight: f64, is_enabled: bool, is_healthy: bool) -> InstanceFacts {
     InstanceFacts {
         is_enabled,
         is_healthy,
         has_weight: weight > 0.0,
-        restriction: metadata_weight
-            .is_some_and(is_zero_weight)
-            .then_some(Restriction::ZeroWeightInMetadata),
+        restriction: None,
     }
 }
 

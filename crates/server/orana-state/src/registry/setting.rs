@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use orana_core::registry::tree;
-use orana_core::spring_metadata::{WEIGHT_KEY, is_zero_weight};
 use orana_core::{ServiceUrl, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -202,17 +201,11 @@ impl InstanceSetting {
     pub fn overrides(&self, protocol: Option<ClientProtocol>, name: &str, is_persistent: bool) -> OperatorOverrides {
         let status = self.override_for(protocol, name).map(|set| set.status);
         let checked = self.checked.as_ref().filter(|_| is_persistent);
-        // Nacos and `/v1` have a weight field, and ZooKeeper clients read a znode without the setting.
-        let metadata_weight = self
-            .metadata
-            .get(WEIGHT_KEY)
-            .filter(|_| protocol == Some(ClientProtocol::Eureka));
         OperatorOverrides {
             is_drained: false,
             is_enabled: status.map(|status| status == OverrideStatus::Up),
             is_healthy: checked.map(|outcome| outcome.is_healthy),
             has_weight: self.weight.map(|weight| weight > 0.0),
-            has_metadata_weight: metadata_weight.map(|weight| !is_zero_weight(weight)),
         }
     }
 

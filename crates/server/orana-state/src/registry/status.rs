@@ -23,8 +23,6 @@ pub enum Restriction {
     DisabledInUrl,
     /// `weight=0`, or a negative weight, in a Dubbo URL.
     ZeroWeightInUrl,
-    /// The metadata `weight=0` in Eureka or ZooKeeper, which have no weight field. Orana's SDK obeys it.
-    ZeroWeightInMetadata,
 }
 
 /// Whether the client that owns a registration is still there.
@@ -49,8 +47,6 @@ pub struct OperatorOverrides {
     pub is_healthy: Option<bool>,
     /// Replaces [`InstanceFacts::has_weight`].
     pub has_weight: Option<bool>,
-    /// `true` lifts [`Restriction::ZeroWeightInMetadata`], and `false` imposes it.
-    pub has_metadata_weight: Option<bool>,
 }
 
 /// Whether an instance gets calls, and if not, why.
@@ -92,8 +88,6 @@ pub enum NotServingReason {
     ReportedUnhealthy,
     /// The client or an operator set the weight to 0.
     ZeroWeight,
-    /// See [`Restriction::ZeroWeightInMetadata`].
-    ZeroMetadataWeight,
 }
 
 /// Why an instance is in no list.
@@ -119,18 +113,14 @@ pub fn serving_status(facts: InstanceFacts, liveness: Liveness, overrides: Opera
 }
 
 /// Whether a list may present the instance as one to call. Lists do not enforce a [`Restriction`]: a Dubbo rule can
-/// override a URL, and metadata means nothing to most clients.
-pub fn is_listed_as_callable(mut facts: InstanceFacts, liveness: Liveness, mut overrides: OperatorOverrides) -> bool {
+/// override a URL.
+pub fn is_listed_as_callable(mut facts: InstanceFacts, liveness: Liveness, overrides: OperatorOverrides) -> bool {
     facts.restriction = None;
-    overrides.has_metadata_weight = None;
     serving_status(facts, liveness, overrides).is_callable()
 }
 
 fn not_serving_reason(registered: InstanceFacts, overrides: OperatorOverrides) -> Option<NotServingReason> {
     let facts = registered.with_overrides(overrides);
-    let has_metadata_weight = overrides
-        .has_metadata_weight
-        .unwrap_or(facts.restriction != Some(Restriction::ZeroWeightInMetadata));
     if overrides.is_enabled == Some(false) {
         Some(NotServingReason::DisabledByOperator)
     } else if !facts.is_enabled || facts.restriction == Some(Restriction::DisabledInUrl) {
@@ -141,8 +131,6 @@ fn not_serving_reason(registered: InstanceFacts, overrides: OperatorOverrides) -
         Some(NotServingReason::ReportedUnhealthy)
     } else if !facts.has_weight || facts.restriction == Some(Restriction::ZeroWeightInUrl) {
         Some(NotServingReason::ZeroWeight)
-    } else if !has_metadata_weight {
-        Some(NotServingReason::ZeroMetadataWeight)
     } else {
         None
     }

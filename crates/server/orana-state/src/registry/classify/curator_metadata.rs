@@ -1,10 +1,9 @@
-//! Reads the status and the weight in the metadata of a plain Curator instance, and skips all other entries.
+//! Reads the status in the metadata of a plain Curator instance, and skips all other entries.
 
-use orana_core::spring_metadata::{is_up, is_zero_weight};
+use orana_core::spring_metadata::is_up;
 use serde::Deserialize;
-use serde_json::Value;
 
-use crate::registry::status::{InstanceFacts, Restriction};
+use crate::registry::status::InstanceFacts;
 
 #[derive(Deserialize)]
 struct Instance {
@@ -18,13 +17,11 @@ struct Instance {
 struct Payload {
     metadata: Option<Metadata>,
     instance_status: Option<String>,
-    weight: Option<Value>,
 }
 
 #[derive(Deserialize)]
 struct Metadata {
     instance_status: Option<String>,
-    weight: Option<Value>,
 }
 
 /// A payload can be any JSON value. An instance whose payload has another shape asks for calls.
@@ -32,14 +29,8 @@ pub(super) fn facts(data: &[u8]) -> InstanceFacts {
     let Some(metadata) = read_metadata(data) else {
         return InstanceFacts::READY;
     };
-    let has_zero_weight = match metadata.weight {
-        Some(Value::String(text)) => is_zero_weight(&text),
-        Some(Value::Number(number)) => number.as_f64() == Some(0.0),
-        _ => false,
-    };
     InstanceFacts {
         is_enabled: metadata.instance_status.as_deref().is_none_or(is_up),
-        restriction: has_zero_weight.then_some(Restriction::ZeroWeightInMetadata),
         ..InstanceFacts::READY
     }
 }
@@ -49,6 +40,5 @@ fn read_metadata(data: &[u8]) -> Option<Metadata> {
     let payload = instance.payload.or(instance.metadata)?;
     Some(payload.metadata.unwrap_or(Metadata {
         instance_status: payload.instance_status,
-        weight: payload.weight,
     }))
 }
