@@ -57,7 +57,7 @@ pub enum OpenProblemKind {
     /// A service has consumers but no instances.
     NoProvider,
     /// A service has instances, but none is serving.
-    OnlyDrained,
+    NoneServing,
     /// A rule leaves consumers of a service without a provider.
     Blocked,
     /// Leases of a host have expired lately.

@@ -76,7 +76,7 @@ pub enum ServiceFilter {
     /// Dubbo interfaces with providers that are serving, and without consumers.
     NoConsumer,
     /// Services with providers of which none is serving.
-    OnlyDrained,
+    NoneServing,
     /// Services with a rule.
     UnderRule,
     /// Interfaces with several versions or Dubbo groups.

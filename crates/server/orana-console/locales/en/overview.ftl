@@ -40,10 +40,10 @@ problem-cause-no-provider = { $count ->
   }
 problem-headline-no-provider = { $subject } has no provider.
 problem-action-no-provider = Show why
-problem-only-drained = No instance is serving
-problem-cause-only-drained = Its instances are drained, disabled or still starting.
-problem-headline-only-drained = No instance of { $subject } is serving.
-problem-action-only-drained = Show instances
+problem-none-serving = No instance is serving
+problem-cause-none-serving = Its instances are drained, disabled, unhealthy or still starting, or have weight 0.
+problem-headline-none-serving = No instance of { $subject } is serving.
+problem-action-none-serving = Show instances
 problem-degraded = { $count } of { $total } instances are serving
 problem-cause-degraded = Some instances are unhealthy.
 problem-headline-degraded = Only { $count } of { $total } instances of { $subject } are serving.

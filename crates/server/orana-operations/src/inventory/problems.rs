@@ -100,7 +100,7 @@ fn of_failing_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
             };
         }
         let kind = if service.provider_count() > 0 {
-            OpenProblemKind::OnlyDrained
+            OpenProblemKind::NoneServing
         } else {
             OpenProblemKind::NoProvider
         };
@@ -363,7 +363,7 @@ mod tests {
             (OpenProblemKind::Unreachable, "m:7711", None),
             (OpenProblemKind::NoProvider, "a.Missing::", Some(2)),
             (OpenProblemKind::Blocked, "a.Routed::", Some(1)),
-            (OpenProblemKind::OnlyDrained, "a.Off::", Some(0)),
+            (OpenProblemKind::NoneServing, "a.Off::", Some(0)),
             (OpenProblemKind::Undecodable, "drains/h", None),
             (OpenProblemKind::SelfPreservation, "h", Some(2)),
             (OpenProblemKind::NoAdministrator, "m:7711", None),

@@ -123,7 +123,7 @@ fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbors: usiz
         ServiceFilter::NoConsumer => {
             service.kind == ServiceKind::Interface && service_health.serving > 0 && service_health.consumers == 0
         }
-        ServiceFilter::OnlyDrained => service.provider_count() > 0 && service.serving == 0,
+        ServiceFilter::NoneServing => service.provider_count() > 0 && service.serving == 0,
         ServiceFilter::UnderRule => !service_health.rule_keys.is_empty(),
         ServiceFilter::SeveralVersions => neighbors > 1,
     }

@@ -35,7 +35,7 @@ pub(super) struct ProblemAction {
 
 pub(in crate::pages) fn level_of(kind: Kind) -> Level {
     match kind {
-        Kind::NoQuorum | Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::ErrorJump => Level::Down,
+        Kind::NoQuorum | Kind::NoProvider | Kind::NoneServing | Kind::Blocked | Kind::ErrorJump => Level::Down,
         Kind::Drained | Kind::CanaryRelease => Level::Info,
         _ => Level::Warn,
     }
@@ -43,7 +43,7 @@ pub(in crate::pages) fn level_of(kind: Kind) -> Level {
 
 fn icon_of(kind: Kind) -> &'static str {
     match kind {
-        Kind::Blocked | Kind::NoProvider | Kind::OnlyDrained => "block",
+        Kind::Blocked | Kind::NoProvider | Kind::NoneServing => "block",
         Kind::ErrorJump => "rise",
         Kind::Unreachable | Kind::ReadOnly | Kind::NoQuorum | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
         Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "rules",
@@ -57,7 +57,7 @@ fn icon_of(kind: Kind) -> &'static str {
 fn concerns_service(kind: Kind) -> bool {
     matches!(
         kind,
-        Kind::NoProvider | Kind::OnlyDrained | Kind::Blocked | Kind::Degraded | Kind::ErrorJump | Kind::RemoteOnly
+        Kind::NoProvider | Kind::NoneServing | Kind::Blocked | Kind::Degraded | Kind::ErrorJump | Kind::RemoteOnly
     )
 }
 
@@ -65,7 +65,7 @@ fn concerns_service(kind: Kind) -> bool {
 fn has_headline(kind: Kind) -> bool {
     match kind {
         Kind::NoProvider
-        | Kind::OnlyDrained
+        | Kind::NoneServing
         | Kind::Blocked
         | Kind::Degraded
         | Kind::ErrorJump

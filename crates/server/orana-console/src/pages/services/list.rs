@@ -26,7 +26,7 @@ const STATES: [&str; 11] = [
     "degraded",
     "ok",
     "no_consumer",
-    "only_drained",
+    "none_serving",
     "unused",
     "under_rule",
     "several_versions",
