@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_api::changes::ListAudit;
 use orana_api::drains::StartDrain;
+use orana_api::instance_details::GetInstance;
 use orana_api::processes::{InstanceState, Process};
 use orana_api::services::{ChangeInstance, HealthCheck, ListConsumers, ListInstances, ListServices};
 use orana_tests::clients::admin_client::ensure_fields;
@@ -265,6 +266,35 @@ fn an_instance_with_weight_zero_is_withheld_from_dubbo_and_does_not_allow_a_drai
         };
         ensure!(drain(1).is_err(), "the last serving instance was drained");
         drain(2).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_drain_must_leave_an_instance_in_the_list_of_each_protocol() {
+    with_server("dual-registration-drain", |_, clients| {
+        nacos_instance(clients, "POST", "shop", "2", &[])?;
+        for (eureka_status, nacos_weight, is_safe) in [("UP", "0", false), ("DOWN", "1", false), ("UP", "1", true)] {
+            let mut instance = eureka_instance("shop", 1);
+            instance["status"] = json!(eureka_status);
+            clients.register_in_eureka(&instance)?;
+            nacos_instance(clients, "POST", "shop", "1", &[("weight", nacos_weight)])?;
+
+            eventually(TIMEOUT, || {
+                let details = clients.operate(&GetInstance {
+                    id: "shop".to_owned(),
+                    address: format!("{HOST}:2"),
+                    ..GetInstance::default()
+                })?;
+                ensure!(details.may_be_called && details.others_serving == usize::from(is_safe));
+                Ok(())
+            })?;
+            let drain = clients.operate(&StartDrain {
+                address: format!("{HOST}:2"),
+                ..StartDrain::default()
+            });
+            ensure!(drain.is_ok() == is_safe, "{eureka_status}, weight {nacos_weight}");
+        }
+        Ok(())
     });
 }
 

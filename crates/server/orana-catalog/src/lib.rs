@@ -42,7 +42,7 @@ pub use deregistration::{
 pub use error::CatalogError;
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
-    DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT,
+    Audience, DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListReader, ListedEntry, NACOS_WEIGHT_UNIT,
     NewRegistration, Registration, SettingChange, StartPhase, UnhealthyCause, copied_node_details, full_record, health,
     listed, read_tree_node, session_tree_data, tree_data,
 };

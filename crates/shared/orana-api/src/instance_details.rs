@@ -58,7 +58,9 @@ pub struct InstanceDetails {
     pub check: Option<HealthCheck>,
     /// The weight that its client has registered.
     pub registered_weight: f64,
-    /// The number of the other instances that are serving.
+    /// Whether consumers may call it: it is serving, suspect, or a Dubbo provider with `weight=0` in its URL.
+    pub may_be_called: bool,
+    /// The number of the other instances that are serving. If protocols differ, this is the lowest number.
     pub others_serving: usize,
     /// The sum of their weights, without the effect of rules.
     pub weight_of_others: f64,

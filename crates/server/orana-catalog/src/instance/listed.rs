@@ -1,12 +1,14 @@
 //! The only place that decides what a client gets in a list of instances. The state decides the same for
 //! ZooKeeper clients, with the same functions for kinds and for the serving status.
 
+use orana_core::Timestamp;
 use orana_state::registration::KindSet;
 use orana_state::setting::OverrideStatus;
 use orana_state::status::{Liveness, ServingStatus, SuspectReason, is_listed_as_callable};
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 
 use super::{Instance, Registration, health};
+use crate::ServiceKind;
 
 /// The metadata with which Spring Cloud names the zone of an instance, and says that its port has TLS.
 const ZONE_KEY: &str = "zone";
@@ -25,6 +27,62 @@ pub enum ListReader {
     Http,
     /// A Dubbo consumer that looks for an application through the HTTP API.
     DubboApplications,
+}
+
+/// The consumers of a service that get the same instances. Safety checks must leave each audience an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Audience {
+    /// What they call. [`InstanceKind::DubboProvider`] includes the applications that provide the interface.
+    pub kind: InstanceKind,
+    /// `None` for clients that do not prefer the registrations of their own protocol, such as ZooKeeper clients.
+    reader: Option<ListReader>,
+}
+
+impl Audience {
+    /// All possible audiences of a service, whether or not such consumers are connected.
+    pub fn all_of(service: ServiceKind) -> impl Iterator<Item = Audience> {
+        let kinds: &'static [InstanceKind] = if service == ServiceKind::Interface {
+            &[InstanceKind::DubboProvider]
+        } else {
+            &[InstanceKind::Plain, InstanceKind::DubboApplication]
+        };
+        let readers = [
+            None,
+            Some(ListReader::Nacos),
+            Some(ListReader::Eureka),
+            Some(ListReader::Http),
+        ];
+        kinds
+            .iter()
+            .flat_map(move |&kind| readers.map(|reader| Audience { kind, reader }))
+    }
+
+    /// Whether the instance is known to serve these consumers, so that it can replace another one.
+    pub fn is_served_by(self, instance: &Instance) -> bool {
+        self.registrations(instance)
+            .any(|one| instance.status_of(one).is_serving())
+    }
+
+    /// Whether removing the instance is a loss to these consumers. They also call a suspect instance, and a Dubbo
+    /// provider with `weight=0` in its URL if no provider has a higher weight.
+    pub fn may_call(self, instance: &Instance) -> bool {
+        self.registrations(instance)
+            .any(|one| health(instance, one, Timestamp::MAX).is_listed())
+    }
+
+    /// As in [`listed`], a registration of the reader's own protocol replaces all others, even if it is not serving.
+    fn registrations(self, instance: &Instance) -> impl Iterator<Item = &Registration> {
+        let candidates = instance.registrations.iter().filter(move |one| {
+            let has_kind = self.kind == InstanceKind::DubboProvider || one.kind == self.kind;
+            has_kind && !matches!(instance.status_of(one), ServingStatus::Unlisted(_))
+        });
+        let has_own = candidates.clone().any(|one| self.owns(one));
+        candidates.filter(move |one| !has_own || self.owns(one))
+    }
+
+    fn owns(self, registration: &Registration) -> bool {
+        self.reader.is_some_and(|reader| reader.owns(registration))
+    }
 }
 
 /// An instance in a list, as one of its registrations describes it.
@@ -283,6 +341,26 @@ mod tests {
             let entry = listing.listed(reader)[0];
             assert!(entry.is_enabled() && entry.is_healthy());
             assert!(!entry.is_callable() && !entry.instance.is_serving());
+        }
+    }
+
+    #[test]
+    fn a_dead_registration_does_not_hide_a_live_one_from_any_audience() {
+        let mut fixture = Fixture::default();
+        fixture.register(Nacos, "n", 1, |_| {});
+        fixture.register(Eureka, "e", 1, |_| {});
+        let listing = fixture.listing("/services/shop");
+        for liveness in [Liveness::Hidden, Liveness::Suspect(SuspectReason::MissedHeartbeats)] {
+            let mut registrations = listing.instances_of(None)[0].registrations.clone();
+            registrations[0].liveness = liveness;
+            let instance = Instance::new(Address::new("h", 1), registrations);
+            for reader in [None, Some(ListReader::Nacos), Some(ListReader::Eureka)] {
+                let audience = Audience {
+                    kind: InstanceKind::Plain,
+                    reader,
+                };
+                assert!(audience.is_served_by(&instance), "{liveness:?} {reader:?}");
+            }
         }
     }
 

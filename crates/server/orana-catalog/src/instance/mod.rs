@@ -19,7 +19,7 @@ use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord};
 use smallvec::SmallVec;
 
 pub use health::{DisabledCause, Health, StartPhase, UnhealthyCause, health};
-pub use listed::{ListReader, ListedEntry, listed};
+pub use listed::{Audience, ListReader, ListedEntry, listed};
 pub use register::NewRegistration;
 pub(crate) use register::check_metadata_size;
 pub use registration::{EntryRole, Registration};
@@ -104,12 +104,6 @@ impl Instance {
     /// Whether consumers call the instance, as far as no rule says otherwise.
     pub fn is_serving(&self) -> bool {
         self.status_of(self.primary()).is_serving()
-    }
-
-    /// Whether the instance is serving the consumers that look for this kind.
-    pub fn is_serving_as(&self, kind: InstanceKind) -> bool {
-        let mut registrations = self.registrations.iter();
-        registrations.any(|registration| registration.kind == kind && self.status_of(registration).is_serving())
     }
 
     /// The status of the instance according to one of its registrations.

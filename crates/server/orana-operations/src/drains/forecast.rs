@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orana_catalog::{Instance, LinkRecord, Service, ServiceId, ServiceKind, Snapshot, application_directory};
+use orana_catalog::{Audience, Instance, LinkRecord, Service, ServiceId, ServiceKind, Snapshot, application_directory};
 use orana_core::Category;
-use orana_state::{Area, Command, CommandAction, InstanceKind, RecordWrite, ServiceDirectory, path};
+use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
 
 use super::drain_change;
 use super::target::DrainTarget;
@@ -20,29 +20,15 @@ pub(super) struct DrainForecast {
     drained: BTreeMap<ServiceId, Arc<Service>>,
 }
 
-/// The providers that are serving. A mapping outlives the providers of an interface, so it is no proof of one.
+/// A mapping outlives the providers of an interface, so it is no proof of one.
 fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
     let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
-    let known = service.instances.iter().chain(confirmed.map(|one| one.instance()));
-    known.filter(|instance| instance.is_serving())
+    service.instances.iter().chain(confirmed.map(|one| one.instance()))
 }
 
-/// The proven providers of each kind that has any. Consumers of an application call either its Dubbo instances or its
-/// plain ones, so one kind cannot replace the other. All providers of an interface count as one kind.
-pub(super) fn providers_by_kind(service: &Service) -> BTreeMap<InstanceKind, Vec<&Instance>> {
-    let mut by_kind: BTreeMap<InstanceKind, Vec<&Instance>> = BTreeMap::new();
-    for provider in proven_providers(service) {
-        if service.kind == ServiceKind::Interface {
-            by_kind.entry(InstanceKind::DubboProvider).or_default().push(provider);
-            continue;
-        }
-        for kind in [InstanceKind::Plain, InstanceKind::DubboApplication] {
-            if provider.is_serving_as(kind) {
-                by_kind.entry(kind).or_default().push(provider);
-            }
-        }
-    }
-    by_kind
+/// The providers that are known to serve the calls of this audience.
+pub(super) fn serving_providers(service: &Service, audience: Audience) -> impl Iterator<Item = &Instance> {
+    proven_providers(service).filter(move |provider| audience.is_served_by(provider))
 }
 
 /// The directories of the applications that an interface is mapped to.
@@ -139,21 +125,18 @@ impl DrainForecast {
         }
     }
 
-    /// The kinds of which the service loses a provider and keeps no local one that is known to serve calls.
-    fn lost_kinds(&self, service: &Service) -> Vec<InstanceKind> {
-        let mut by_kind = providers_by_kind(service);
-        by_kind.retain(|_, providers| {
-            let loses_one = providers.iter().any(|one| self.covers(service, one));
-            let keeps_local = providers
-                .iter()
-                .any(|one| !self.covers(service, one) && !one.is_remote());
-            loses_one && !keeps_local
+    /// The audiences that lose a provider they may call, and keep no local one that is known to serve them.
+    fn stranded_audiences(&self, service: &Service) -> Vec<Audience> {
+        let stranded = Audience::all_of(service.kind).filter(|&audience| {
+            let loses_one = proven_providers(service).any(|one| self.covers(service, one) && audience.may_call(one));
+            let mut serving = serving_providers(service, audience);
+            loses_one && serving.all(|one| self.covers(service, one) || one.is_remote())
         });
-        by_kind.into_keys().collect()
+        stranded.collect()
     }
 
     fn needs_other_site(&self, service: &Service) -> bool {
-        !self.lost_kinds(service).is_empty()
+        !self.stranded_audiences(service).is_empty()
     }
 
     /// The sites that would get the calls of a service; empty if it keeps a local provider, or if none can. Sorted.
@@ -161,15 +144,14 @@ impl DrainForecast {
         let Some(drained) = self.drained.get(&service.id) else {
             return Vec::new();
         };
-        let remaining = providers_by_kind(drained);
         let mut sites = BTreeSet::new();
-        for kind in self.lost_kinds(service) {
-            let copies = remaining.get(&kind).into_iter().flatten();
-            let of_kind: Vec<String> = copies.filter_map(|copy| copy.site()).collect();
-            if of_kind.is_empty() {
+        for audience in self.stranded_audiences(service) {
+            let copies = serving_providers(drained, audience);
+            let of_audience: Vec<String> = copies.filter_map(|copy| copy.site()).collect();
+            if of_audience.is_empty() {
                 return Vec::new();
             }
-            sites.extend(of_kind);
+            sites.extend(of_audience);
         }
         Vec::from_iter(sites)
     }

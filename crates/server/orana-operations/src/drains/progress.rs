@@ -7,7 +7,7 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
-use orana_catalog::{LinkRecord, Snapshot, Subscriber, SubscriberReport};
+use orana_catalog::{Audience, LinkRecord, Snapshot, Subscriber, SubscriberReport};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
@@ -15,7 +15,7 @@ use orana_member::wall_time;
 use orana_state::{Address, Zxid};
 
 use super::DrainRecord;
-use super::forecast::providers_by_kind;
+use super::forecast::serving_providers;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_protocol_kind;
@@ -169,10 +169,11 @@ fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
         if !is_affected {
             continue;
         }
-        for (kind, providers) in providers_by_kind(service) {
+        for audience in Audience::all_of(service.kind) {
+            let providers = Vec::from_iter(serving_providers(service, audience));
             let drained = service.instances.iter().filter(|instance| instance.is_drained);
             let mut registrations = drained.flat_map(|instance| &instance.registrations);
-            if registrations.any(|one| one.kind == kind) && providers.iter().all(|one| one.is_remote()) {
+            if registrations.any(|one| one.kind == audience.kind) && providers.iter().all(|one| one.is_remote()) {
                 sites.extend(providers.iter().filter_map(|copy| copy.site()));
             }
         }

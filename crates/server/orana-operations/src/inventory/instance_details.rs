@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
 use orana_api::services as api;
-use orana_catalog::{DisabledCause, Health, Instance, Service, ServiceKind, StartPhase, UnhealthyCause};
+use orana_catalog::{Audience, DisabledCause, Health, Instance, Service, ServiceKind, StartPhase, UnhealthyCause};
 use orana_member::wall_time;
 use orana_state::InstanceRecord;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
@@ -124,6 +124,21 @@ fn metadata(
         .collect()
 }
 
+/// Those of `others` that serve the audience of `provider` that has the fewest alternatives.
+fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i Instance]) -> Vec<&'i Instance> {
+    let mut audiences = Vec::from_iter(Audience::all_of(service.kind));
+    if audiences.iter().any(|audience| audience.may_call(provider)) {
+        audiences.retain(|audience| audience.may_call(provider));
+    } else if service.kind != ServiceKind::Interface {
+        audiences.retain(|audience| audience.kind == provider.primary().kind);
+    }
+    let replacements = audiences.into_iter().map(|audience| {
+        let serving = others.iter().copied().filter(|other| audience.is_served_by(other));
+        Vec::from_iter(serving)
+    });
+    replacements.min_by_key(Vec::len).unwrap_or_default()
+}
+
 impl Operations {
     /// Shows one instance of a service.
     pub async fn get_instance(
@@ -157,13 +172,8 @@ impl Operations {
             .zip(remaining)
             .map(|(period, left)| period.saturating_sub(left.as_millis() as u64));
         let mut others: Vec<&Instance> = service.providers().collect();
-        others.retain(|other| {
-            other.address != address && other.is_serving() && service_health.disabling_rule(other).is_none()
-        });
-        if service.kind != ServiceKind::Interface {
-            // The plain instances and the Dubbo instances of an application have different consumers.
-            others.retain(|other| other.is_serving_as(primary.kind));
-        }
+        others.retain(|other| other.address != address && service_health.disabling_rule(other).is_none());
+        let others = fewest_replacements(&service, provider, &others);
         let weight_of_others: f64 = others.iter().map(|other| other.record().weight).sum();
         Ok(InstanceDetails {
             process: describe_process(provider, Side::Provider, rule, now),
@@ -185,6 +195,7 @@ impl Operations {
                 .health_check(&owner_of(&service, provider), provider)
                 .map(describe_check),
             registered_weight: registered.weight / provider.weight_unit(),
+            may_be_called: rule.is_none() && provider.health(now).is_listed(),
             others_serving: others.len(),
             weight_of_others: weight_of_others / provider.weight_unit(),
             metadata: metadata(&service, provider, &registered.metadata, caller),

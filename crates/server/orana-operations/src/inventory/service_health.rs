@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_api::services::{BlockingRule, ServiceState};
-use orana_catalog::{Consumer, Instance, Service, ServiceId, Snapshot, Subscriber};
+use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Snapshot, Subscriber};
+use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
@@ -58,6 +59,8 @@ struct ServiceCounts {
     /// The part of `healthy` for which Dubbo 3's mapping is the only evidence.
     unconfirmed: usize,
     consumers: usize,
+    /// Dubbo calls providers with `weight=0` in their URL when it has no others.
+    has_only_zero_weights: bool,
     has_blocked_consumers: bool,
     has_untried_rules: bool,
 }
@@ -66,7 +69,9 @@ impl ServiceCounts {
     fn state(self) -> ServiceState {
         if self.providers == 0 && self.consumers == 0 {
             ServiceState::Unused
-        } else if self.healthy == 0 {
+        } else if self.has_only_zero_weights && !self.has_blocked_consumers {
+            ServiceState::Degraded
+        } else if self.healthy == 0 && !self.has_only_zero_weights {
             ServiceState::NoProvider
         } else if self.has_blocked_consumers || self.serving == 0 {
             ServiceState::Blocked
@@ -100,12 +105,17 @@ impl ServiceHealth {
                 .filter(|provider| evaluation.disabling_rule(provider).is_none())
                 .count();
         }
+        let is_last_resort = |provider: &Instance| {
+            provider.health(Timestamp::MAX) == Health::Disabled(DisabledCause::ZeroWeight { is_in_url: true })
+                && evaluation.disabling_rule(provider).is_none()
+        };
         let counts = ServiceCounts {
             providers: service.provider_count(),
             healthy: service.serving,
             serving,
             unconfirmed: service.unconfirmed,
             consumers: consumers.len(),
+            has_only_zero_weights: serving == 0 && service.providers().any(is_last_resort),
             has_blocked_consumers: !evaluation.blocked.is_empty(),
             has_untried_rules: evaluation.is_pending,
         };
@@ -314,6 +324,7 @@ mod tests {
                 serving,
                 unconfirmed,
                 consumers,
+                has_only_zero_weights: false,
                 has_blocked_consumers,
                 has_untried_rules: false,
             };
@@ -323,6 +334,18 @@ mod tests {
                 ..counts
             };
             assert_ne!(untried.state(), ServiceState::Ok, "{counts:?}");
+        }
+    }
+
+    #[test]
+    fn a_service_is_degraded_while_dubbo_calls_its_providers_with_weight_zero() {
+        for (url, expected) in [
+            ("dubbo://h:1/a.B?weight=0", ServiceState::Degraded),
+            ("dubbo://h:1/a.B?weight=0&enabled=false", ServiceState::NoProvider),
+        ] {
+            let service = crate::fixture::snapshot_of(&[url]).services[0].clone();
+            let health = ServiceHealth::new(service, Vec::new(), Vec::new(), Arc::default());
+            assert_eq!(health.state, expected, "{url}");
         }
     }
 }

@@ -56,7 +56,8 @@ fn callers(service_health: &ServiceHealth, rates: &CallRates) -> Vec<CallerGroup
             continue;
         };
         let application = row.application.unwrap_or_default();
-        let is_cut_off = service_health.serving == 0 || service_health.blocks(&consumer);
+        let has_no_provider = service_health.serving == 0 && service_health.is_failing();
+        let is_cut_off = has_no_provider || service_health.blocks(&consumer);
         let group = groups.entry(application).or_default();
         group.consumers += 1;
         group.without_provider += usize::from(is_cut_off);

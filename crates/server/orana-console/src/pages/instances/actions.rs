@@ -59,7 +59,7 @@ pub(super) fn posted_check(request: &PageRequest) -> Option<HealthCheck> {
 }
 
 fn is_last(details: &InstanceDetails) -> bool {
-    details.process.serving && details.others_serving == 0
+    details.may_be_called && details.others_serving == 0
 }
 
 /// The last instance leaves the lists only if the user has ticked the warning.

@@ -130,6 +130,17 @@ fn an_instance_that_is_not_serving_does_not_allow_draining_the_last_one_that_is(
 }
 
 #[test]
+fn the_last_provider_is_protected_as_long_as_dubbo_calls_it() {
+    for (restriction, expected) in [("weight=0", "refused"), ("enabled=false", "")] {
+        let url = format!("{LOCAL}&{restriction}");
+        let site = FollowingSite::new(snapshot_of(&[url.as_str()]));
+        for address in ["east:1", "*"] {
+            assert_eq!(site.evaluations(address, true), [expected], "{restriction} {address}");
+        }
+    }
+}
+
+#[test]
 fn a_copy_that_is_drained_here_takes_nothing_over() {
     let mut site = FollowingSite::new(snapshot_of(&[LOCAL]));
     site.copy_provider(REMOTE);
