@@ -57,7 +57,8 @@ pub struct Version {
 /// The clients that get a canary release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Audience {
-    /// Those with one of these IP addresses. A configuration has one such release.
+    /// Those with one of these IP addresses, normalized by [`orana_core::Address`]. A configuration has one such
+    /// release.
     Addresses(Vec<String>),
     /// Those with this label, as `KEY=VALUE`. A configuration has one such release.
     Label(String),
@@ -68,7 +69,7 @@ pub enum Audience {
 /// A client, as far as it decides which version it gets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigClient {
-    /// The IP address that it has reported, or else that of its connection.
+    /// The IP address that it has reported, or else that of its connection, normalized by [`orana_core::Address`].
     pub address: String,
     /// The tag from its settings; empty for none.
     pub tag: String,

@@ -6,7 +6,7 @@
 //! A text for a tag is no canary release in this sense: Nacos clients publish it, and it is meant to stay.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::Caller;
@@ -19,8 +19,8 @@ use orana_catalog::{
     Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot,
     Version,
 };
-use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_core::{Address, Timestamp};
 use orana_state::State;
 use orana_state::audit::AuditNote;
 
@@ -163,11 +163,12 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
             .filter_map(|listener| listener.reported_address.as_deref());
         reported.any(|other| other == address)
     };
-    if is_reported(named) {
-        return Ok(vec![named.to_owned()]);
+    let normalized = Address::new(named, 0);
+    if is_reported(&normalized.host) {
+        return Ok(vec![normalized.host.into_owned()]);
     }
     let socket = named.parse::<SocketAddr>().ok();
-    let Some(host) = socket.map(|socket| socket.ip()).or(named.parse::<IpAddr>().ok()) else {
+    let Some(host) = socket.map(|socket| socket.ip()).or(normalized.ip()) else {
         let cause = message!(CanaryNotAnAddress, "`{address}` is not an IP address", address = named);
         return Err(OperationError::invalid("addresses", cause));
     };
@@ -176,7 +177,7 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     let port = socket.map(|socket| socket.port());
     let mut found = reported_by(&|listener| is_at_host(listener) && Some(listener.address.port()) == port);
     // A connection that has ended must not stand for all other clients behind its proxy.
-    if port.is_none() && !is_reported(&host.to_string()) {
+    if port.is_none() {
         found = reported_by(&is_at_host);
     }
     if found.is_empty() {
@@ -416,6 +417,9 @@ mod tests {
             ("10.0.0.1:9", "10.0.0.1"),
             ("[::ffff:10.0.0.2]:5003", "10.0.0.2"),
             ("::ffff:10.0.0.2", "10.0.0.2"),
+            ("[::ffff:172.16.0.2]", "172.16.0.2"),
+            ("[0:0:0:0:0:0:0:1]", "::1"),
+            ("FE80::1%eth0", "fe80::1"),
             ("10.9.9.9", "10.9.9.9"),
         ] {
             assert_eq!(

@@ -7,7 +7,7 @@ use orana_catalog::{
     AttributePatch, Audience, Catalog, Config, ConfigClient, ConfigId, ConfigPatch, NewContent, Publication, Release,
     Version,
 };
-use orana_core::NamespaceId;
+use orana_core::{Address, NamespaceId};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::ConfigPublication;
 use orana_wire::nacos::config::NacosConfigKey;
@@ -118,7 +118,9 @@ fn audience(parameters: &BTreeMap<String, String>) -> Option<Audience> {
         .split(',')
         .map(str::trim)
         .filter(|address| !address.is_empty());
-    let addresses: Vec<String> = addresses.map(str::to_owned).collect();
+    let addresses: Vec<String> = addresses
+        .map(|address| Address::new(address, 0).host.into_owned())
+        .collect();
     match text("tag") {
         _ if !addresses.is_empty() => Some(Audience::Addresses(addresses)),
         "" => None,
@@ -172,6 +174,25 @@ mod tests {
             assert!(config_id("", group, data_id).is_err(), "{group} {data_id}");
         }
         assert!(config_id("", "g", &"a".repeat(257)).is_err());
+    }
+
+    #[test]
+    fn beta_addresses_match_in_any_spelling() {
+        for (named, address, expected) in [
+            ("[::1]", "::1", true),
+            ("10.0.0.1, 0:0:0:0:0:0:0:1", "::1", true),
+            ("::ffff:127.0.0.9", "127.0.0.9", true),
+            ("FE80::1%eth0", "fe80::1", true),
+            ("[::2]", "::1", false),
+        ] {
+            let parameters = BTreeMap::from([("betaIps".to_owned(), named.to_owned())]);
+            let client = ConfigClient {
+                address: address.to_owned(),
+                ..ConfigClient::default()
+            };
+            let selected = audience(&parameters).expect("an audience");
+            assert_eq!(selected.includes(&client), expected, "{named}");
+        }
     }
 
     #[test]

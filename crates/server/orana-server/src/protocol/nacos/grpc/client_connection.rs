@@ -125,7 +125,7 @@ impl ClientConnection {
     /// The client, as far as it decides which release of a configuration it gets.
     pub(super) fn config_client(&self, tag: String) -> ConfigClient {
         ConfigClient {
-            address: canonical(&self.address),
+            address: Address::new(self.address.as_str(), 0).host.into_owned(),
             tag,
             labels: self.canary_labels.clone(),
         }
@@ -214,14 +214,6 @@ impl ClientConnection {
         let has_moved = self.asked_to_move.lock().is_some_and(|at| at.elapsed() < MOVE_TIMEOUT);
         self.lease
             .close(server_stops || has_moved || self.keeps_instances.load(Ordering::Acquire));
-    }
-}
-
-/// Java spells an IPv6 address in full and in brackets. Operators do not.
-fn canonical(address: &str) -> String {
-    match Address::new(address, 0).ip() {
-        Some(ip) => ip.to_string(),
-        None => address.to_owned(),
     }
 }
 
