@@ -2,12 +2,13 @@
 //! ZooKeeper clients, with the same functions for kinds and for the serving status.
 
 use orana_core::Timestamp;
+use orana_core::spring_metadata::{WEIGHT_KEY, parse_weight};
 use orana_state::registration::KindSet;
 use orana_state::setting::OverrideStatus;
 use orana_state::status::{Liveness, ServingStatus, SuspectReason, is_listed_as_callable};
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 
-use super::{Instance, Registration, health};
+use super::{DEFAULT_WEIGHT, Instance, Registration, health};
 use crate::ServiceKind;
 
 /// The metadata with which Spring Cloud names the zone of an instance, and says that its port has TLS.
@@ -31,16 +32,16 @@ pub enum ListReader {
 
 /// The consumers of a service that get the same instances. Safety checks must leave each audience an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Audience {
+pub struct ListAudience {
     /// What they call. [`InstanceKind::DubboProvider`] includes the applications that provide the interface.
     pub kind: InstanceKind,
     /// `None` for clients that do not prefer the registrations of their own protocol, such as ZooKeeper clients.
     reader: Option<ListReader>,
 }
 
-impl Audience {
+impl ListAudience {
     /// All possible audiences of a service, whether or not such consumers are connected.
-    pub fn all_of(service: ServiceKind) -> impl Iterator<Item = Audience> {
+    pub fn all_of(service: ServiceKind) -> impl Iterator<Item = ListAudience> {
         let kinds: &'static [InstanceKind] = if service == ServiceKind::Interface {
             &[InstanceKind::DubboProvider]
         } else {
@@ -54,13 +55,13 @@ impl Audience {
         ];
         kinds
             .iter()
-            .flat_map(move |&kind| readers.map(|reader| Audience { kind, reader }))
+            .flat_map(move |&kind| readers.map(|reader| ListAudience { kind, reader }))
     }
 
     /// Whether the instance is known to serve these consumers, so that it can replace another one.
     pub fn is_served_by(self, instance: &Instance) -> bool {
         self.registrations(instance)
-            .any(|one| instance.status_of(one).is_serving())
+            .any(|one| instance.status_of(one).is_serving() && !is_skipped_by_sdk(instance, one))
     }
 
     /// Whether removing the instance is a loss to these consumers. They also call a suspect instance, and a Dubbo
@@ -83,6 +84,16 @@ impl Audience {
     fn owns(self, registration: &Registration) -> bool {
         self.reader.is_some_and(|reader| reader.owns(registration))
     }
+}
+
+/// Spring Cloud calls an instance with the metadata `weight=0`, but Orana's SDK does not, unless its weight field is set.
+fn is_skipped_by_sdk(instance: &Instance, registration: &Registration) -> bool {
+    if registration.kind != InstanceKind::Plain {
+        return false;
+    }
+    let record = instance.record_with_setting(registration);
+    let metadata_weight = record.metadata.get(WEIGHT_KEY).and_then(|text| parse_weight(text));
+    record.weight == DEFAULT_WEIGHT && metadata_weight == Some(0.0)
 }
 
 /// An instance in a list, as one of its registrations describes it.
@@ -355,7 +366,7 @@ mod tests {
             registrations[0].liveness = liveness;
             let instance = Instance::new(Address::new("h", 1), registrations);
             for reader in [None, Some(ListReader::Nacos), Some(ListReader::Eureka)] {
-                let audience = Audience {
+                let audience = ListAudience {
                     kind: InstanceKind::Plain,
                     reader,
                 };
@@ -388,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn a_metadata_weight_of_zero_does_not_stop_an_instance_from_serving() {
+    fn an_instance_with_a_metadata_weight_of_zero_serves_but_cannot_replace_another() {
         for (protocol, registered, set) in [
             (Eureka, "0", None),
             (Eureka, "1", Some("0.0")),
@@ -420,6 +431,11 @@ mod tests {
                 assert!(entry.is_callable() && fixture.state.node("/services/shop/a").is_some());
                 assert!(entry.instance.is_serving(), "{protocol:?} {registered} {set:?}");
                 assert_eq!(DirectoryOffer::of(&listing).entries.len(), 1);
+                let audience = ListAudience {
+                    kind: InstanceKind::Plain,
+                    reader: None,
+                };
+                assert!(audience.may_call(entry.instance) && !audience.is_served_by(entry.instance));
             }
         }
     }

@@ -19,7 +19,7 @@ use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord};
 use smallvec::SmallVec;
 
 pub use health::{DisabledCause, Health, StartPhase, UnhealthyCause, health};
-pub use listed::{Audience, ListReader, ListedEntry, listed};
+pub use listed::{ListAudience, ListReader, ListedEntry, listed};
 pub use register::NewRegistration;
 pub(crate) use register::check_metadata_size;
 pub use registration::{EntryRole, Registration};

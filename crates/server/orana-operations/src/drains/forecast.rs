@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orana_catalog::{Audience, Instance, LinkRecord, Service, ServiceId, ServiceKind, Snapshot, application_directory};
+use orana_catalog::{
+    Instance, LinkRecord, ListAudience, Service, ServiceId, ServiceKind, Snapshot, application_directory,
+};
 use orana_core::Category;
 use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
 
@@ -27,7 +29,7 @@ fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
 }
 
 /// The providers that are known to serve the calls of this audience.
-pub(super) fn serving_providers(service: &Service, audience: Audience) -> impl Iterator<Item = &Instance> {
+pub(super) fn serving_providers(service: &Service, audience: ListAudience) -> impl Iterator<Item = &Instance> {
     proven_providers(service).filter(move |provider| audience.is_served_by(provider))
 }
 
@@ -126,8 +128,8 @@ impl DrainForecast {
     }
 
     /// The audiences that lose a provider they may call, and keep no local one that is known to serve them.
-    fn stranded_audiences(&self, service: &Service) -> Vec<Audience> {
-        let stranded = Audience::all_of(service.kind).filter(|&audience| {
+    fn stranded_audiences(&self, service: &Service) -> Vec<ListAudience> {
+        let stranded = ListAudience::all_of(service.kind).filter(|&audience| {
             let loses_one = proven_providers(service).any(|one| self.covers(service, one) && audience.may_call(one));
             let mut serving = serving_providers(service, audience);
             loses_one && serving.all(|one| self.covers(service, one) || one.is_remote())

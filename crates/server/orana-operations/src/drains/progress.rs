@@ -7,7 +7,7 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
-use orana_catalog::{Audience, LinkRecord, Snapshot, Subscriber, SubscriberReport};
+use orana_catalog::{LinkRecord, ListAudience, Snapshot, Subscriber, SubscriberReport};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
@@ -169,7 +169,7 @@ fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
         if !is_affected {
             continue;
         }
-        for audience in Audience::all_of(service.kind) {
+        for audience in ListAudience::all_of(service.kind) {
             let providers = Vec::from_iter(serving_providers(service, audience));
             let drained = service.instances.iter().filter(|instance| instance.is_drained);
             let mut registrations = drained.flat_map(|instance| &instance.registrations);

@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
 use orana_api::services as api;
-use orana_catalog::{Audience, DisabledCause, Health, Instance, Service, ServiceKind, StartPhase, UnhealthyCause};
+use orana_catalog::{DisabledCause, Health, Instance, ListAudience, Service, ServiceKind, StartPhase, UnhealthyCause};
 use orana_member::wall_time;
 use orana_state::InstanceRecord;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
@@ -126,7 +126,7 @@ fn metadata(
 
 /// Those of `others` that serve the audience of `provider` that has the fewest alternatives.
 fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i Instance]) -> Vec<&'i Instance> {
-    let mut audiences = Vec::from_iter(Audience::all_of(service.kind));
+    let mut audiences = Vec::from_iter(ListAudience::all_of(service.kind));
     if audiences.iter().any(|audience| audience.may_call(provider)) {
         audiences.retain(|audience| audience.may_call(provider));
     } else if service.kind != ServiceKind::Interface {
