@@ -76,7 +76,7 @@ fn a_wildcard_consumer_is_a_consumer_of_each_matching_service() {
         let names = nacos.expect(200, "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=10", "")?;
         ensure_fields(&names, json!({"count": 4, "doms": [name]}))?;
         let explain = format!("services/{STOCK}:1:c/explain?method=find");
-        wait_for(api, &explain, json!({"consumer": "web@10.0.1.1", "registered": 1}))?;
+        wait_for(api, &explain, json!({"as": "web@10.0.1.1", "registered": 1}))?;
 
         let route = json!({
             "template": "route", "service": format!("{STOCK}:1:a"),

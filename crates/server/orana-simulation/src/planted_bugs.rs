@@ -15,18 +15,18 @@ use crate::search::{Report, in_parallel};
 /// one and prints it; put that one here to keep the check fast.
 const PLANTED_BUGS: [(Bug, u64); 13] = [
     (Bug::VolatileVote, 3),
-    (Bug::EarlyAcknowledgement, 3),
-    (Bug::DeposedRevocation, 3),
-    (Bug::UnfencedLock, 3),
-    (Bug::RevivedSession, 7),
+    (Bug::EarlyAcknowledgement, 59),
+    (Bug::DeposedRevocation, 195),
+    (Bug::UnfencedLock, 99),
+    (Bug::RevivedSession, 23),
     (Bug::ResentTimedOutWrite, 7),
     (Bug::AcceptedDelayedWrite, 7),
-    (Bug::BlindMerge, 0),
-    (Bug::DroppedOverlay, 0),
-    (Bug::HastyDrain, 0),
+    (Bug::BlindMerge, 1474),
+    (Bug::DroppedOverlay, 472),
+    (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
-    (Bug::StaleSiteCopy, 0),
-    (Bug::UnwrittenConfig, 0),
+    (Bug::StaleSiteCopy, 49),
+    (Bug::UnwrittenConfig, 8),
 ];
 const MAX_ATTEMPTS: usize = 200;
 
