@@ -42,18 +42,23 @@ struct ProviderProcess {
 /// Starts providers until `end`. Those that are still running then keep running.
 pub(crate) async fn deploy(site: Rc<Site>, service: Service, end: Time) {
     let max_interval_ms = pick(&[6_000, 12_000, 25_000]);
-    start_provider(&site, service, end);
+    let mut slots = service.slots().to_vec();
+    // With all addresses in use, a drain would rarely meet the last serving instance.
+    if one_in(4) {
+        slots.retain(|slot| matches!(slot, Slot::First | Slot::Standby));
+    }
+    start_provider(&site, service, pick(&slots), end);
     while now() < end {
-        start_provider(&site, service, end);
+        start_provider(&site, service, pick(&slots), end);
         wait(millis(200..max_interval_ms)).await;
     }
 }
 
-fn start_provider(site: &Rc<Site>, service: Service, end: Time) {
+fn start_provider(site: &Rc<Site>, service: Service, slot: Slot, end: Time) {
     let instance = InstanceId {
         site: site.id,
         service,
-        slot: pick(service.slots()),
+        slot,
     };
     let mut protocols = site.plan.protocols_of(service);
     if site.plan.operations.contains(&Operation::RegisterPersistent)
