@@ -60,7 +60,8 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
     let has_only_partitions = plan.sites == [(SiteId::East, 3)] && plan.faults == [Fault::MemberPartition];
     match bug {
         Bug::BlindMerge | Bug::DroppedOverlay => has_only_partitions && !plan.has_balancer,
-        Bug::UnwrittenConfig => !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
+        // With auth, the intruder would catch it first, which says nothing about the durability invariant.
+        Bug::UnwrittenConfig => !plan.has_auth && !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),
         Bug::LostPush => plan.faults.is_empty() && plan.protocols.contains(&Protocol::NacosGrpc),
         Bug::StaleSiteCopy => plan.faults.is_empty() && plan.sites.len() > 1,

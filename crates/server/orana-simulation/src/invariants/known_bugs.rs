@@ -39,6 +39,13 @@ const KNOWN_BUGS: &[KnownBug] = &[
         invariants: &[Invariant::OneLockHolder],
         is_lasting: true,
     },
+    KnownBug {
+        summary: "a Java client ignores the quorum's list, because its lastRefTime is lower",
+        issue: 52,
+        faults: &[Fault::MemberPartition, Fault::ClientPartition],
+        invariants: &[Invariant::ClientAcceptsCurrentList],
+        is_lasting: false,
+    },
 ];
 
 /// The known bug that explains a violation, if any.

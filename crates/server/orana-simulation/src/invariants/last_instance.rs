@@ -2,6 +2,7 @@
 //! ends.
 
 use super::{Invariant, Violation, application_views};
+use crate::model::Time;
 use crate::model::history::{History, Provider};
 use crate::model::instances::MAX_SILENCE;
 use crate::model::names::{InstanceId, Protocol, Topic};
@@ -9,7 +10,10 @@ use crate::model::register::ReadWindow;
 
 pub(super) fn check(history: &History, violations: &mut Vec<Violation>) {
     for drain in history.drains.iter().filter(|drain| !drain.is_forced) {
-        let before = history.disturbances.read_window(drain.request.start);
+        // From the moment it is sent, the drain itself makes the status of the instance uncertain.
+        let before = history
+            .disturbances
+            .read_window(drain.request.start - Time::from_nanos(1));
         let during = ReadWindow {
             at: drain.request.end,
             ..before.clone()
@@ -65,8 +69,91 @@ fn is_last(history: &History, instance: InstanceId, window: &ReadWindow) -> bool
 }
 
 /// Whether the provider was killed a moment ago. For Nacos gRPC, a closed connection is a deregistration.
-fn is_suspected(provider: &Provider, at: crate::model::Time) -> bool {
+fn is_suspected(provider: &Provider, at: Time) -> bool {
     let killed = provider.exited.filter(|exited| provider.stopped == Some(*exited));
     provider.protocol != Protocol::NacosGrpc
         && killed.is_some_and(|killed| (killed..killed + MAX_SILENCE).contains(&at))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+    use crate::model::history::{Consumer, Contact, Drain, ListView};
+    use crate::model::names::{Service, SiteId, Slot};
+
+    const FIRST: InstanceId = InstanceId {
+        site: SiteId::East,
+        service: Service::Shop,
+        slot: Slot::First,
+    };
+
+    fn contact(second: u64) -> Contact {
+        Contact {
+            member: Ipv4Addr::LOCALHOST,
+            at: Time::from_secs(second),
+        }
+    }
+
+    /// `FIRST` and one other instance, which send heartbeats for 30 seconds.
+    fn two_providers(other: Slot) -> History {
+        let mut history = History::default();
+        for instance in [FIRST, InstanceId { slot: other, ..FIRST }] {
+            history.overrides_of(instance);
+            history.providers.push(Provider {
+                registrations: vec![contact(1)],
+                heartbeats: (1..30).map(contact).collect(),
+                ..Provider::new(instance, Protocol::NacosHttp, Time::ZERO)
+            });
+        }
+        history
+    }
+
+    fn violates(history: &History, invariant: Invariant) -> bool {
+        let mut violations = Vec::new();
+        check(history, &mut violations);
+        violations.iter().any(|violation| violation.invariant == invariant)
+    }
+
+    #[test]
+    fn a_standby_does_not_excuse_a_drain() {
+        for (other, expected) in [(Slot::Standby, true), (Slot::Second, false)] {
+            let mut history = two_providers(other);
+            let request = Time::from_secs(20)..Time::from_secs(21);
+            history.overrides_of(FIRST).is_drained.begin(true, request.start);
+            history.drains.push(Drain {
+                instance: FIRST,
+                is_forced: false,
+                request,
+                safe: None,
+            });
+            assert_eq!(
+                violates(&history, Invariant::DrainLeavesAnInstance),
+                expected,
+                "{other:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_standby_does_not_excuse_hiding_a_suspect() {
+        for (other, expected) in [(Slot::Standby, true), (Slot::Second, false)] {
+            let mut history = two_providers(other);
+            history.providers[0].stopped = Some(Time::from_secs(30));
+            history.providers[0].exited = Some(Time::from_secs(30));
+            history.consumers.push(Consumer {
+                host: Ipv4Addr::LOCALHOST,
+                site: FIRST.site,
+                service: FIRST.service,
+                protocol: Protocol::Eureka,
+                views: vec![ListView {
+                    contact: contact(34),
+                    addresses: [].into(),
+                    ignores_server_since: None,
+                }],
+            });
+            assert_eq!(violates(&history, Invariant::LastSuspectStays), expected, "{other:?}");
+        }
+    }
 }

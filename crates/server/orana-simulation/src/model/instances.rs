@@ -25,6 +25,21 @@ pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 const OVERRIDE_RETENTION: Duration = Duration::from_secs(60);
 
 impl Provider {
+    pub(crate) fn new(instance: InstanceId, protocol: Protocol, started: Time) -> Provider {
+        Provider {
+            instance,
+            protocol,
+            started,
+            registrations: Vec::new(),
+            heartbeats: Vec::new(),
+            lease_losses: Vec::new(),
+            in_doubt_until: Time::ZERO,
+            stopped: None,
+            deregistered: None,
+            exited: None,
+        }
+    }
+
     pub(crate) fn is_running(&self, at: Time) -> bool {
         self.started <= at && self.stopped.is_none_or(|stopped| at < stopped)
     }

@@ -86,18 +86,7 @@ fn start_provider(site: &Rc<Site>, service: Service, slot: Slot, end: Time) {
             return None;
         }
         history.overrides_of(instance);
-        history.providers.push(Provider {
-            instance,
-            protocol,
-            started: now(),
-            registrations: Vec::new(),
-            heartbeats: Vec::new(),
-            lease_losses: Vec::new(),
-            in_doubt_until: Time::ZERO,
-            stopped: None,
-            deregistered: None,
-            exited: None,
-        });
+        history.providers.push(Provider::new(instance, protocol, now()));
         Some(history.providers.len() - 1)
     });
     if let Some(index) = index {
