@@ -40,9 +40,9 @@ const KNOWN_BUGS: &[KnownBug] = &[
         is_lasting: true,
     },
     KnownBug {
-        summary: "a Java client ignores the quorum's list, because its lastRefTime is lower",
+        summary: "a Java client ignores the current list, because its lastRefTime is lower",
         issue: 52,
-        faults: &[Fault::MemberPartition, Fault::ClientPartition],
+        faults: &[Fault::MemberPartition, Fault::ClientPartition, Fault::Restore],
         invariants: &[Invariant::ClientAcceptsCurrentList],
         is_lasting: false,
     },
