@@ -14,6 +14,11 @@ use crate::search::{Report, in_parallel};
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
 const PLANTED_BUGS: [(Bug, u64); 13] = [
+    (Bug::DroppedOverlay, 2738),
+    (Bug::HastyDrain, 49),
+    (Bug::LostPush, 0),
+    (Bug::StaleSiteCopy, 49),
+    (Bug::UnwrittenConfig, 18),
     (Bug::VolatileVote, 3),
     (Bug::EarlyAcknowledgement, 59),
     (Bug::DeposedRevocation, 195),
@@ -22,11 +27,6 @@ const PLANTED_BUGS: [(Bug, u64); 13] = [
     (Bug::ResentTimedOutWrite, 7),
     (Bug::AcceptedDelayedWrite, 7),
     (Bug::BlindMerge, 1474),
-    (Bug::DroppedOverlay, 472),
-    (Bug::HastyDrain, 49),
-    (Bug::LostPush, 0),
-    (Bug::StaleSiteCopy, 49),
-    (Bug::UnwrittenConfig, 8),
 ];
 const MAX_ATTEMPTS: usize = 200;
 
@@ -59,7 +59,8 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
     let plan = Plan::draw();
     let has_only_partitions = plan.sites == [(SiteId::East, 3)] && plan.faults == [Fault::MemberPartition];
     match bug {
-        Bug::BlindMerge | Bug::DroppedOverlay => has_only_partitions && !plan.has_balancer,
+        Bug::DroppedOverlay => has_only_partitions && plan.has_pinned_clients,
+        Bug::BlindMerge => has_only_partitions && !plan.has_balancer,
         // With auth, the intruder would catch it first, which says nothing about the durability invariant.
         Bug::UnwrittenConfig => !plan.has_auth && !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),

@@ -41,10 +41,10 @@ struct ProviderProcess {
 
 /// Starts providers until `end`. Those that are still running then keep running.
 pub(crate) async fn deploy(site: Rc<Site>, service: Service, end: Time) {
-    let max_interval_ms = pick(&[6_000, 12_000, 25_000]);
+    // With all addresses in use, a drain would rarely meet the last serving instance, so some services stay small.
+    let (max_interval_ms, is_small) = pick(&[(6_000, false), (12_000, false), (25_000, true)]);
     let mut slots = service.slots().to_vec();
-    // With all addresses in use, a drain would rarely meet the last serving instance.
-    if one_in(4) {
+    if is_small {
         slots.retain(|slot| matches!(slot, Slot::First | Slot::Standby));
     }
     start_provider(&site, service, pick(&slots), end);
