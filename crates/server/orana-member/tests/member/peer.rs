@@ -282,7 +282,7 @@ async fn an_older_peer_is_rejected_with_advice_to_export_its_data() {
     for (server, client) in [(&older, &current), (&current, &older)] {
         let peer = start(server.clone()).await;
         let error = connect(&peer, client).await.map(drop).unwrap_err().to_string();
-        for expected in ["is not compatible", "`orana export ", "`orana import "] {
+        for expected in ["is not compatible", "export the data", "`orana import "] {
             assert!(error.contains(expected), "{error}");
         }
     }

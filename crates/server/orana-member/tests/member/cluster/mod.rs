@@ -535,6 +535,35 @@ impl LeaseHolder for Holder {
     }
 }
 
+/// Cuts a member off, with a write in progress, until the others have purged entries that it lacks. Then lets it catch up.
+fn partition_until_purged(cut: &Member, writer: &Member, round: usize) {
+    let path = format!("/waits{round}");
+    let applied = cut.handle().read(|state| state.index());
+    cut.test_link.partition();
+    std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| {
+            let create = Command::of_server(create(&path, NodeLifetime::Persistent));
+            runtime_of(cut).block_on(cut.handle().propose(create))
+        });
+        let mut number = 0;
+        eventually("the log is purged", || {
+            for _ in 0..20 {
+                assert!(writer.create(&format!("/n{round}-{number}")).result.is_ok());
+                number += 1;
+            }
+            writer.handle().status().first_log > applied + 40
+        });
+        assert!(!cut.has(&format!("/n{round}-20")));
+        cut.test_link.repair();
+        // The write fails if the cut has lasted longer than an election.
+        let written = waiting.join().expect("a writer");
+        eventually("the member has caught up", || {
+            cut.handle().has_quorum() && (0..number).all(|number| cut.has(&format!("/n{round}-{number}")))
+        });
+        assert!(written.is_err() || cut.has(&path));
+    });
+}
+
 #[test]
 fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
     let members = start_all(3);
@@ -545,33 +574,12 @@ fn a_running_member_that_receives_a_snapshot_continues_its_writes() {
     let as_holder: Arc<dyn LeaseHolder> = holder.clone();
     let deadline = cut.handle().lease_deadline(lease).expect("a deadline");
     deadline.attach(Arc::downgrade(&as_holder));
-    cut.test_link.partition();
-    std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| {
-            let create = Command::of_server(create("/waits", NodeLifetime::Persistent));
-            runtime_of(cut).block_on(cut.handle().propose(create))
-        });
-        let mut number = 0;
-        eventually("the log is purged", || {
-            for _ in 0..20 {
-                assert!(writer.create(&format!("/n{number}")).result.is_ok());
-                number += 1;
-            }
-            writer.handle().status().first_log > 40
-        });
-        assert!(!cut.has("/n20"));
-        cut.test_link.repair();
-        // The write fails if the cut has lasted longer than an election.
-        let written = waiting.join().expect("a writer");
-        eventually("the member has caught up", || {
-            cut.handle().has_quorum() && (0..number).all(|number| cut.has(&format!("/n{number}")))
-        });
-        assert!(written.is_err() || cut.has("/waits"));
+    // The partition only delays bytes, so the entries that are in flight can make a snapshot unnecessary.
+    let is_replaced = (0..3).any(|round| {
+        partition_until_purged(cut, writer, round);
+        holder.0.load(Ordering::Relaxed)
     });
-    assert!(
-        holder.0.load(Ordering::Relaxed),
-        "the client has to set its watches again"
-    );
+    assert!(is_replaced, "the client has to set its watches again");
     assert!(cut.handle().lease_deadline(lease).is_some());
     assert!(cut.create("/more").result.is_ok());
 }
