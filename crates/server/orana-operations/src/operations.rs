@@ -84,7 +84,7 @@ pub struct Operations {
 }
 
 impl Operations {
-    /// The caller must run [`Operations::run`].
+    /// The caller must start the background tasks with [`Operations::spawn_tasks`].
     pub fn new(
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
