@@ -54,7 +54,11 @@ const fn java(project: &'static str) -> JavaProgram {
 
 /// A running client.
 #[derive(Debug)]
-pub struct NacosSdk(InteropProcess);
+pub struct NacosSdk {
+    process: InteropProcess,
+    /// A push can overtake the response to the request that caused it. This is the latest list that has.
+    early_list: Option<String>,
+}
 
 impl NacosSdk {
     /// Starts a client that is connected to the server at `address`. `login` is a user and a password.
@@ -82,14 +86,17 @@ impl NacosSdk {
         name: &str,
         arguments: &[String],
     ) -> Result<NacosSdk> {
-        let mut sdk = NacosSdk(scenario.start_program(program, name, arguments)?);
+        let mut sdk = NacosSdk {
+            process: scenario.start_program(program, name, arguments)?,
+            early_list: None,
+        };
         sdk.answer("READY", START_TIMEOUT)?;
         Ok(sdk)
     }
 
     /// The process.
     pub fn peer(&mut self) -> &mut InteropProcess {
-        &mut self.0
+        &mut self.process
     }
 
     /// Registers an instance on 127.0.0.1.
@@ -115,14 +122,17 @@ impl NacosSdk {
     /// Waits until the client has received exactly these instances.
     pub fn wait_for_ports(&mut self, service: &str, ports: &[u16]) -> Result<()> {
         let wanted = format!("LIST {service}{}", words(ports));
-        let mut last = "nothing".to_owned();
-        let found = self.0.wait_until(WAIT_TIMEOUT, |line| {
+        let mut last = self.early_list.take().unwrap_or_else(|| "nothing".to_owned());
+        if last == wanted {
+            return Ok(());
+        }
+        let found = self.process.wait_until(WAIT_TIMEOUT, |line| {
             if line.starts_with("LIST") {
                 line.clone_into(&mut last);
             }
             (line == wanted).then_some(())
         });
-        found.with_context(|| format!("{} did not receive `{wanted}`; last: {last}", self.0.name()))
+        found.with_context(|| format!("{} did not receive `{wanted}`; last: {last}", self.process.name()))
     }
 
     /// The ports of the instances that the client would call now.
@@ -137,19 +147,22 @@ impl NacosSdk {
     }
 
     fn request(&mut self, line: &str, start: &str) -> Result<String> {
-        self.0.send_line(line)?;
+        self.process.send_line(line)?;
         self.answer(start, WAIT_TIMEOUT)
     }
 
     fn answer(&mut self, start: &str, timeout: Duration) -> Result<String> {
-        let response = self.0.wait_until(timeout, |line| {
+        let response = self.process.wait_until(timeout, |line| {
+            if line.starts_with("LIST ") {
+                self.early_list = Some(line.to_owned());
+            }
             let failed = line.strip_prefix("ERROR ").map(|why| Err(why.to_owned()));
             let done = line.strip_prefix(start).map(|rest| Ok(rest.trim().to_owned()));
             failed.or(done)
         })?;
         match response {
             Ok(response) => Ok(response),
-            Err(why) => bail!("{}: {why}", self.0.name()),
+            Err(why) => bail!("{}: {why}", self.process.name()),
         }
     }
 }
