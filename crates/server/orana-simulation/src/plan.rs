@@ -39,8 +39,8 @@ pub(crate) enum Operation {
     Drain,
     Disable,
     SetWeight,
-    /// A script deregisters, through Nacos, an instance that it does not own.
-    ForeignDeregistration,
+    /// A Nacos script deregisters an instance that it does not own, or registers a persistent one again as ephemeral.
+    ForeignWrite,
 }
 
 impl Plan {
@@ -61,7 +61,7 @@ impl Plan {
             Operation::Drain,
             Operation::Disable,
             Operation::SetWeight,
-            Operation::ForeignDeregistration,
+            Operation::ForeignWrite,
         ];
         operations.retain(|_| !one_in(3));
 

@@ -57,7 +57,8 @@ impl Catalog {
     /// not registered it before.
     ///
     /// # Errors
-    /// If the caller may not register there, the lease has ended, or this member cannot write.
+    /// If the caller may not register there, the lease has ended, an ephemeral registration would replace a persistent
+    /// one, or this member cannot write.
     pub async fn register(&self, caller: &Caller, registration: NewRegistration) -> Result<bool, CatalogError> {
         let NewRegistration {
             key,
@@ -81,6 +82,7 @@ impl Catalog {
             is_ephemeral && !self.is_persistent(caller, &key),
         )?;
         let directory = ServiceDirectory::new(&key.namespace, &key.directory);
+        let is_copy = key.protocol.is_copy();
         let action = CommandAction::Register(orana_state::Registration {
             key,
             kind,
@@ -92,8 +94,13 @@ impl Catalog {
             self.member.check_admission(&caller.command(action.clone()))?;
             self.note_author_of_checks(caller, &directory).await?;
         }
-        let applied = self.execute(Author::Client(caller), &directory.path, action).await?;
-        Ok(matches!(applied.effect, CommandEffect::Registered { is_new: true, .. }))
+        match self.execute(Author::Client(caller), &directory.path, action).await {
+            Ok(applied) => Ok(matches!(applied.effect, CommandEffect::Registered { is_new: true, .. })),
+            Err(CatalogError::Rejected(RejectionReason::NodeExists)) if !is_copy => {
+                Err(CatalogError::replaces_persistent(&directory.path))
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Removes a registration, and with `ends_lease` its lease, if that owns nothing else. Returns whether the
@@ -159,6 +166,15 @@ impl Catalog {
             Some(lease) => Ok(self.member.renew_registration(key, lease, now)?),
             None => Ok(false),
         }
+    }
+}
+
+impl CatalogError {
+    /// The response to an ephemeral registration with the identity of a persistent instance in `directory`.
+    pub fn replaces_persistent(directory: &str) -> CatalogError {
+        CatalogError::Invalid(format!(
+            "this instance of `{directory}` is persistent; register it as persistent, or deregister it first"
+        ))
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{back_off, record_false_report, record_reply, record_write};
+use super::{back_off, outcome_of, record_false_report, record_reply, record_write};
 use crate::clients::api::ConsoleClient;
 use crate::clients::http::encode;
 use crate::clients::nacos_http::NacosHttpClient;
@@ -14,9 +14,9 @@ use crate::clients::registration::Registration;
 use crate::clients::{Registrar, Reply, elements, text};
 use crate::cluster::Site;
 use crate::model::Time;
-use crate::model::history::{Drain, History, Overrides, with_history};
+use crate::model::history::{Drain, History, Overrides, Provider, with_history};
 use crate::model::names::{InstanceId, Protocol, Service, Team, Topic};
-use crate::model::register::Register;
+use crate::model::register::{Outcome, Register};
 use crate::os::clock::now;
 use crate::os::random::{millis, one_in, pick, sample};
 use crate::plan::Operation;
@@ -80,7 +80,10 @@ pub(crate) async fn operate(site: Rc<Site>, service: Service, end: Time) {
                     )
                     .await;
             }
-            Operation::ForeignDeregistration => operator.deregister_foreign(instance).await,
+            Operation::ForeignWrite => {
+                operator.register_over_persistent(instance).await;
+                operator.deregister_foreign(instance).await;
+            }
             Operation::SetWeight | Operation::KillProvider | Operation::RegisterPersistent => {}
         }
     }
@@ -169,6 +172,37 @@ impl Operator {
             );
         }
         None
+    }
+
+    /// The liveness invariant checks that the persistent instance outlasts the lease of the script.
+    async fn register_over_persistent(&mut self, instance: InstanceId) {
+        let is_persistent = |history: &mut History| {
+            let mut providers = history.providers_of(instance);
+            providers.any(|provider| provider.protocol == Protocol::NacosPersistent && provider.is_running(now()))
+        };
+        if !with_history(is_persistent) {
+            return;
+        }
+        let sent = now();
+        let mut script = NacosHttpClient::new(self.site.application_route(self.service.team()));
+        let reply = script.register(&Registration::new(instance)).await;
+        note(
+            self.topic(),
+            format!("a Nacos script registers {instance} as ephemeral: {reply:?}"),
+        );
+        let in_doubt_until = match outcome_of(&reply, sent) {
+            Outcome::Rejected => return,
+            Outcome::Acknowledged(at) | Outcome::Unknown { until: at } => at,
+        };
+        // The persistent provider may not have registered yet, or may have just deregistered.
+        with_history(|history| {
+            history.providers.push(Provider {
+                in_doubt_until,
+                stopped: Some(now()),
+                exited: Some(in_doubt_until),
+                ..Provider::new(instance, Protocol::NacosHttp, sent)
+            })
+        });
     }
 
     /// The request must fail. The liveness invariant checks that it also removes nothing.

@@ -29,6 +29,7 @@ use crate::plan::Operation;
 use crate::timeline::note;
 
 const DEREGISTRATION_ATTEMPTS: usize = 3;
+const BAD_REQUEST: i64 = 400;
 
 struct ProviderProcess {
     /// Its place in the history.
@@ -225,12 +226,27 @@ impl ProviderProcess {
         }
         match &reply {
             Ok(contact) => note(self.topic(), self.describe(&format!("{action} at {}", contact.member))),
+            Err(failure) if failure.has_code(BAD_REQUEST) && self.may_follow_persistent() => {
+                note(self.topic(), self.describe(&format!("{action}: {failure}")));
+                back_off().await;
+            }
             Err(failure) => {
                 record_failure(self.topic(), &self.describe(action), failure);
                 back_off().await;
             }
         }
         reply
+    }
+
+    /// A persistent instance that was not deregistered blocks its address for ephemeral ones of the same protocol.
+    fn may_follow_persistent(&self) -> bool {
+        self.protocol == Protocol::NacosHttp
+            && with_history(|history| {
+                let mut providers = history.providers_of(self.instance);
+                providers.any(|other| {
+                    other.protocol == Protocol::NacosPersistent && history.removal_deadline(other) == Time::MAX
+                })
+            })
     }
 
     fn record(&self, change: impl FnOnce(&mut Provider)) {

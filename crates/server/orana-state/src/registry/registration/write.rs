@@ -34,6 +34,14 @@ impl State {
         if key.protocol == ClientProtocol::Import && self.is_registered_by_client(key) {
             return Err(RejectionReason::NodeExists);
         }
+        let found = self
+            .registration_directory(&key.namespace, &key.directory)
+            .and_then(|directory| self.find_registration(directory, key));
+        let previous = found.map(|slot| self.tree.node(slot).owner());
+        // The end of the lease would delete the persistent instance, and nobody would notice.
+        if previous == Some(NodeOwner::Persistent) && registration.owner != RegistrationOwner::Persistent {
+            return Err(RejectionReason::NodeExists);
+        }
         if key.namespace.is_public() {
             match self.tree.find(&key.directory) {
                 // Otherwise another protocol would be a way around the ACL.
@@ -47,8 +55,6 @@ impl State {
             }
         }
         let directory = self.create_registration_directory(&key.namespace, &key.directory);
-        let found = self.find_registration(directory, key);
-        let previous = found.map(|slot| self.tree.node(slot).owner());
         let owner = match (registration.owner.own_lease(), &registration.owner) {
             (None, RegistrationOwner::Lease(lease)) => NodeOwner::Lease(*lease),
             (None, _) => NodeOwner::Persistent,
