@@ -238,8 +238,18 @@ pub(crate) async fn evaluate(
     Ok(decision)
 }
 
-/// Whether a consumer would have no provider with the providers of `drained`, because rules exclude all
-/// of them. One call is tried even after `deadline`.
+/// Dubbo calls providers with weight 0 only if it has no others, so they cannot replace one that has a weight.
+fn loses_last_provider(before: &Explanation, after: &Explanation) -> bool {
+    let has_weight = |call: &Explanation| call.candidates.iter().any(|candidate| candidate.full_weight > 0);
+    if has_weight(before) {
+        !has_weight(after)
+    } else {
+        !before.candidates.is_empty() && after.candidates.is_empty()
+    }
+}
+
+/// Whether a consumer would have no provider with the providers of `drained`, because rules exclude all of them or set
+/// their weights to 0. One call is tried even after `deadline`.
 pub(crate) async fn strands_consumers(
     service: &RoutedService,
     drained: &RoutedService,
@@ -251,9 +261,9 @@ pub(crate) async fn strands_consumers(
     let methods = tried_methods(service, &[&before]);
     for consumer in &distinct_consumers(service, service.consumers.iter()) {
         for method in &methods {
-            if explain(&after, consumer, method).await?.candidates.is_empty()
-                && !explain(&before, consumer, method).await?.candidates.is_empty()
-            {
+            let call_before = explain(&before, consumer, method).await?;
+            let call_after = explain(&after, consumer, method).await?;
+            if loses_last_provider(&call_before, &call_after) {
                 return Ok(true);
             }
             if Instant::now() > deadline {

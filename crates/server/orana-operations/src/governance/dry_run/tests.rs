@@ -60,6 +60,19 @@ async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
         ("=> region=r2", true),
         ("=> region=r9", false),
         (DISABLE_FIRST, true),
+        (
+            "side: consumer\n  providerAddresses: ['10.0.0.1:20880']\n  parameters: {weight: 0}",
+            true,
+        ),
+        (
+            "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {weight: 0}",
+            true,
+        ),
+        (
+            "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {weight: 1}",
+            false,
+        ),
+        ("side: consumer\n  parameters: {weight: 0}", false),
     ] {
         let service = RoutedService::example(2, 1);
         let strands = strands_consumers(&service, &drained, &rule(item), far_deadline()).await;
