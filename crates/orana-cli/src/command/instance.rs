@@ -84,6 +84,12 @@ impl InstanceArgs {
     }
 }
 
+/// JSON has no NaN or infinity, so the request would silently lose such a weight.
+fn parse_weight(text: &str) -> Result<f64, &'static str> {
+    let weight = text.parse::<f64>().ok().filter(|weight| weight.is_finite());
+    weight.ok_or("expected a number")
+}
+
 fn parse_entry(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.to_owned(), value.to_owned()))

@@ -9,7 +9,7 @@ use orana_api::instances::InstanceRequest;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::parse_entry;
+use super::{parse_entry, parse_weight};
 use crate::args::grammar::{parse_address, parse_duration};
 use crate::args::namespace_args::{NamespaceArgs, PUBLIC};
 use crate::args::operator_args::OperatorArgs;
@@ -36,7 +36,7 @@ pub(crate) struct RegisterArgs {
     #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = parse_entry)]
     metadata: Vec<(String, String)>,
     /// Load-balancing weight [default: 100]
-    #[arg(long)]
+    #[arg(long, value_parser = parse_weight)]
     weight: Option<f64>,
     /// Remove the instance after this long without a heartbeat, from 1s to 1h [default: 15s]
     #[arg(long, value_name = "TIME")]

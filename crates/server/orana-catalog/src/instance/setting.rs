@@ -88,7 +88,8 @@ impl SettingChange {
         }
         if let Some(weight) = self.weight {
             let own = registered.map_or(DEFAULT_WEIGHT, |record| record.weight);
-            setting.weight = (weight != own).then_some(weight);
+            // Like disabling, weight 0 must hold whatever the client registers next.
+            setting.weight = (weight != own || weight == 0.0).then_some(weight);
         }
         if let Some(metadata) = &self.metadata {
             setting.metadata.clone_from(metadata);
@@ -252,6 +253,27 @@ mod tests {
             ),
             expected
         );
+    }
+
+    #[test]
+    fn weight_zero_is_kept_even_if_the_client_has_registered_it() {
+        for (weight, expected) in [(0.0, Some(0.0)), (50.0, None)] {
+            let registered = InstanceRecord {
+                weight,
+                ..InstanceRecord::new("h", 1, BTreeMap::new())
+            };
+            let change = SettingChange {
+                weight: Some(weight),
+                ..SettingChange::default()
+            };
+            let setting = change.apply(
+                &InstanceSetting::default(),
+                Some(&registered),
+                "ann",
+                Timestamp::UNIX_EPOCH,
+            );
+            assert_eq!(setting.weight, expected);
+        }
     }
 
     #[test]

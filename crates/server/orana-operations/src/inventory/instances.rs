@@ -255,7 +255,7 @@ impl Operations {
         let provider = provider_at(&service, &address)?;
         reject_remote(provider)?;
         let owner = owner_of(&service, provider);
-        let change = setting_change(&request, provider.weight_unit())?;
+        let mut change = setting_change(&request, provider.weight_unit())?;
         let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();
         if sets_parameters && service.id.key().is_some() {
             return Err(OperationError::conflict(message!(
@@ -263,6 +263,14 @@ impl Operations {
                 "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
                  `orana rule set weight`, or write a rule",
             )));
+        }
+        // A Nacos script can set weight 0 for a Dubbo provider, and no rule lifts that.
+        let has_zero_weight = provider
+            .setting
+            .as_ref()
+            .is_some_and(|setting| setting.weight == Some(0.0));
+        if service.id.key().is_some() && request.enabled == Some(true) && has_zero_weight {
+            change.weight = Some(provider.primary().record(&address).weight);
         }
         self.catalog
             .change_setting(caller, &owner, &provider.key(), &change)

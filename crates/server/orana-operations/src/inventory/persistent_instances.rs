@@ -10,7 +10,7 @@ use orana_api::services::ChangeInstance;
 use orana_api::{Written, message};
 use orana_catalog::{
     Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
-    ServiceKind, SettingChange, Snapshot,
+    ServiceKind, Snapshot,
 };
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -134,10 +134,10 @@ impl Operations {
         let event = AuditEvent::InstanceAdded(service.audited_instance(&address));
         let note = AuditNote::new(event, request.reason.as_deref());
         self.commit(caller, note, AuditedChange::default()).await??;
-        if values.check.is_some() {
-            let check = SettingChange { weight: None, ..values };
+        // The setting of a removed instance at this address may still override the weight.
+        if values.check.is_some() || values.weight.is_some() {
             self.catalog
-                .change_setting(caller, &service, &service.instance_key(&address), &check)
+                .change_setting(caller, &service, &service.instance_key(&address), &values)
                 .await?;
         }
         let added = GetInstance {
