@@ -1,7 +1,6 @@
 //! Clients of all protocols and operators see the same instances and configurations.
 
 mod addresses;
-mod agreement;
 mod config_writes;
 mod configs;
 mod deregistration;

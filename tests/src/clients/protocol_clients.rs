@@ -41,14 +41,6 @@ impl ProtocolClients {
         Ok(self.runtime.block_on(self.api.send(request))?)
     }
 
-    /// Like [`operate`](Self::operate); `None` if the subject of the request does not exist.
-    pub fn find<E: Endpoint>(&self, request: &E) -> Result<Option<E::Response>> {
-        match self.runtime.block_on(self.api.send(request)) {
-            Err(error) if error.is_not_found() => Ok(None),
-            response => Ok(Some(response?)),
-        }
-    }
-
     /// Sends `METHOD PATH` to the HTTP API, and fails unless it succeeds.
     pub fn http(&self, line: &str, body: &str) -> Result<Value> {
         let (method, path) = line.split_once(' ').context("expected `METHOD PATH`")?;

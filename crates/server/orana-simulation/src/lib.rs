@@ -6,8 +6,9 @@
 //!                                    └─▶ workload/ ─▶ clients/ ─▶ model/history.rs ─▶ invariants/
 //! ```
 //!
-//! Everything runs on `os/`. A quarter of the seeds go to `consensus/` instead, which stresses Raft and leases with much
-//! shorter timeouts. `docs/internals/simulation.md` explains how to run and extend the simulator.
+//! Everything runs on `os/`. Some seeds go to `consensus/` instead, which stresses Raft and leases with much shorter
+//! timeouts, or to `sequential/`, which compares every view after each operation.
+//! `docs/internals/simulation.md` explains how to run and extend the simulator.
 #![cfg(target_os = "linux")]
 #![allow(clippy::print_stdout, reason = "reports are the output of this program")]
 
@@ -24,6 +25,7 @@ mod plan;
 mod planted_bugs;
 mod replay;
 mod search;
+mod sequential;
 mod timeline;
 mod workload;
 

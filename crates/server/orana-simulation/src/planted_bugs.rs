@@ -13,12 +13,13 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 13] = [
+const PLANTED_BUGS: [(Bug, u64); 14] = [
     (Bug::DroppedOverlay, 2738),
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
     (Bug::StaleSiteCopy, 49),
     (Bug::UnwrittenConfig, 18),
+    (Bug::ErasedDescription, 21),
     (Bug::VolatileVote, 3),
     (Bug::EarlyAcknowledgement, 59),
     (Bug::DeposedRevocation, 195),
@@ -66,7 +67,7 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),
         Bug::LostPush => plan.faults.is_empty() && plan.protocols.contains(&Protocol::NacosGrpc),
         Bug::StaleSiteCopy => plan.faults.is_empty() && plan.sites.len() > 1,
-        // Consensus worlds have no plan.
+        // The other kinds of worlds have no plan.
         _ => true,
     }
 }

@@ -1,13 +1,14 @@
 //! Runs the world of one seed in this process, and prints its report.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use orana_member::simulation::Bug;
 
 use crate::invariants::{self, known_bugs};
 use crate::model::names::Topic;
 use crate::os::clock::now;
-use crate::{consensus, deployment, hooks, os, timeline};
+use crate::{consensus, deployment, hooks, os, sequential, timeline};
 
 /// The beginnings of the report's lines that `search.rs` reads.
 pub(crate) const VIOLATION: &str = "violation: ";
@@ -20,6 +21,8 @@ const STACK_BYTES: usize = 64 << 20;
 pub(crate) enum WorldKind {
     /// Whole servers, see `deployment.rs`.
     Deployment,
+    /// One operation at a time, see `sequential/`.
+    Sequential,
     /// Members without protocol adapters, see `consensus/`.
     Consensus { has_outages: bool },
 }
@@ -28,6 +31,7 @@ impl WorldKind {
     pub(crate) fn of(seed: u64) -> WorldKind {
         match seed % 8 {
             3 => WorldKind::Consensus { has_outages: false },
+            5 => WorldKind::Sequential,
             7 => WorldKind::Consensus { has_outages: true },
             _ => WorldKind::Deployment,
         }
@@ -53,7 +57,8 @@ pub(crate) fn run(seed: u64, planted_bug: Option<Bug>, is_verbose: bool) -> ! {
         hooks::install(planted_bug);
         let has_passed = match WorldKind::of(seed) {
             WorldKind::Deployment => run_deployment(),
-            WorldKind::Consensus { has_outages } => run_consensus(has_outages),
+            WorldKind::Sequential => report(sequential::run()),
+            WorldKind::Consensus { has_outages } => report(consensus::run(has_outages)),
         };
         println!(
             "seed {seed}: {} simulated seconds, digest {:016x}",
@@ -87,12 +92,13 @@ fn run_deployment() -> bool {
     reported.is_empty()
 }
 
-fn run_consensus(has_outages: bool) -> bool {
-    let Err(violation) = consensus::run(has_outages) else {
+/// Reports on a world that ends at its first violation. Returns whether it has passed.
+fn report(outcome: Result<(), impl Display>) -> bool {
+    let Err(violation) = outcome else {
         return true;
     };
     timeline::print_excerpt(Topic::Cluster, now());
-    println!("{VIOLATION}{violation}");
+    println!("{VIOLATION}{violation:#}");
     false
 }
 

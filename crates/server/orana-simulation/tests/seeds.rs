@@ -19,7 +19,7 @@ fn simulate(arguments: &str) -> String {
 
 #[test]
 fn the_guarantees_hold() {
-    simulate("--from 0 --count 4");
+    simulate("--from 0 --count 6");
 }
 
 #[test]

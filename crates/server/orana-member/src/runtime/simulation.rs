@@ -37,6 +37,8 @@ pub enum Bug {
     StaleSiteCopy,
     /// A Nacos config write is acknowledged although it has failed.
     UnwrittenConfig,
+    /// A Nacos publish without a description erases the existing one.
+    ErasedDescription,
 }
 
 /// What the server asks of the simulator. Each method refers to the simulated host that is running.

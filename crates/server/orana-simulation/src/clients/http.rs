@@ -135,11 +135,12 @@ pub(crate) fn found(reply: Reply<Response>) -> Reply<Option<Response>> {
     }
 }
 
-/// Percent-encodes text without spaces for a path, a query or the name of a znode.
+/// Percent-encodes text for a path, a query or the name of a znode.
 pub(crate) fn encode(text: &str) -> String {
     serde_urlencoded::to_string([("", text)])
         .expect("a pair of strings")
         .split_off(1)
+        .replace('+', "%20")
 }
 
 pub(super) fn decode(text: &str) -> String {

@@ -93,7 +93,7 @@ impl NacosGrpcClient {
         self.route.contact(Port::NacosGrpc)
     }
 
-    fn is_connected(&mut self) -> bool {
+    pub(crate) fn is_connected(&mut self) -> bool {
         if self
             .connection
             .take_if(|connection| connection.pushes.is_closed())
@@ -104,7 +104,7 @@ impl NacosGrpcClient {
         self.connection.is_some()
     }
 
-    async fn call(&mut self, kind: &str, body: Value) -> Reply<Value> {
+    pub(crate) async fn call(&mut self, kind: &str, body: Value) -> Reply<Value> {
         let reply = self.try_call(kind, body).await;
         if let Err(failure) = &reply
             && !failure.has_code(CONFIG_NOT_FOUND)

@@ -98,7 +98,8 @@ impl NacosHttpClient {
         reply
     }
 
-    async fn call(
+    /// `path` is relative to `/nacos/v1/`.
+    pub(crate) async fn call(
         &mut self,
         method: &str,
         path: &str,

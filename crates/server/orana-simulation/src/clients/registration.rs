@@ -48,11 +48,7 @@ impl Registration {
 
     /// `HOST:PORT` in this process's spelling.
     pub(crate) fn authority(&self) -> String {
-        if self.instance.address().is_ipv6() {
-            format!("[{}]:{}", self.host.trim_matches(['[', ']']), self.port())
-        } else {
-            self.instance.to_string()
-        }
+        authority(&self.host, self.port())
     }
 
     /// The instance ID, for protocols that have one.
@@ -61,8 +57,17 @@ impl Registration {
     }
 }
 
+/// `HOST:PORT` for any spelling of an IP address.
+pub(crate) fn authority(host: &str, port: u16) -> String {
+    if host.contains(':') {
+        format!("[{}]:{port}", host.trim_matches(['[', ']']))
+    } else {
+        format!("{host}:{port}")
+    }
+}
+
 /// Go prints an IPv6 address compressed, Java prints it in full, and Spring Cloud Alibaba adds brackets.
-fn random_spelling(ip: IpAddr) -> String {
+pub(crate) fn random_spelling(ip: IpAddr) -> String {
     let IpAddr::V6(ip) = ip else { return ip.to_string() };
     let full = ip.segments().map(|segment| format!("{segment:x}")).join(":");
     pick(&[

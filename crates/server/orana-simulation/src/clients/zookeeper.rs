@@ -116,7 +116,8 @@ impl CuratorClient {
         self.route.contact(Port::ZooKeeper)
     }
 
-    async fn connect(&mut self) -> Reply<ZooKeeperClient> {
+    /// Returns the current connection, or resumes the session on a new one.
+    pub(crate) async fn connect(&mut self) -> Reply<ZooKeeperClient> {
         if let Some(closed) = self.connection.take_if(|connection| connection.is_closed()) {
             self.suspended = Some((closed.session(), now()));
             self.watch = None;

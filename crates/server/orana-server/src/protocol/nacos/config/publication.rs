@@ -8,6 +8,7 @@ use orana_catalog::{
     Version,
 };
 use orana_core::{Address, NamespaceId};
+use orana_member::simulation::{Bug, has_bug};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::nacos::ConfigPublication;
 use orana_wire::nacos::config::NacosConfigKey;
@@ -143,7 +144,7 @@ fn to_patch(content: String, parameters: &BTreeMap<String, String>, publisher: P
         },
         application: named("appName"),
         tags: named("config_tags"),
-        description: named("desc"),
+        description: named("desc").or_else(|| has_bug(Bug::ErasedDescription).then(String::new)),
         usage: named("use"),
         effect: named("effect"),
         schema: named("schema"),

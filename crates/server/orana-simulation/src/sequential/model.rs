@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// A setting outlives its instance by a minute. In this range of ages, the test cannot know whether it has.
+use crate::clients::{DATA_ID, GROUP, version_text};
+use crate::model::Time;
+use crate::model::names::Team;
+
+/// A setting outlives its instance by a minute. In this range of ages, the model cannot know whether it has.
 const UNCERTAIN_AGES: Range<Duration> = Duration::from_secs(30)..Duration::from_secs(90);
 
-/// Namespace, group and name of a service, or of a configuration.
+/// Namespace, group and name of a service, or of a config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FullName {
     pub namespace: &'static str,
@@ -42,7 +46,7 @@ pub(super) enum Channel {
     Document,
 }
 
-/// One step. Each `mark` is a number that no other step has; it goes into the metadata or the text.
+/// One step. Each `mark` is a number that no other step has; it goes into the metadata or the content.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Operation {
     /// Also updates what the client has registered.
@@ -63,9 +67,9 @@ pub(super) enum Operation {
     },
     /// The session, connection or lease ends, and a new one takes its place.
     EndClient(Client),
-    Switch {
+    SetEnabled {
         instance: InstanceId,
-        is_on: bool,
+        is_enabled: bool,
         channel: Channel,
     },
     /// In the unit of Nacos.
@@ -83,6 +87,7 @@ pub(super) enum Operation {
         config: FullName,
         channel: Channel,
         mark: usize,
+        has_description: bool,
     },
     Delete {
         config: FullName,
@@ -102,9 +107,11 @@ pub(super) enum Operation {
         config: FullName,
         channel: Channel,
     },
-    Restart {
-        member: usize,
+    PromoteCanary {
+        config: FullName,
     },
+    /// One member is terminated or killed, and starts again.
+    Restart,
 }
 
 #[derive(Default)]
@@ -122,7 +129,7 @@ pub(super) struct ModelInstance {
     /// How it was disabled.
     pub disabled: Option<Channel>,
     pub weight: Option<f64>,
-    vacant_since: Option<Instant>,
+    vacant_since: Option<Time>,
 }
 
 #[derive(Debug, Default)]
@@ -172,7 +179,7 @@ impl Client {
 }
 
 impl ModelInstance {
-    fn remove(&mut self, client: Client, now: Instant) {
+    fn remove(&mut self, client: Client, now: Time) {
         if self.registrations.remove(&client).is_none() {
             return;
         }
@@ -184,7 +191,21 @@ impl ModelInstance {
         }
     }
 
-    /// ZooKeeper clients get a node for each id. Nacos and HTTP clients use the address as id.
+    /// Whether operators let it serve, apart from a drain.
+    pub(super) fn is_in_service(&self) -> bool {
+        self.disabled.is_none() && self.weight != Some(0.0)
+    }
+
+    /// A list omits an instance if its protocol has no other way to stop the calls.
+    pub(super) fn is_listed_for(&self, protocol: &str) -> bool {
+        match protocol {
+            "zookeeper" => self.is_in_service(),
+            "nacos" => self.disabled.is_none(),
+            _ => true,
+        }
+    }
+
+    /// ZooKeeper clients get a node for each ID. Nacos and HTTP clients use the address as their ID.
     pub(super) fn id_count(&self) -> usize {
         let has_own_id = |client: &&Client| matches!(client, Client::ZooKeeper(_) | Client::Eureka);
         let own_ids = self.registrations.keys().filter(has_own_id).count();
@@ -206,9 +227,30 @@ impl ModelConfig {
     pub(super) fn current(&self) -> Option<&ModelVersion> {
         self.history.last()?.as_ref()
     }
+
+    /// A write that names no description keeps the current one.
+    fn publish(&mut self, content: String, description: Option<String>) {
+        let current = self.current().map(|version| version.description.clone());
+        let description = description.or(current).unwrap_or_default();
+        self.history.push(Some(ModelVersion { content, description }));
+    }
 }
 
 impl Model {
+    /// Each team starts with one config.
+    pub(super) fn after_setup() -> Model {
+        let mut model = Model::default();
+        for team in Team::ALL {
+            let name = FullName {
+                namespace: team.namespace(),
+                group: GROUP,
+                name: DATA_ID,
+            };
+            model.config(name).publish(version_text(0), Some(version_text(0)));
+        }
+        model
+    }
+
     /// The registered instances of a service.
     pub(super) fn instances_of(&self, service: FullName) -> impl Iterator<Item = (u16, &ModelInstance)> {
         let of_service = self.instances.iter().filter(move |(id, _)| id.service == service);
@@ -223,8 +265,8 @@ impl Model {
         })
     }
 
-    /// Whether the test can know which setting a new registration finds.
-    pub(super) fn is_predictable(&self, instance: InstanceId, now: Instant) -> bool {
+    /// Whether the model knows which setting a new registration finds.
+    pub(super) fn is_predictable(&self, instance: InstanceId, now: Time) -> bool {
         let Some(instance) = self.instances.get(&instance) else {
             return true;
         };
@@ -235,7 +277,7 @@ impl Model {
                 .is_none_or(|since| !UNCERTAIN_AGES.contains(&(now - since)))
     }
 
-    pub(super) fn apply(&mut self, operation: Operation, now: Instant) {
+    pub(super) fn apply(&mut self, operation: Operation, now: Time) {
         match operation {
             Operation::Register { instance, client, mark } => self.register(instance, client, mark, now),
             Operation::Deregister { instance, client } => self.instance(instance).remove(client, now),
@@ -247,32 +289,26 @@ impl Model {
                 .instances
                 .values_mut()
                 .for_each(|instance| instance.remove(client, now)),
-            Operation::Switch {
+            Operation::SetEnabled {
                 instance,
-                is_on,
+                is_enabled,
                 channel,
-            } => self.instance(instance).disabled = (!is_on).then_some(channel),
+            } => self.instance(instance).disabled = (!is_enabled).then_some(channel),
             Operation::SetWeight { instance, weight } => self.instance(instance).weight = Some(weight),
             Operation::Drain { port } => _ = self.drained.insert(port),
             Operation::EndDrain { port } => _ = self.drained.remove(&port),
-            Operation::Publish { config, channel, mark } => {
+            Operation::Publish {
+                config,
+                channel,
+                mark,
+                has_description,
+            } => {
                 let config = self.config(config);
-                let description = match channel {
-                    Channel::Api | Channel::Nacos => description_of(mark),
-                    // These clients know only the text.
-                    _ => config
-                        .current()
-                        .map(|version| version.description.clone())
-                        .unwrap_or_default(),
-                };
-                // For an operator, the next version is the end of the trial.
+                // An operator's publish ends the canary release.
                 if channel == Channel::Api {
                     config.canary = None;
                 }
-                config.history.push(Some(ModelVersion {
-                    content: text_of(mark),
-                    description,
-                }));
+                config.publish(text_of(mark), has_description.then(|| description_of(mark)));
             }
             Operation::Delete { config, channel } => {
                 let config = self.config(config);
@@ -301,12 +337,17 @@ impl Model {
                 });
             }
             Operation::EndCanary { config, .. } => self.config(config).canary = None,
-            Operation::Restart { .. } => {}
+            Operation::PromoteCanary { config } => {
+                let config = self.config(config);
+                let canary = config.canary.take().expect("only a canary release is promoted");
+                config.publish(canary.content, None);
+            }
+            Operation::Restart => {}
         }
     }
 
-    fn register(&mut self, id: InstanceId, client: Client, mark: usize, now: Instant) {
-        // A connection of Nacos has one instance of each service.
+    fn register(&mut self, id: InstanceId, client: Client, mark: usize, now: Time) {
+        // A Nacos connection has one instance of each service.
         if matches!(client, Client::NacosGrpc(_)) {
             let others = self
                 .instances
