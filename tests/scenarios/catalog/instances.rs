@@ -270,6 +270,80 @@ fn an_instance_with_weight_zero_is_withheld_from_dubbo_and_does_not_allow_a_drai
 }
 
 #[tier(basic)]
+fn enabling_a_dubbo_provider_lifts_the_weight_zero_of_a_nacos_script() {
+    with_server("weight-zero-dubbo", |_, clients| {
+        let service = "providers:a.B::";
+        nacos_instance(clients, "POST", service, "1", &[])?;
+        nacos_instance(clients, "PATCH", service, "1", &[("weight", "0")])?;
+        ensure!(clients.ports.nacos_list(service)?.is_empty());
+        clients.operate(&ChangeInstance {
+            id: "a.B".to_owned(),
+            address: format!("{HOST}:1"),
+            enabled: Some(true),
+            ..ChangeInstance::default()
+        })?;
+        ensure!(clients.ports.nacos_list(service)?.len() == 1);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_added_instance_does_not_inherit_the_weight_of_a_removed_one() {
+    with_server("weight-of-removed", |_, clients| {
+        nacos_instance(clients, "POST", "shop", "1", &[("ephemeral", "false")])?;
+        nacos_instance(clients, "PATCH", "shop", "1", &[("weight", "0")])?;
+        nacos_instance(clients, "DELETE", "shop", "1", &[])?;
+        let instance = json!({"address": format!("{HOST}:1"), "weight": 5});
+        let added = clients.http("POST /v1/services/shop/instances", &instance.to_string())?;
+        ensure_fields(&added, json!({"weight": 5.0}))
+    });
+}
+
+#[tier(basic)]
+fn an_ephemeral_registration_does_not_replace_a_persistent_one() {
+    with_server("persistent-stays", |_, clients| {
+        // The name of a Dubbo provider's registration contains its metadata.
+        for service in ["shop", "providers:a.B::"] {
+            nacos_instance(clients, "POST", service, "1", &[("ephemeral", "false")])?;
+            let ephemeral = nacos_instance(clients, "POST", service, "1", &[("metadata", "a=b")]);
+            let error = ephemeral.err().context("the registration was accepted")?.to_string();
+            ensure!(
+                error.contains("status 400") && error.contains("is persistent"),
+                "{error}"
+            );
+            ensure_fields(&clients.ports.nacos_list(service)?[0], json!({"ephemeral": false}))?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn operators_learn_that_the_protect_threshold_sends_calls_to_unhealthy_instances() {
+    with_server("protect-threshold", |_, clients| {
+        nacos_instance(clients, "POST", "shop", "1", &[])?;
+        nacos_instance(clients, "POST", "shop", "2", &[("healthy", "false")])?;
+        for (threshold, unhealthy_called, share) in [("0.4", 0, 1.0), ("0.5", 1, 0.5)] {
+            clients.nacos(
+                "PUT ns/service",
+                &[("serviceName", "shop"), ("protectThreshold", threshold)],
+            )?;
+            let list = clients.ports.nacos_list("shop")?;
+            ensure!(list.iter().filter(|host| host["healthy"] == true).count() == 1 + unhealthy_called);
+            let details = clients.http("GET /v1/services/shop", "")?;
+            ensure_fields(&details, json!({"listed_as_healthy": unhealthy_called}))?;
+            let traffic = clients.http("GET /v1/services/shop/traffic", "")?;
+            ensure_fields(&traffic["shares"][0], json!({"share": share}))?;
+            let page = clients.http("GET /services/shop", "")?.to_string();
+            ensure!(
+                page.contains("reached its protect threshold") == (unhealthy_called > 0),
+                "{page}"
+            );
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn a_drain_must_leave_an_instance_in_the_list_of_each_protocol() {
     with_server("dual-registration-drain", |_, clients| {
         nacos_instance(clients, "POST", "shop", "2", &[])?;

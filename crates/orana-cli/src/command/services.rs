@@ -129,6 +129,12 @@ impl NameArgs {
         })?;
         let service = &details.service;
         service_notes(service).into_iter().for_each(print::note);
+        if details.listed_as_healthy > 0 {
+            print::note(format!(
+                "the service has reached its protect threshold, so Nacos clients also call its unhealthy instances ({})",
+                details.listed_as_healthy
+            ));
+        }
         if self.client.is_structured() {
             return self.client.print(&details);
         }

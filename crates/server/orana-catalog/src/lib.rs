@@ -43,8 +43,8 @@ pub use error::CatalogError;
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
     DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListAudience, ListReader, ListedEntry,
-    NACOS_WEIGHT_UNIT, NewRegistration, Registration, SettingChange, StartPhase, UnhealthyCause, copied_node_details,
-    full_record, health, listed, read_tree_node, session_tree_data, tree_data,
+    NACOS_WEIGHT_UNIT, NewRegistration, ProtectThreshold, Registration, SettingChange, StartPhase, UnhealthyCause,
+    copied_node_details, full_record, health, listed, read_tree_node, session_tree_data, tree_data,
 };
 pub use namespace::{Namespace, NamespaceLabel};
 pub use orana_state::CorruptRecord;

@@ -307,6 +307,8 @@ pub struct ServiceDetails {
     pub mapped_applications: Vec<String>,
     /// The providers that have registered only their application.
     pub mapped_providers: usize,
+    /// The unhealthy instances that Nacos clients get as healthy, because the service has reached its protect threshold.
+    pub listed_as_healthy: usize,
     /// Services with the same interface that have providers.
     pub provided_elsewhere: Vec<OtherService>,
     /// If no provider is serving: how the last one was removed.

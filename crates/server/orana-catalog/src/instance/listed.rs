@@ -220,6 +220,12 @@ impl ListedEntry<'_> {
         self.instance.effective_facts(self.registration).is_enabled
     }
 
+    /// Nacos clients, and Spring Cloud through them, skip an instance with weight 0 themselves. Dubbo calls every instance
+    /// of a pushed list, so its lists omit those too.
+    pub fn is_sent_to_nacos_consumers(&self) -> bool {
+        self.is_enabled() && (self.registration.kind == InstanceKind::Plain || self.has_weight())
+    }
+
     /// Whether the instance works, as far as this reader shall know.
     pub fn is_healthy(&self) -> bool {
         let has_missed_heartbeats = matches!(

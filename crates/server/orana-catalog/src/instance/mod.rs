@@ -4,6 +4,7 @@
 mod health;
 mod listed;
 mod origin;
+mod protect_threshold;
 mod register;
 mod registration;
 mod setting;
@@ -20,6 +21,7 @@ use smallvec::SmallVec;
 
 pub use health::{DisabledCause, Health, StartPhase, UnhealthyCause, health};
 pub use listed::{ListAudience, ListReader, ListedEntry, listed};
+pub use protect_threshold::ProtectThreshold;
 pub use register::NewRegistration;
 pub(crate) use register::check_metadata_size;
 pub use registration::{EntryRole, Registration};

@@ -151,6 +151,11 @@ services-others-serve = { $count ->
     [one] The other instance serves all calls.
    *[other] The other { $count } serve all calls.
   }
+services-protect-threshold = { $count ->
+    [one] Nacos clients call 1 unhealthy instance
+   *[other] Nacos clients call { $count } unhealthy instances
+  }
+services-protect-threshold-text = The service has reached its protect threshold, so Nacos clients get every instance as healthy. Drain or disable an instance to stop its calls.
 services-unused = This service has no instances and no consumers
 services-mapped = { $count ->
     [one] 1 instance has registered only its application

@@ -252,6 +252,7 @@ impl Operations {
             methods: test_calls::methods(&snapshot.state, &service)?,
             mapped_applications: service.mapped_applications.clone(),
             mapped_providers: service.mapped_providers.len(),
+            listed_as_healthy: self.catalog.listed_as_healthy(&service).len(),
             provided_elsewhere: elsewhere.collect(),
             last_departure: self.last_departure(caller, &service).await,
         })

@@ -75,12 +75,13 @@ fn callers(service_health: &ServiceHealth, rates: &CallRates) -> Vec<CallerGroup
 }
 
 /// The clients of other services spread their calls by the registered weights.
-fn plain_shares(service: &Service) -> BTreeMap<String, RoutedShare> {
+fn plain_shares(service: &Service, listed_as_healthy: &[&Instance]) -> BTreeMap<String, RoutedShare> {
     let serving = service.providers().filter(|provider| provider.is_serving());
-    let weights: Vec<(String, f64)> = serving
+    let weights: BTreeMap<String, f64> = serving
+        .chain(listed_as_healthy.iter().copied())
         .map(|provider| (provider.address.to_string(), provider.record().weight))
         .collect();
-    let total: f64 = weights.iter().map(|(_, weight)| weight).sum();
+    let total: f64 = weights.values().sum();
     let share = |(address, weight): (String, f64)| {
         let routed = RoutedShare {
             weight: weight as u32,
@@ -204,8 +205,9 @@ impl Operations {
         let by_service = CallRates::read(self, GroupBy::Service).await;
         let by_caller = CallRates::read(self, GroupBy::CallerAndService).await;
         let caller = caller.clone();
-        self.blocking(move |_| {
-            let shares = of_rules.unwrap_or_else(|| plain_shares(&service));
+        self.blocking(move |operations| {
+            let shares =
+                of_rules.unwrap_or_else(|| plain_shares(&service, &operations.catalog.listed_as_healthy(&service)));
             for provider in service.providers() {
                 let address = provider.address.to_string();
                 let share = describe_share(provider, shares.get(&address), weighted.contains(&address));

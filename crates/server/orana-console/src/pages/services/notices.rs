@@ -157,12 +157,21 @@ fn without_provider(request: &PageRequest, details: &ServiceDetails) -> Notice {
     notice
 }
 
+fn protect_threshold_reached(request: &PageRequest, details: &ServiceDetails) -> Notice {
+    let title = request.say("services-protect-threshold");
+    let events = Link::service(&details.service.id).segment("events");
+    Notice::new(Level::Down, title.count(details.listed_as_healthy))
+        .saying(request.say("services-protect-threshold-text"))
+        .linking(events, request.say("services-open-events"))
+}
+
 /// The one thing to know about the state; `None` if all is well.
 fn of_state(request: &PageRequest, details: &ServiceDetails) -> Option<Notice> {
     let service = &details.service;
     let page = Link::service(&service.id);
     let notice = match service.state {
         ServiceState::Blocked => blocked(request, service, service.blocked_by.as_ref()?),
+        _ if details.listed_as_healthy > 0 => protect_threshold_reached(request, details),
         ServiceState::NoProvider => without_provider(request, details),
         _ if has_failing_calls(service) => {
             let share = ui::percent(service.calls.error_share.unwrap_or_default());

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, Listing, ListingSubscription, NewRegistration, ServiceId};
+use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
 use orana_core::Category;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::{Instance, ServiceName};
@@ -76,6 +76,9 @@ impl NamingService {
         };
         // The name of a Dubbo provider contains its metadata, which may have changed.
         let previous = service.key().and_then(|_| self.find(caller, service, &instance));
+        if instance.ephemeral && previous.as_ref().is_some_and(|key| self.is_persistent(key)) {
+            return Err(CatalogError::replaces_persistent(&service.directory().path).into());
+        }
         let registration = registration::registration(service, instance, lifetime)?;
         let previous = previous.filter(|previous| *previous != registration.key);
         self.catalog.register(caller, registration).await?;
@@ -83,6 +86,11 @@ impl NamingService {
             self.catalog.deregister(Author::Client(caller), key, true).await?;
         }
         Ok(())
+    }
+
+    fn is_persistent(&self, key: &RegistrationKey) -> bool {
+        let member = self.catalog.member();
+        member.read_instances(|state| state.registration(key).is_some_and(|stored| stored.lease.is_none()))
     }
 
     /// The key that [`NamingService::register`] has given to an instance, or would give to a plain one.
@@ -181,16 +189,10 @@ impl NamingService {
     }
 
     fn encode(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
-        // Clients need their list more than its protection.
-        let settings = self.catalog.service_settings(service);
-        let settings = settings.inspect_err(|error| tracing::error!(%error, "a list has no protect threshold"));
-        let threshold = settings
-            .ok()
-            .and_then(|settings| Some(settings.service?.protect_threshold));
         let list = service_list::ServiceList {
             service,
             instances: service_list::instances(service, listing),
-            protect_threshold: threshold,
+            protect_threshold: self.catalog.protect_threshold(service),
             read_at: listing.read_at,
         };
         list.encode(filter, style)

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use orana_catalog::{DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ServiceId, listed};
+use orana_catalog::{
+    DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ProtectThreshold, ServiceId, listed,
+};
 use orana_core::{Address, Timestamp};
-use orana_state::InstanceKind;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
 use super::registration::is_cluster_name;
@@ -42,9 +43,8 @@ pub(crate) struct NamedInstance {
     pub(crate) weight: f64,
     pub(crate) healthy: bool,
     pub(crate) enabled: bool,
-    /// Whether the lists for consumers omit it although it is enabled. Nacos clients, and Spring Cloud through them, skip
-    /// an instance with weight 0 themselves, but Dubbo calls every instance of a pushed list.
-    pub(crate) is_withheld: bool,
+    /// False if only the lists for operators have it.
+    pub(crate) is_sent_to_consumers: bool,
     pub(crate) ephemeral: bool,
     pub(crate) metadata: BTreeMap<String, String>,
 }
@@ -54,7 +54,7 @@ pub(super) struct ServiceList<'s> {
     pub(super) service: &'s ServiceId,
     pub(super) instances: Vec<NamedInstance>,
     /// `None` if the service has no settings.
-    pub(super) protect_threshold: Option<f64>,
+    pub(super) protect_threshold: Option<ProtectThreshold>,
     pub(super) read_at: Timestamp,
 }
 
@@ -107,7 +107,7 @@ fn name_instance(entry: &ListedEntry<'_>) -> NamedInstance {
         weight: record.weight / NACOS_WEIGHT_UNIT,
         healthy: entry.is_healthy(),
         enabled: entry.is_enabled(),
-        is_withheld: entry.registration.kind != InstanceKind::Plain && !entry.has_weight(),
+        is_sent_to_consumers: entry.is_sent_to_nacos_consumers(),
         ephemeral: entry.registration.lease.is_some(),
         metadata: record.metadata,
     }
@@ -125,11 +125,11 @@ impl ServiceList<'_> {
         let service = self.service;
         let grouped_name = service.grouped_name();
         let mut selected = self.instances;
-        selected.retain(|instance| instance.enabled && !instance.is_withheld && filter.accepts(instance));
+        selected.retain(|instance| instance.is_sent_to_consumers && filter.accepts(instance));
         let healthy = selected.iter().filter(|instance| instance.healthy).count();
         let is_protected = self
             .protect_threshold
-            .is_some_and(|threshold| !selected.is_empty() && is_below(healthy, selected.len(), threshold));
+            .is_some_and(|threshold| threshold.is_reached(healthy, selected.len()));
         let hosts = selected.iter().map(|instance| ListedInstance {
             instance_id: instance_id(instance, &grouped_name),
             ip: &instance.ip,
@@ -165,15 +165,6 @@ impl ServiceList<'_> {
     }
 }
 
-/// Whether the share of healthy instances is not above the threshold. Zero is not "off": if none is healthy,
-/// all are returned.
-fn is_below(healthy: usize, total: usize, threshold: f64) -> bool {
-    // Far fewer than 2^52 instances.
-    #[allow(clippy::cast_precision_loss)]
-    let share = healthy as f64 / total as f64;
-    share <= threshold
-}
-
 /// `IP#PORT#CLUSTER#GROUP@@NAME`.
 pub(crate) fn instance_id(instance: &NamedInstance, grouped_name: &str) -> String {
     format!("{}#{}#{}#{grouped_name}", instance.ip, instance.port, instance.cluster)
@@ -193,12 +184,13 @@ mod tests {
             weight: 1.0,
             healthy: *healthy,
             enabled: true,
+            is_sent_to_consumers: true,
             ..NamedInstance::default()
         });
         let list = ServiceList {
             service: &ServiceId::new(&NamespaceId::public(), "g", "shop"),
             instances: instances.collect(),
-            protect_threshold,
+            protect_threshold: protect_threshold.map(ProtectThreshold),
             read_at: Timestamp::UNIX_EPOCH,
         };
         serde_json::from_slice(&list.encode(filter, NameStyle::Grouped)).expect("json")
