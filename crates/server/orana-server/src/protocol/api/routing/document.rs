@@ -11,7 +11,7 @@ use utoipa::openapi::request_body::RequestBodyBuilder;
 use utoipa::openapi::schema::{KnownFormat, SchemaFormat, SchemaType};
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{
-    ComponentsBuilder, Content, HttpMethod, Info, Object, OpenApi, OpenApiBuilder, Paths, Ref, RefOr, Required,
+    ComponentsBuilder, Content, HttpMethod, Info, Object, OneOf, OpenApi, OpenApiBuilder, Paths, Ref, RefOr, Required,
     Response, ResponseBuilder, Schema, Type,
 };
 use utoipa::{PartialSchema, ToSchema};
@@ -113,6 +113,37 @@ pub(super) fn finish(document: &mut OpenApi, role: Option<Role>) {
     // axum marks a placeholder that can contain slashes with a star, which OpenAPI does not know.
     let paths = std::mem::take(&mut document.paths.paths).into_iter();
     document.paths.paths = paths.map(|(path, item)| (path.replace("{*", "{"), item)).collect();
+
+    let schemas = document
+        .components
+        .iter_mut()
+        .flat_map(|components| components.schemas.values_mut());
+    for schema in schemas {
+        if let RefOr::T(Schema::OneOf(union)) = schema
+            && let Some(object) = merge_single_key_objects(union)
+        {
+            *schema = object.into();
+        }
+    }
+}
+
+/// Describes an externally tagged enum as one object that has exactly one of its properties. Client generators turn
+/// that into one class, whereas a union gets a numbered class per variant, or fails in openapi-python-client.
+fn merge_single_key_objects(union: &OneOf) -> Option<Object> {
+    let mut merged = Object::builder()
+        .description(union.description.clone())
+        .min_properties(Some(1))
+        .max_properties(Some(1))
+        .build();
+    for variant in &union.items {
+        match variant {
+            RefOr::T(Schema::Object(object)) if object.properties.len() == 1 => {
+                merged.properties.extend(object.properties.clone());
+            }
+            _ => return None,
+        }
+    }
+    (merged.properties.len() == union.items.len()).then_some(merged)
 }
 
 /// Adds what all operations have: the role, the topic, and the form of errors.
