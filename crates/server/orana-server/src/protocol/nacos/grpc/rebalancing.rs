@@ -21,6 +21,8 @@ pub(super) const TOPIC: &str = "nacos-load";
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
 /// A member that has served for longer and still has few clients is not in their lists.
 const NEW_MEMBER_TIME: Duration = Duration::from_secs(600);
+/// A move fails the requests in flight, and an application exits if its first registration fails.
+const MIN_CONNECTION_AGE: Duration = Duration::from_secs(5);
 /// Each moved client registers and subscribes again.
 const MAX_MOVES_PER_ROUND: usize = 500;
 
@@ -45,9 +47,13 @@ fn surplus(loads: &[ConnectionLoad]) -> usize {
     (own.connections - average).div_ceil(2).min(MAX_MOVES_PER_ROUND)
 }
 
+/// A connection that was opened after the first move may belong to a client that knows no other member.
+fn may_move(connected_at: Instant, first_move: Instant, now: Instant) -> bool {
+    connected_at <= first_move && connected_at + MIN_CONNECTION_AGE <= now
+}
+
 /// Runs until it is dropped.
 pub(super) async fn move_surplus(adapter: &NacosGrpcAdapter) {
-    // A later connection may be that of a client that knows no other member, so it is not moved again.
     let mut first_move: Option<Instant> = None;
     loop {
         tokio::time::sleep(ROUND_INTERVAL).await;
@@ -63,7 +69,7 @@ pub(super) async fn move_surplus(adapter: &NacosGrpcAdapter) {
         }
         let first = *first_move.get_or_insert(now);
         let mut connections = adapter.connections.all();
-        connections.retain(|connection| connection.connected_at <= first);
+        connections.retain(|connection| may_move(connection.connected_at, first, now));
         let asked = connections.iter().filter(|connection| connection.ask_to_move(now));
         let clients = asked.take(wanted).count();
         if clients > 0 {
@@ -107,6 +113,16 @@ pub(super) fn handle_members(connections: &Arc<ConnectionTable>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_client_is_not_moved_while_it_starts_or_a_second_time() {
+        let start = Instant::now();
+        let second = |second| start + Duration::from_secs(second);
+        for (connected_at, now, expected) in [(0, 10, true), (9, 10, false), (9, 20, true), (11, 20, false)] {
+            let found = may_move(second(connected_at), second(10), second(now));
+            assert_eq!(found, expected, "connected at {connected_at} s, now {now} s");
+        }
+    }
 
     #[test]
     fn a_member_gives_away_half_of_its_surplus_while_a_new_one_lacks_clients() {
