@@ -26,6 +26,13 @@ const KNOWN_BUGS: &[KnownBug] = &[
         is_lasting: false,
     },
     KnownBug {
+        summary: "a restarted member reports \"safe to stop\" before its polling clients return",
+        issue: 52,
+        faults: &[Fault::Crash, Fault::PowerFailure, Fault::RollingRestart],
+        invariants: &[Invariant::SafeToStopMeansUnused],
+        is_lasting: false,
+    },
+    KnownBug {
         summary: "a lagging member moves a config listener back",
         issue: 52,
         faults: &[Fault::Crash, Fault::Pause, Fault::MemberPartition, Fault::LostDisk],
