@@ -78,7 +78,7 @@ pub(crate) struct Applied {
 }
 
 impl Catalog {
-    /// The caller must run [`Catalog::run`].
+    /// The caller must start the background tasks with [`Catalog::spawn_tasks`].
     pub fn new(member: MemberHandle, config: CatalogConfig) -> Arc<Catalog> {
         let feed = Arc::new(ChangeFeed::default());
         member.add_instance_observer(feed.clone());
