@@ -30,7 +30,8 @@ pub(super) struct Network {
     pub(super) sockets: Vec<Socket>,
     /// Descriptors are reused, but inodes are not.
     by_inode: BTreeMap<u64, SocketId>,
-    listeners: BTreeMap<SocketAddr, SocketId>,
+    /// Processes may share a port. The newest listener that is still open gets the connection.
+    listeners: BTreeMap<SocketAddr, Vec<SocketId>>,
     /// The number of partitions that block each pair of sender and receiver.
     blocked: BTreeMap<(IpAddr, IpAddr), usize>,
     /// When each socket that has segments in flight delivers the first of them.
@@ -151,7 +152,7 @@ impl Network {
     }
 
     pub(super) fn listen(&mut self, id: SocketId) {
-        self.listeners.insert(self.sockets[id].local, id);
+        self.listeners.entry(self.sockets[id].local).or_default().push(id);
         self.watch(id);
     }
 
@@ -266,8 +267,9 @@ impl Network {
 
     fn complete_handshake(&mut self, client: SocketId, address: SocketAddr) {
         let (_filler, has_given_up) = self.sockets[client].read_wire();
-        let listener = self.listeners.get(&address).copied().filter(|_| !has_given_up);
-        let Some(listener) = listener.filter(|listener| self.sockets[*listener].write_wire(&[0]).is_ok()) else {
+        let listeners = self.listeners.get(&address).filter(|_| !has_given_up);
+        let mut newest_first = listeners.into_iter().flatten().rev().copied();
+        let Some(listener) = newest_first.find(|listener| self.sockets[*listener].write_wire(&[0]).is_ok()) else {
             self.sockets[client].is_refused = true;
             self.sockets[client].wire = None;
             return;

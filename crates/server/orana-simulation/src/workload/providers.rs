@@ -156,9 +156,10 @@ async fn supervise(site: Rc<Site>, provider: ProviderProcess, end: Time) {
 
 impl ProviderProcess {
     async fn run(self, mut client: impl Registrar) {
-        // The server's health check only connects, so the backlog is enough.
-        let _port = match self.protocol {
-            Protocol::NacosPersistent => Some(TcpListener::bind(self.instance.address()).await.expect("a free port")),
+        // The server checks a persistent instance even after another provider has taken over its address. The check only
+        // connects, so the backlog is enough.
+        let _port = match self.instance.slot {
+            Slot::First => Some(TcpListener::bind(self.instance.address()).await.expect("a free port")),
             _ => None,
         };
         while !self.is_terminating.get() {
