@@ -185,6 +185,7 @@ impl WriterThread {
             wait_for_disk().await;
             self.flush(&mut unflushed);
             self.shared.evict_entries(0, MAX_CACHED_BYTES);
+            self.refresh_marker();
         }
     }
 
