@@ -33,6 +33,13 @@ const KNOWN_BUGS: &[KnownBug] = &[
         is_lasting: false,
     },
     KnownBug {
+        summary: "an instance that registered on the isolated side returns after its deregistration on the other",
+        issue: 52,
+        faults: &[Fault::ClientPartition],
+        invariants: &[Invariant::DeregisteredInstanceStaysGone],
+        is_lasting: false,
+    },
+    KnownBug {
         summary: "a lagging member moves a config listener back",
         issue: 52,
         faults: &[Fault::Crash, Fault::Pause, Fault::MemberPartition, Fault::LostDisk],

@@ -14,6 +14,7 @@ use crate::clients::registration::Registration;
 use crate::clients::{Registrar, Reply, elements, text};
 use crate::cluster::Site;
 use crate::model::Time;
+use crate::model::disturbances::Fault;
 use crate::model::history::{Drain, History, Overrides, Provider, with_history};
 use crate::model::names::{InstanceId, Protocol, Service, Team, Topic};
 use crate::model::register::{Outcome, Register};
@@ -145,11 +146,12 @@ impl Operator {
 
         let request = self.console.http.call("DELETE", &path);
         let reply = record_write(|history| &mut history.overrides_of(instance).is_drained, false, request).await;
+        let may_be_lost = with_history(|history| history.disturbances.overlaps(Fault::Restore, sent..now()));
         record_reply(
             self.topic(),
             &format!("operator ends the drain of {instance}"),
             &reply,
-            &[],
+            if may_be_lost { &[NOT_FOUND] } else { &[] },
         );
     }
 
