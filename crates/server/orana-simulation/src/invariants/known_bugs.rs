@@ -28,7 +28,7 @@ const KNOWN_BUGS: &[KnownBug] = &[
     KnownBug {
         summary: "a restarted member reports \"safe to stop\" before its polling clients return",
         issue: 52,
-        faults: &[Fault::Crash, Fault::PowerFailure, Fault::RollingRestart],
+        faults: &[Fault::Crash, Fault::PowerFailure, Fault::RollingRestart, Fault::Restore],
         invariants: &[Invariant::SafeToStopMeansUnused],
         is_lasting: false,
     },

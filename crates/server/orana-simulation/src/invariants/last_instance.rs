@@ -53,6 +53,7 @@ pub(super) fn check(history: &History, violations: &mut Vec<Violation>) {
                     .is_some_and(|registered| registered.at < window.horizon)
                 && history.is_in_service(instance, &window) == Some(true)
                 && is_last(history, instance, &window)
+                && !has_departed_successor(history, provider, view.contact.at)
                 && !view.contains(instance)
             {
                 let problem = format!("lacks the last instance {instance}, although its lease has not ended");
@@ -66,6 +67,15 @@ fn is_last(history: &History, instance: InstanceId, window: &ReadWindow) -> bool
     history
         .instances_of(instance.service)
         .all(|other| other == instance || !history.may_serve(other, window))
+}
+
+/// A successor of the same protocol can take over the registration, and then remove it with its own deregistration.
+fn has_departed_successor(history: &History, provider: &Provider, at: Time) -> bool {
+    history.providers_of(provider.instance).any(|other| {
+        other.protocol == provider.protocol
+            && other.started > provider.started
+            && other.stopped.is_some_and(|stopped| stopped <= at)
+    })
 }
 
 /// Whether the provider was killed a moment ago. For Nacos gRPC, a closed connection is a deregistration.
