@@ -71,6 +71,10 @@ fn is_last(history: &History, instance: InstanceId, window: &ReadWindow) -> bool
 
 /// A successor of the same protocol can take over the registration, and then remove it with its own deregistration.
 fn has_departed_successor(history: &History, provider: &Provider, at: Time) -> bool {
+    // Curator's service discovery gives each process a znode of its own.
+    if provider.protocol == Protocol::ZooKeeper && !provider.instance.service.is_dubbo() {
+        return false;
+    }
     history.providers_of(provider.instance).any(|other| {
         other.protocol == provider.protocol
             && other.started > provider.started

@@ -41,7 +41,12 @@ impl World {
         let end = now() + limit;
         loop {
             self.run_until(now() + CHECK_INTERVAL)?;
-            match self.access.find_exception(condition) {
+            // A member that has just restarted has no handle yet, and its restart can still cause an election.
+            let is_starting = |member: &usize| {
+                self.members[*member].is_wanted && self.removing != Some(*member) && !self.access.is_serving(*member)
+            };
+            let starting = (0..MAX_MEMBERS).find(is_starting);
+            match starting.or_else(|| self.access.find_exception(condition)) {
                 None => return Ok(()),
                 Some(member) if now() >= end => return Err(format!("member {member} {problem} after {limit:?}")),
                 Some(_) => {}
