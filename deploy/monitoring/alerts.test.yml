@@ -205,6 +205,39 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="OranaSiteLinkDown", severity="warning", job="orana", site="west"}'}
 
+  - name: OranaStateDiverged
+    interval: 1m
+    input_series:
+      - {series: 'orana_state_outvoted{job="orana", instance="a"}', values: 0x9 1x10}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 13m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaStateDiverged", severity="critical", job="orana", instance="a"}'}
+
+  - name: OranaStateDisputed
+    interval: 1m
+    input_series:
+      - {series: 'orana_state_disputed{job="orana", instance="a"}', values: 0x9 1x40}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 45m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaStateDisputed", severity="warning", job="orana", instance="a"}'}
+
+  - name: OranaClockSkew
+    interval: 1m
+    input_series:
+      - {series: 'orana_clock_skew_seconds{job="orana", instance="a"}', values: 0x9 -5x10}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 18m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaClockSkew", severity="warning", job="orana", instance="a"}'}
+
   - name: OranaTaskRestarts
     interval: 1m
     input_series:

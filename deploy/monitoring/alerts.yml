@@ -127,6 +127,30 @@ groups:
           summary: 'The link to the site {{ $labels.site }} is down.'
           runbook: docs/operate/monitoring.md#oranasitelinkdown
 
+      - alert: OranaStateDiverged
+        expr: orana_state_outvoted == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The state of member {{ $labels.instance }} differs from that of a quorum.'
+          runbook: docs/operate/monitoring.md#oranastatediverged
+
+      - alert: OranaStateDisputed
+        expr: orana_state_disputed == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The state of member {{ $labels.instance }} differs from that of another member.'
+          runbook: docs/operate/monitoring.md#oranastatedisputed
+
+      - alert: OranaClockSkew
+        expr: abs(orana_clock_skew_seconds) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The system clock of member {{ $labels.instance }} differs from the time of the cluster.'
+          runbook: docs/operate/monitoring.md#oranaclockskew
+
       - alert: OranaTaskRestarts
         expr: increase(orana_task_restarts_total[15m]) > 0
         labels: {severity: warning}

@@ -1,5 +1,5 @@
 //! Three members that lose their data: a backup, or the data of one member, becomes the beginning of a new
-//! cluster. Applications that still run continue their sessions there.
+//! cluster. The sessions of applications that still run expire there.
 
 use std::{
     fs,
@@ -11,15 +11,16 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::{
+    admin_client::{register_all, registration_path},
     node_writer::{NodeWriter, WriterGroup},
-    raw_client::RawClient,
+    raw_client::{ConnectOptions, RawClient, RawError},
     requests,
 };
 use orana_tests::faults::cluster_drill::{SESSION_MS, WRITE_TIME, finish, run_cluster, wait_for_new_voters, writers};
 use orana_tests::host::paths;
 use orana_tests::servers::health;
 use orana_tests::{ServerProduct, TestCluster, tier};
-use orana_wire::zookeeper::ClientRequest;
+use orana_wire::zookeeper::{ClientRequest, OpCode, ServerReply};
 
 /// Time in which a member of the earlier cluster tries to return.
 const RETURN_TIME: Duration = Duration::from_secs(5);
@@ -48,13 +49,31 @@ fn synchronize(cluster: &TestCluster, number: usize) -> Result<RawClient> {
     Ok(client)
 }
 
+/// Each client must be told that its session has expired, so that it gives up its locks.
+fn ensure_expired(cluster: &TestCluster, number: usize, sessions: &mut [NodeWriter]) -> Result<()> {
+    for session in sessions {
+        let resume = ConnectOptions::resume(SESSION_MS, session.client().session());
+        let resumed = RawClient::open(cluster.ports()[number].number, &resume);
+        ensure!(matches!(resumed, Err(RawError::Rejected)), "a session has survived");
+    }
+    Ok(())
+}
+
 #[tier(interop)]
-fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
+fn sessions_expire_in_a_cluster_that_was_restored_from_a_backup() {
     run_cluster("cluster-backup", ServerProduct::Orana, |scenario, cluster| {
         let writing = WriterGroup::start(writers(cluster, "backup", &[0, 1, 2], 8)?);
         thread::sleep(WRITE_TIME);
         let sessions = writing.stop()?;
         let saved: Vec<_> = sessions.iter().map(NodeWriter::written).collect();
+
+        let provider = [registration_path(
+            "com.example.Shop",
+            "127.0.0.1:20880",
+            "application=shop",
+        )];
+        let mut first_session = RawClient::connect(cluster.ports()[0].number, 4 * SESSION_MS)?;
+        register_all(&mut first_session, &provider)?;
 
         // The leader is lost while a follower takes the backup.
         let writing = WriterGroup::start(sessions);
@@ -83,25 +102,32 @@ fn sessions_continue_in_a_cluster_that_was_restored_from_a_backup() {
             again.status.code() == Some(2) && String::from_utf8_lossy(&again.stderr).contains("is not empty"),
             "a data directory was replaced: {again:?}"
         );
-        // The clients have seen changes that the backup lacks. They write while the other members join.
         cluster.restart(&[0])?;
-        sessions.iter_mut().try_for_each(NodeWriter::ensure_alive)?;
-        let writing = WriterGroup::start(sessions);
+        ensure_expired(cluster, 0, &mut sessions)?;
+        // The provider stays listed, and its next session takes the registration over.
+        let mut next_session = RawClient::connect(cluster.ports()[0].number, SESSION_MS)?;
+        ensure!(next_session.call(&requests::exists(&provider[0]))?.is_ok());
+        register_all(&mut next_session, &provider)?;
+        let stat = next_session.call(&requests::exists(&provider[0]))?;
+        let owner = next_session.session().id;
+        ensure!(matches!(stat.reply(OpCode::Exists)?, ServerReply::Stat(stat) if stat.ephemeral_owner == owner));
+
+        // New sessions write while the other members join.
+        let writing = WriterGroup::start(writers(cluster, "restored", &[0], 8)?);
         cluster.restart(&[1, 2])?;
         wait_for_new_voters(cluster, 2)?;
-        let mut sessions = writing.stop()?;
-        sessions.iter_mut().try_for_each(NodeWriter::ensure_alive)?;
+        finish(cluster, writing.stop()?)?;
         for number in 0..3 {
             let mut client = synchronize(cluster, number)?;
             for (session, saved) in sessions.iter().zip(&saved) {
-                for number in [0, saved - 1, session.written() - 1] {
+                for number in [0, saved - 1] {
                     let path = format!("{}/{number}", session.directory());
                     ensure!(client.call(&requests::exists(&path))?.is_ok(), "{path} is missing");
                 }
             }
             client.close()?;
         }
-        sessions.into_iter().try_for_each(NodeWriter::close)
+        Ok(())
     });
 }
 
@@ -110,7 +136,7 @@ fn one_member_continues_after_the_others_are_lost_for_good() {
     run_cluster("cluster-recover", ServerProduct::Orana, |_, cluster| {
         let writing = WriterGroup::start(writers(cluster, "recover", &[0, 1, 2], 8)?);
         thread::sleep(WRITE_TIME);
-        let sessions = writing.stop()?;
+        let mut sessions = writing.stop()?;
         let (followers, leader) = cluster.roles()?;
         let (survivor, lost) = (followers[0], [leader, followers[1]]);
         synchronize(cluster, survivor)?.close()?;
@@ -140,7 +166,12 @@ fn one_member_continues_after_the_others_are_lost_for_good() {
             "{again:?}"
         );
         cluster.restart(&[survivor])?;
-        let writing = WriterGroup::start(sessions);
+        ensure_expired(cluster, survivor, &mut sessions)?;
+        for session in &sessions {
+            let last = format!("{}/{}", session.directory(), session.written() - 1);
+            ensure!(synchronize(cluster, survivor)?.call(&requests::exists(&last))?.is_ok());
+        }
+        let writing = WriterGroup::start(writers(cluster, "recovered", &[survivor], 8)?);
 
         // A member of the earlier cluster is rejected and told what to do. It serves no client.
         let start = cluster.server(lost[0]).log().length();

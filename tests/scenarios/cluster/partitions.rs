@@ -21,13 +21,12 @@ use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{TestScenario, run_scenario, tier};
 use orana_wire::dubbo::url::JavaPackage;
+use orana_wire::nacos::content_md5;
 use orana_wire::nacos::setup::HealthCheckRequest;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 const MAX_WAIT: Duration = Duration::from_secs(45);
-/// Longer than a member without quorum keeps any client that has not come back.
-const STAY: Duration = Duration::from_secs(12);
 const SESSION_MS: i32 = 20_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -125,7 +124,7 @@ fn for_each_partition(name: &str, jvms: usize, test: PartitionTest) {
 }
 
 #[tier(quick)]
-fn every_subscriber_and_every_renewal_is_shed_once() {
+fn every_subscriber_and_every_renewal_is_shed() {
     for_each_partition("partition", 0, |_, cluster, member, isolate| {
         let ports = cluster.ports[member];
         let clients = ProtocolClients::new(ports)?;
@@ -157,16 +156,14 @@ fn every_subscriber_and_every_renewal_is_shed_once() {
         ];
         ensure!(polls.map(|(status, _)| status) == [503, 200]);
 
-        // A ZooKeeper client is known by its session, so a new one is sent away again.
-        let mut returned = connect_all(ports)?.split_off(1);
-        let since = Instant::now();
-        while since.elapsed() < STAY {
+        // A load balancer can send a client back here, so it is shed again.
+        let mut returned = connect_all(ports)?;
+        ensure!(served(&mut returned).len() == SUBSCRIBERS.len());
+        eventually(MAX_WAIT, || {
             let staying = served(&mut returned);
-            ensure!(
-                staying.len() == returned.len(),
-                "only {staying:?} are served after their return"
-            );
-        }
+            ensure!(staying.is_empty(), "{staying:?} stay after their return");
+            Ok(())
+        })?;
         Ok(())
     });
 }
@@ -238,6 +235,36 @@ fn a_drain_names_the_member_that_it_cannot_ask() {
         ensure!(silent.len() == 1 && status["safe"] == false, "{status}");
         ensure!(!printed.contains("safe to stop"), "{printed}");
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_isolated_member_serves_a_config_but_does_not_move_its_listener_back() {
+    run_scenario("partition-listener", 0, |scenario| {
+        let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
+        let (followers, leader) = cluster.members.roles()?;
+        let isolated = ProtocolClients::new(cluster.ports[followers[0]])?;
+        let config = |content| [("dataId", "limit"), ("group", "SHOP"), ("content", content)];
+        isolated.nacos("POST cs/configs", &config("1"))?;
+        network.drop_packets_of(followers[0])?;
+        ProtocolClients::new(cluster.ports[leader])?.nacos("POST cs/configs", &config("2"))?;
+
+        let changes_for = |content: &str| -> Result<String> {
+            let listened = format!("limit\u{2}SHOP\u{2}{}\u{1}", content_md5(content.as_bytes()));
+            let headers = "Long-Pulling-Timeout: 30000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n";
+            let fields = [("Listening-Configs", listened.as_str())];
+            Ok(isolated.try_nacos("POST cs/configs/listener", headers, &fields)?.1)
+        };
+        ensure!(changes_for("2")?.trim().is_empty(), "the listener is sent back");
+        eventually(MAX_WAIT, || {
+            ensure!(isolated.try_nacos("GET cs/configs", "", &config("")[..2])? == (200, "1".to_owned()));
+            Ok(())
+        })?;
+        network.repair();
+        eventually(MAX_WAIT, || {
+            ensure!(changes_for("1")?.contains("limit") && changes_for("2")?.trim().is_empty());
+            Ok(())
+        })
     });
 }
 

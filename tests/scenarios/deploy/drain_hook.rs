@@ -122,6 +122,7 @@ fn check_hook(api: &ApiServer, kubelet: &Kubelet<'_>) -> Result<()> {
 
     pod.variables
         .push(("DRAIN_SERVER".to_owned(), "https://orana.orana.svc:1".to_owned()));
+    pod.variables.push(("DRAIN_TIMEOUT".to_owned(), "3".to_owned()));
     ensure!(pod.run(&hook).is_err(), "the hook succeeds without a server");
     Ok(())
 }

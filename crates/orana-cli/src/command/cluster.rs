@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use orana_api::Endpoint;
 use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, MemberAddition, MemberDisk, MemberRole, PromoteMember, RemoveMember,
-    ReplaceMember, TransferLeadership,
+    ReplaceMember, ResyncMember, StateCheck, TransferLeadership,
 };
 use orana_api::status::ProvisionalChanges;
 
@@ -63,6 +63,11 @@ enum ClusterAction {
         /// The member to promote
         member: String,
     },
+    /// Restart a member with an empty store, so that it fetches the state of the cluster. Its data is kept for diagnosis
+    Resync {
+        /// The member whose state has diverged
+        member: String,
+    },
     /// Start a new cluster from one member's data after quorum is permanently lost
     Recover(recover::RecoverCommand),
     /// Find a command in the Raft log that crashes or hangs members, and make a stopped member skip it
@@ -113,6 +118,18 @@ impl ClusterCommand {
                     member: member.id.clone(),
                 };
                 self.apply(&request, &format!("{} leads", describe(member)))
+            }
+            ClusterAction::Resync { member } => {
+                let cluster = read_cluster()?;
+                let member = find(&cluster, member)?;
+                let request = ResyncMember {
+                    member: member.id.clone(),
+                };
+                let result = format!(
+                    "{} restarts and rejoins with a new ID; its data moves to `before-resync-*` in its data directory",
+                    describe(member)
+                );
+                self.apply(&request, &result)
             }
             ClusterAction::PromoteMember { member } => {
                 let cluster = read_cluster()?;
@@ -167,6 +184,9 @@ impl ClusterCommand {
                  until quorum is restored"
             ));
         }
+        for warning in cluster.members.iter().flat_map(warnings) {
+            print::note(format_args!("warning: {warning}"));
+        }
         let row = |member: &ClusterMember| {
             [
                 member.id.clone(),
@@ -192,6 +212,31 @@ impl ClusterCommand {
         ];
         print::table(&header, &rows)
     }
+}
+
+/// What the members have found when they checked each other.
+fn warnings(member: &ClusterMember) -> Vec<String> {
+    let name = describe(member);
+    let mut warnings = Vec::new();
+    match member.state_check {
+        Some(StateCheck::Outvoted) => warnings.push(format!(
+            "the state of {name} differs from that of a quorum; run `orana cluster resync {}`",
+            member.id
+        )),
+        Some(StateCheck::Disputed) => warnings.push(format!(
+            "the state of {name} differs from that of another member, which is expected only during a rolling upgrade"
+        )),
+        _ => {}
+    }
+    let skew_seconds = member.clock_skew_ms.unwrap_or_default() / 1000;
+    if skew_seconds != 0 {
+        let direction = if skew_seconds > 0 { "ahead" } else { "behind" };
+        warnings.push(format!(
+            "the system clock of {name} is {} s {direction}",
+            skew_seconds.abs()
+        ));
+    }
+    warnings
 }
 
 fn describe_provisional(changes: &ProvisionalChanges) -> String {
@@ -293,6 +338,8 @@ mod tests {
 
     fn cluster(members: &[(&str, &str)]) -> Cluster {
         let member = |(id, address): &(&str, &str)| ClusterMember {
+            clock_skew_ms: None,
+            state_check: None,
             id: (*id).to_owned(),
             role: MemberRole::Follower,
             address: (*address).to_owned(),

@@ -6,10 +6,12 @@ use std::time::{Duration, Instant};
 
 use clap::{ArgGroup, Args};
 use http::StatusCode;
-use orana_api::drains::{DrainPreview, DrainStatus, EndDrain, GetDrain, ListDrains, PreviewDrain, StartDrain};
+use orana_api::drains::{
+    DrainPreview, DrainState, DrainStatus, EndDrain, GetDrain, ListDrains, PreviewDrain, StartDrain,
+};
 use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain, WHOLE_SITE};
 use orana_api::sites::ListSites;
-use orana_api::{MAX_PAGE_SIZE, TimeSpan};
+use orana_api::{Endpoint, MAX_PAGE_SIZE, TimeSpan};
 
 use self::progress::{describe, subject, warnings};
 use crate::args::grammar::{parse_address, parse_duration};
@@ -45,6 +47,9 @@ pub(crate) struct DrainCommand {
     /// Wait until it is safe to stop the instance
     #[arg(long, requires = "drained")]
     wait: bool,
+    /// Fail if an unreachable member or site leaves the drain unverified
+    #[arg(long, requires = "wait")]
+    strict: bool,
     /// Maximum time to wait
     #[arg(long, value_name = "TIME", default_value = "300s", value_parser = parse_duration)]
     timeout: Duration,
@@ -86,32 +91,41 @@ impl DrainCommand {
             (Some(name), _) if self.dry_run => {
                 return self.print_preview(&self.client.send(&PreviewSiteDrain { name })?);
             }
-            (Some(name), _) => self.client.send(&StartSiteDrain {
-                name,
-                duration: self.duration,
-                force: self.force,
-                wait: None,
-                reason,
-            })?,
+            (Some(name), _) => self.send(
+                started,
+                &StartSiteDrain {
+                    name,
+                    duration: self.duration,
+                    force: self.force,
+                    wait: None,
+                    reason,
+                },
+            )?,
             (None, Some(address)) if self.end => return self.end_drain(&address, None, namespace),
             (None, Some(addresses)) if self.dry_run => {
                 return self.print_preview(&self.client.send(&PreviewDrain { addresses, namespace })?);
             }
-            (None, Some(address)) => self.client.send(&StartDrain {
-                address,
-                namespace,
-                duration: self.duration,
-                until_exit: self.until_exit,
-                force: self.force,
-                wait: None,
-                reason,
-            })?,
+            (None, Some(address)) => self.send(
+                started,
+                &StartDrain {
+                    address,
+                    namespace,
+                    duration: self.duration,
+                    until_exit: self.until_exit,
+                    force: self.force,
+                    wait: None,
+                    reason,
+                },
+            )?,
         };
         if self.wait {
             status = self.wait_until_safe(status, started)?;
         }
         for warning in warnings(&status) {
             print::note(format_args!("warning: {warning}"));
+        }
+        if self.strict && status.state == DrainState::Unverified {
+            return Err(CommandError::new(FailureKind::Failed, describe(&status)));
         }
         self.client.report(&status, &describe(&status))
     }
@@ -198,7 +212,7 @@ impl DrainCommand {
             wait: Some(POLL_TIME),
         };
         let mut shown = String::new();
-        while !status.safe {
+        while !status.state.is_finished() {
             let progress = describe(&status);
             if started.elapsed() > self.timeout {
                 return Err(CommandError::new(FailureKind::Failed, format!("timeout: {progress}")));
@@ -207,25 +221,41 @@ impl DrainCommand {
                 print::note(&progress);
                 shown = progress;
             }
-            match self.poll(&question) {
-                // The drain is in the log, so it outlasts this member.
-                Err(CommandError::Message(FailureKind::Unreachable, _))
-                    if started.elapsed() + RETRY_DELAY < self.timeout =>
-                {
-                    std::thread::sleep(RETRY_DELAY);
-                }
-                response => status = response?,
-            }
+            status = self.send(started, &question)?;
         }
         Ok(status)
     }
 
-    /// A member that is still starting responds with 503, which counts as unreachable here.
-    fn poll(&self, request: &GetDrain) -> Result<DrainStatus, CommandError> {
+    /// With `--wait`, retries until the timeout while members restart. A drain is in the log, so it outlasts any member,
+    /// and starting it again changes nothing.
+    fn send<R: Endpoint>(&self, started: Instant, request: &R) -> Result<R::Response, CommandError> {
+        if !self.wait {
+            return self.client.send(request);
+        }
+        let mut has_warned = false;
+        loop {
+            match self.send_once(request) {
+                Err(CommandError::Message(FailureKind::Unreachable, reason))
+                    if started.elapsed() + RETRY_DELAY < self.timeout =>
+                {
+                    if !std::mem::replace(&mut has_warned, true) {
+                        print::note(format_args!("{reason}; retrying until the timeout"));
+                    }
+                    std::thread::sleep(RETRY_DELAY);
+                }
+                response => return response,
+            }
+        }
+    }
+
+    /// A member that is starting or has no quorum, and a load balancer without members, count as unreachable here.
+    fn send_once<R: Endpoint>(&self, request: &R) -> Result<R::Response, CommandError> {
         let api = self.client.api()?;
         self.client.as_ref().wait(async {
             api.send(request).await.map_err(|error| match error.status() {
-                Some(StatusCode::SERVICE_UNAVAILABLE) => CommandError::new(FailureKind::Unreachable, error),
+                Some(StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT) => {
+                    CommandError::new(FailureKind::Unreachable, error)
+                }
                 _ => error.into(),
             })
         })

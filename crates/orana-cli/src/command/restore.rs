@@ -18,6 +18,10 @@ use crate::terminal::print;
 const AGE_HEADER: &[u8] = b"age-encryption.org/";
 
 /// The arguments of `orana backup restore`.
+/// Printed after a restore or a recovery.
+pub(crate) const EXPIRY_WARNING: &str = "All ZooKeeper sessions expire, and their ephemeral nodes stay for one session timeout. Curator and Dubbo open new \
+     sessions; restart any client that does not handle session expiry.";
+
 #[derive(Args)]
 pub(crate) struct RestoreCommand {
     /// Backup file written by `orana backup create`
@@ -59,7 +63,8 @@ impl RestoreCommand {
         print::text(&format!(
             "restored {} nodes and {} sessions of {} as the new cluster {cluster} in `{data}`\n\n\
              Start one server with this directory. Without other members: `orana server --data {data}`.\n\
-             With others, add `--peer` and `--peers` as for a new cluster. They start with empty data directories.",
+             With others, add `--peer` and `--peers` as for a new cluster. They start with empty data directories.\n\n\
+             {EXPIRY_WARNING}",
             header.nodes,
             header.leases,
             format_time(header.created),

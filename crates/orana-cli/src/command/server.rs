@@ -3,13 +3,14 @@
 use std::env;
 use std::future::Future;
 use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches};
-use orana_server::ReadyReport;
 use orana_server::config::{ConfigFile, ConfigSources, KEYS, ServerConfig};
+use orana_server::{ReadyReport, ServerError};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -82,10 +83,20 @@ impl ServerCommand {
                 announce_ports(ready, &settings);
                 print_ready_line(ready);
             };
-            orana_server::run(config, ending, on_ready)
-                .await
-                .map_err(|error| CommandError::new(FailureKind::Failed, error))
+            let outcome = orana_server::run(config, ending, on_ready).await;
+            if matches!(outcome, Err(ServerError::Resync)) {
+                tracing::warn!(error = %restart_process(), "cannot restart this process");
+            }
+            outcome.map_err(|error| CommandError::new(FailureKind::Failed, error))
         })
+    }
+}
+
+/// Replaces this process with a new one that has the same ID and arguments. Returns only if that fails.
+fn restart_process() -> io::Error {
+    match env::current_exe() {
+        Ok(binary) => process::Command::new(binary).args(env::args_os().skip(1)).exec(),
+        Err(error) => error,
     }
 }
 

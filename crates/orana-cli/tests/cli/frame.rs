@@ -117,7 +117,7 @@ fn all_commands_give_up_on_a_silent_server_after_the_same_time() {
         "status",
         "services",
         "problems",
-        "drain a --wait",
+        "drain a --wait --timeout 3s",
         "backup create -",
         "instance register a b:1",
         "instance watch a.B",

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_core::Timestamp;
-use orana_member::wall_time;
 use orana_state::setting::{InstanceSetting, SettingWrite};
 use orana_state::{RejectionReason, State};
 
@@ -34,14 +33,15 @@ impl Catalog {
     }
 
     async fn remove_unused(self: &Arc<Self>, empty_services: &mut EmptyServices) -> Result<(), CatalogError> {
-        for removal in self.member.read(|state| expired_settings(state, wall_time())) {
+        let now = self.member.expiry_time();
+        for removal in self.member.read(|state| expired_settings(state, now)) {
             match self.write_setting(Author::Server, removal).await {
                 // The instance has returned.
                 Ok(_) | Err(CatalogError::Rejected(RejectionReason::BadVersion)) => {}
                 Err(error) => return Err(error),
             }
         }
-        self.forget_authors_of_checks(wall_time());
+        self.forget_authors_of_checks(now);
         self.remove_empty_services(empty_services).await
     }
 }

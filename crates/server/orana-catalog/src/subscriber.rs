@@ -76,6 +76,16 @@ pub struct SubscriberReport {
     pub by_directory: Vec<Vec<Arc<Subscriber>>>,
     /// The addresses of the members that did not answer.
     pub unresponsive_members: Vec<String>,
+    /// The addresses of the members whose clients may be reconnecting or between two polls, for example after a restart,
+    /// each with the time until those clients are known again.
+    pub members_missing_clients: Vec<(String, Duration)>,
+}
+
+/// One member's response to [`Query::Subscribers`].
+#[derive(Serialize, Deserialize)]
+struct MemberSubscribers {
+    subscriptions: Vec<ClientSubscriptions>,
+    missing_clients_for: Duration,
 }
 
 /// A client that follows a configuration.
@@ -378,10 +388,19 @@ impl Catalog {
             directories: directories.to_vec(),
             revision,
         };
-        let (responses, unresponsive_members) = self.ask_members::<ClientSubscriptions>(&query).await;
+        let (responses, unresponsive_members) = self.query_members::<MemberSubscribers>(&query).await;
+        let mut subscriptions = Vec::new();
+        let mut members_missing_clients = Vec::new();
+        for (member, response) in responses {
+            subscriptions.extend(response.subscriptions);
+            if !response.missing_clients_for.is_zero() {
+                members_missing_clients.push((member, response.missing_clients_for));
+            }
+        }
         SubscriberReport {
-            by_directory: by_directory(responses, directories.len()),
+            by_directory: by_directory(subscriptions, directories.len()),
             unresponsive_members,
+            members_missing_clients,
         }
     }
 
@@ -402,6 +421,12 @@ impl Catalog {
 
     /// The rows of all members, and the addresses of the members that did not answer.
     async fn ask_members<T: DeserializeOwned>(&self, query: &Query) -> (Vec<T>, Vec<String>) {
+        let (responses, silent) = self.query_members::<Vec<T>>(query).await;
+        (responses.into_iter().flat_map(|(_, rows)| rows).collect(), silent)
+    }
+
+    /// The response of each member with its address, and the addresses of the members that did not answer.
+    async fn query_members<T: DeserializeOwned>(&self, query: &Query) -> (Vec<(String, T)>, Vec<String>) {
         // Writing to memory cannot fail.
         let query = postcard::to_allocvec(query).unwrap_or_default();
         let mut rows = Vec::new();
@@ -410,9 +435,9 @@ impl Catalog {
             match response
                 .result
                 .ok()
-                .and_then(|bytes| postcard::from_bytes::<Vec<T>>(&bytes).ok())
+                .and_then(|bytes| postcard::from_bytes::<T>(&bytes).ok())
             {
-                Some(more) => rows.extend(more),
+                Some(body) => rows.push((response.address, body)),
                 None => silent.push(response.address),
             }
         }
@@ -478,7 +503,11 @@ impl MemberQueryHandler for Catalog {
             Query::Subscribers { revision, .. } if self.revision() < revision => {
                 return Err(CallError::Behind);
             }
-            Query::Subscribers { directories, .. } => postcard::to_allocvec(&self.own_subscribers(&directories)),
+            Query::Subscribers { directories, .. } => postcard::to_allocvec(&MemberSubscribers {
+                subscriptions: self.own_subscribers(&directories),
+                // Second, so that a client that has just left the subscriptions is counted here.
+                missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
+            }),
             Query::Listeners(config) => {
                 let sources = self.sources();
                 let listeners = sources.iter().flat_map(|source| source.listeners(&config));

@@ -2,10 +2,12 @@
 
 mod change;
 mod contact;
+pub(crate) mod fingerprint;
 mod formation;
 pub mod membership;
 mod removal;
 mod report;
+mod resync;
 pub(crate) mod shedding;
 pub(crate) mod synchronizer;
 mod upgrade;
@@ -21,13 +23,15 @@ use std::time::{Duration, Instant};
 use orana_state::LeaseId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use self::contact::{QuorumContact, RenewalResponse};
+use self::fingerprint::MemberFingerprint;
 use self::formation::FormationStatus;
 use crate::cluster::membership::{ChangeError, MemberRole};
 use crate::cluster::shedding::ConnectionTracker;
 use crate::error::{LeaderError, StartError};
+use crate::health::{HealthStatus, StateCheck};
 use crate::peer::{
     CallError, CallResult, ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerHello, PeerLinks,
     PeerListener, PeerService, PeerTransport,
@@ -36,6 +40,7 @@ use crate::proposer::pause_guard::PauseGuard;
 use crate::proposer::{ForwardRequest, Proposer};
 use crate::raft::{Leadership, RaftEngine, method};
 use crate::replica::Replica;
+use crate::runtime::blocking::block_in_place;
 use crate::runtime::panic_policy::Mutex;
 use crate::runtime::supervisor::Supervisor;
 use crate::start_progress::StartProgress;
@@ -70,6 +75,10 @@ pub struct ClusterConfig {
     pub peer_address: Option<String>,
     /// The address of this member for ZooKeeper clients, if the operator has declared one.
     pub client_address: Option<String>,
+    /// Identifies the binary, settings and certificates of this run.
+    pub fingerprint: MemberFingerprint,
+    /// Whether the member serves reads without quorum even if its fingerprint has changed.
+    pub may_start_without_quorum: bool,
     /// For tests of upgrades: the log format that this member claims to read, in place of the real one.
     pub claimed_log_format: Option<u32>,
 }
@@ -110,6 +119,11 @@ pub(crate) struct ClusterMember {
     pub(crate) connection_counter: OnceLock<ConnectionCounter>,
     /// By their topics.
     pub(crate) query_handlers: Mutex<BTreeMap<&'static str, Weak<dyn MemberQueryHandler>>>,
+    pub(crate) health: Mutex<HealthStatus>,
+    fingerprint: MemberFingerprint,
+    /// Whether the settings name another member, through which this one could join again.
+    is_configured_to_join: bool,
+    pub(crate) resync_requested: Notify,
 }
 
 impl PeerService for ClusterMember {
@@ -169,6 +183,7 @@ impl PeerService for ClusterMember {
                 method::LOAD => encode(&self.load()),
                 method::HAS_QUORUM => encode(&self.has_quorum()),
                 method::QUERY => self.handle_query(body).await,
+                method::RESYNC => encode(&self.accept_resync().await),
                 _ => Err(CallError::UnknownMethod(method)),
             }
         })
@@ -182,8 +197,13 @@ impl ClusterMember {
         proposer: Arc<Proposer>,
         replica: Arc<Replica>,
         links: Arc<PeerLinks>,
+        config: Option<&ClusterConfig>,
     ) -> ClusterMember {
         ClusterMember {
+            health: Mutex::default(),
+            fingerprint: config.map(|config| config.fingerprint).unwrap_or_default(),
+            is_configured_to_join: config.is_some_and(|config| config.peers.len() > 1 || config.join.is_some()),
+            resync_requested: Notify::new(),
             removal: OnceLock::new(),
             connection_counter: OnceLock::new(),
             query_handlers: Mutex::default(),
@@ -210,6 +230,10 @@ impl ClusterMember {
             Leadership::Other { .. } => !self.is_leader_isolated.load(Ordering::Relaxed),
             Leadership::Unknown => false,
         }
+    }
+
+    pub(crate) fn is_outvoted(&self) -> bool {
+        self.health.lock().state_check == StateCheck::Outvoted
     }
 
     /// Renews leases at the leader.
@@ -251,7 +275,7 @@ impl ClusterMember {
         decode(&response?).map_err(PeerError::Local)
     }
 
-    /// Calls `JOIN` or `CHANGE`, whose response is the result of the membership change.
+    /// Calls `JOIN`, `CHANGE` or `RESYNC`, whose response is the result of the membership change.
     async fn request_change(&self, member: MemberId, method: u8, request: &impl Serialize) -> Result<(), ChangeError> {
         self.call_member::<Result<(), ChangeError>>(member, method, request)
             .await?
@@ -282,14 +306,20 @@ impl ClusterMember {
     }
 
     /// Waits until this member has applied all writes that were acknowledged before its start. Without
-    /// quorum, a member that has had the data before continues with those on its disk.
-    pub(crate) async fn catch_up(&self, progress: &watch::Sender<StartProgress>) -> Result<(), StartError> {
+    /// quorum, a member that has had the data before continues with those on its disk, unless its fingerprint has changed.
+    pub(crate) async fn catch_up(
+        &self,
+        may_start_without_quorum: bool,
+        progress: &watch::Sender<StartProgress>,
+    ) -> Result<(), StartError> {
+        let change = self.fingerprint.describe_change(self.raft.store()?.fingerprint()?);
+        let change = change.filter(|_| !may_start_without_quorum);
         let started = Instant::now();
         loop {
             // A new leader names its first entry before that is committed. A later leader can have a shorter
             // log.
             tokio::select! {
-                result = self.catch_up_with_leader(started, progress) => return result,
+                result = self.catch_up_with_leader(started, change.as_deref(), progress) => return result,
                 () = self.wait_for_other_leader(self.raft.leader()) => {}
             }
         }
@@ -300,9 +330,11 @@ impl ClusterMember {
         let _ = self.raft.leadership().wait_for(|leader| *leader != known).await;
     }
 
+    /// `change` is the reason to wait for quorum however long it takes.
     async fn catch_up_with_leader(
         &self,
         started: Instant,
+        change: Option<&str>,
         progress: &watch::Sender<StartProgress>,
     ) -> Result<(), StartError> {
         let asking = async {
@@ -311,8 +343,14 @@ impl ClusterMember {
                     return Some(index);
                 }
                 let is_isolated = started.elapsed() > MAX_LEADER_WAIT && !self.has_quorum() && self.is_voter();
-                if (is_isolated && !self.is_excluded()) || self.removal().is_some() {
+                if (is_isolated && change.is_none() && !self.is_excluded()) || self.removal().is_some() {
                     return None;
+                }
+                if is_isolated && let Some(change) = change {
+                    let waiting = StartProgress::WaitingForMembers(change.to_owned());
+                    if progress.send_replace(waiting.clone()) != waiting {
+                        tracing::warn!("{waiting}");
+                    }
                 }
                 tokio::time::sleep(LEADER_RETRY_DELAY).await;
             }
@@ -322,15 +360,27 @@ impl ClusterMember {
             end = self.raft.wait_for_end() => return Err(StartError::Raft(end)),
         };
         if index.is_none() && self.removal().is_none() {
-            tracing::warn!(
-                "quorum lost: clients can read the data on the disk of this member, \
-                 but not \
-                 write"
-            );
+            tracing::warn!("quorum lost: clients can read the data on the disk of this member, but not write");
         }
         match index {
-            Some(index) => self.raft.wait_until_ready(Some(index), progress).await,
-            None => Ok(()),
+            Some(index) => self.raft.wait_until_ready(Some(index), progress).await?,
+            None => return Ok(()),
+        }
+        self.save_fingerprint();
+        Ok(())
+    }
+
+    /// Records that this member has had quorum with its current fingerprint.
+    pub(crate) fn save_fingerprint(&self) {
+        let saved = block_in_place(|| {
+            let store = self.raft.store()?;
+            if store.fingerprint()? == Some(self.fingerprint) {
+                return Ok(());
+            }
+            store.save_fingerprint(self.fingerprint)
+        });
+        if let Err(error) = saved {
+            tracing::warn!(%error, "cannot record that this member has had quorum; after a restart, it waits for one");
         }
     }
 
@@ -358,7 +408,7 @@ impl ClusterMember {
         );
         tasks.spawn_restarting("learner-promotion", self, change::promote_learners);
         tasks.spawn_restarting("membership-completion", self, change::complete_changes);
-        tasks.spawn_restarting("full-disk-handover", self, change::avoid_full_disk);
+        tasks.spawn_restarting("unfit-leader-handover", self, change::step_down_while_unfit);
     }
 }
 

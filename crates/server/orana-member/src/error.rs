@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use orana_core::NamespaceId;
 use orana_state::growth::MAX_CREATED_DEPTH;
 
+use crate::health::UnfitReason;
 use crate::peer::{CallError, HandshakeRejection, PeerError};
 use crate::runtime::supervisor::TaskFailure;
 
@@ -80,6 +81,9 @@ pub enum MemberError {
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
     Removed(HandshakeRejection),
+    /// Another member can serve the client better. The request had no effect.
+    #[error("{0}; send the request to another member")]
+    Unfit(UnfitReason),
     /// The command was submitted, but the result was lost. It takes effect only if it is in a log already.
     #[error("outcome unknown: {0}")]
     OutcomeUnknown(UnknownOutcome),

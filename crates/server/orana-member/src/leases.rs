@@ -337,12 +337,6 @@ impl LeaseDeadlines {
         released.is_some()
     }
 
-    /// The number of leases whose client has a connection to this member.
-    pub(crate) fn connected_count(&self) -> usize {
-        let deadlines = self.deadlines.lock();
-        deadlines.values().filter(|deadline| deadline.is_connected()).count()
-    }
-
     /// The leases that have become silent or are no longer so, with the new value.
     pub(crate) fn changed_silences(&self, now: Instant) -> Vec<(LeaseId, bool)> {
         let now_ms = millis(now);

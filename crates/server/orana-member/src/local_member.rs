@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_state::{Command, CommandOutcome, State, log_format};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -11,7 +12,8 @@ use tokio::sync::oneshot;
 use crate::cluster::ClusterMember;
 use crate::cluster::synchronizer::Synchronizer;
 use crate::error::{MemberError, SizeViolation, UnknownOutcome};
-use crate::leases::lost_connections::LostConnections;
+use crate::health::StateCheck;
+use crate::leases::lost_connections::{LossContext, LostConnections};
 use crate::limits::disk_reserve::DiskReserve;
 use crate::limits::state_limit::StateGuard;
 use crate::limits::subscription_budget::SubscriptionBudget;
@@ -20,6 +22,7 @@ use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use, 
 use crate::provisional::registry::ProvisionalRegistry;
 use crate::raft::RaftEngine;
 use crate::replica::{Completion, Replica};
+use crate::runtime::clock::wall_time;
 use crate::runtime::supervisor::{Supervisor, TaskMonitor};
 use crate::store::DiskUsage;
 use crate::watches::wakeup::PendingWakeups;
@@ -58,6 +61,10 @@ pub struct MemberStatus {
     pub writes_rejected: bool,
     /// Why the disk does not work. The member only answers reads then, and tries again by itself.
     pub disk_failure: Option<String>,
+    /// How far the system clock of this host is ahead of the time of the cluster, in milliseconds.
+    pub clock_skew_ms: i64,
+    /// How the state compares with those of the other members.
+    pub state_check: StateCheck,
     /// Time since the start.
     pub uptime: Duration,
 }
@@ -72,10 +79,13 @@ pub(crate) struct LocalMember {
     pub(crate) cluster: Arc<ClusterMember>,
     pub(crate) synchronizer: Arc<Synchronizer>,
     pub(crate) lost_connections: LostConnections,
+    pub(crate) lost_connection_grace: Duration,
     pub(crate) provisional: ProvisionalRegistry,
     pub(crate) state_guard: StateGuard,
     pub(crate) subscriptions: Arc<SubscriptionBudget>,
     pub(crate) started: Instant,
+    /// Whether an earlier process may have served clients in this member's place.
+    pub(crate) may_have_had_clients: bool,
 }
 
 /// The background tasks of a member, in the order in which they stop.
@@ -104,7 +114,10 @@ impl MemberTasks {
 impl LocalMember {
     pub(crate) fn status(&self) -> MemberStatus {
         let raft = self.raft.status();
+        let health = *self.cluster.health.lock();
         MemberStatus {
+            clock_skew_ms: health.clock_skew_ms,
+            state_check: health.state_check,
             member: raft.member,
             role: raft.role,
             term: raft.term,
@@ -195,6 +208,27 @@ impl LocalMember {
             self.state_guard.admit(growth, used, bytes as u64)?;
         }
         Ok(bytes)
+    }
+
+    /// See [`MemberHandle::expiry_time`](crate::MemberHandle::expiry_time).
+    pub(crate) fn expiry_time(&self) -> Timestamp {
+        let certain = self.cluster.health.lock().certain_time;
+        wall_time().min(certain.unwrap_or(Timestamp::MAX))
+    }
+
+    pub(crate) fn loss_context(&self) -> LossContext<'_> {
+        LossContext {
+            deadlines: &self.replica.lease_deadlines,
+            connections: &self.cluster.connections,
+            grace: self.lost_connection_grace,
+            has_lost_quorum: self.cluster.has_lost_quorum() || !self.cluster.can_quorum_form(),
+        }
+    }
+
+    /// Why a client must try another member.
+    pub(crate) fn explain_shedding(&self) -> MemberError {
+        let unfit = self.cluster.health.lock().unfit;
+        unfit.map_or_else(|| self.explain_missing_quorum(), MemberError::Unfit)
     }
 
     pub(crate) fn explain_missing_quorum(&self) -> MemberError {

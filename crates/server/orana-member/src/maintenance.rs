@@ -13,7 +13,6 @@ use crate::local_member::LocalMember;
 use crate::raft::Leadership;
 use crate::recovery::restore;
 use crate::replica::{Completion, IgnoreOutcome};
-use crate::runtime::clock::wall_time;
 use crate::store::MemberStore;
 
 /// Maximum number of nodes removed per sweep, so that a sweep cannot fill the proposal queue.
@@ -62,7 +61,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
                 member.replica.lease_deadlines.extend_all(interval, now);
             }
         }
-        report_disconnections(&member, config.lost_connection_grace, now);
+        report_disconnections(&member, now);
         fail_late_commands(&member, config.write_timeout, now);
         member
             .state_guard
@@ -122,16 +121,17 @@ fn measure_disk(member: &LocalMember, store: &MemberStore) {
 }
 
 /// Tells the leader about providers that have lost their connection to this member, and have not returned.
-fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
+fn report_disconnections(member: &Arc<LocalMember>, now: Instant) {
     // Without quorum, other members cannot record that a client has moved to them.
     if member.raft.has_other_members() && !member.cluster.has_stable_quorum() {
         member.lost_connections.note_disturbance(now);
     }
-    let abandoned = member
-        .lost_connections
-        .take_abandoned(&member.replica.lease_deadlines, grace, now);
-    for lease in abandoned {
-        if grace.is_zero() || !member.replica.state.read().has_listed_providers(lease) {
+    let abandoned = member.lost_connections.take_abandoned(&member.loss_context(), now);
+    for lease in abandoned.bound {
+        member.revoke_instance_lease(lease);
+    }
+    for lease in abandoned.resumable {
+        if member.lost_connection_grace.is_zero() || !member.replica.state.read().has_listed_providers(lease) {
             continue;
         }
         tracing::debug!(%lease, "the client has not reconnected within `lost-connection-grace`");
@@ -147,7 +147,7 @@ fn report_disconnections(member: &LocalMember, grace: Duration, now: Instant) {
 fn reap_nodes(member: &Arc<LocalMember>) {
     // Search a clone: with a million containers this takes a while and must not block writers.
     let state = member.replica.state.read().clone();
-    let reapable = state.reapable(wall_time(), MAX_REAPED_PER_SWEEP);
+    let reapable = state.reapable(member.expiry_time(), MAX_REAPED_PER_SWEEP);
     // The next sweep repeats failed commands.
     let ignore: Arc<dyn Completion> = Arc::new(IgnoreOutcome);
     for path in reapable {

@@ -1,9 +1,11 @@
 //! The public interface of a member: submit commands, read the state, watch paths, renew leases.
 
 use std::hash::Hash;
+use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use orana_core::Timestamp;
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
 use tokio::sync::Notify;
 
@@ -11,13 +13,14 @@ use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, Me
 use crate::cluster::shedding::TrackedConnection;
 use crate::cluster::{CALL_TIMEOUT, ClusterReport, MemberQueryHandler, MemberResponse};
 use crate::error::{MemberError, MemberFailure};
+use crate::leases::LeaseDeadline;
 use crate::leases::lease_claim;
 use crate::leases::lock_fence;
-use crate::leases::{LeaseDeadline, LeaseHolder};
+use crate::leases::lost_connections::ConnectionLoss;
 use crate::limits::state_limit::StateUsage;
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::local_member::{LocalMember, MemberStatus};
-use crate::peer::PeerService;
+use crate::peer::{MemberId, PeerService};
 use crate::recovery::backup::Backup;
 use crate::replica::Completion;
 use crate::runtime::supervisor::TaskMonitor;
@@ -163,42 +166,72 @@ impl MemberHandle {
     }
 
     /// Follows a connection. `close` is called at most once, when its client must connect again; it must not
-    /// block. `client` names the client, and must be the same when it comes back.
+    /// block. `client` names the client, and must be the same when it comes back. `proxy` is the trusted proxy
+    /// through which the connection has come.
     pub fn track_connection(
         &self,
         client: impl Hash,
         lease_period: Option<Duration>,
+        proxy: Option<IpAddr>,
         close: impl Fn() + Send + Sync + 'static,
     ) -> TrackedConnection {
         let connections = &self.local.cluster.connections;
-        connections.begin(client, lease_period, Box::new(close), Instant::now())
+        connections.begin(client, lease_period, proxy, Box::new(close), Instant::now())
     }
 
     /// [`MemberHandle::track_connection`] for a request that waits. Completes when its client must try another member.
     pub fn shed<C: Hash>(&self, client: C) -> impl Future<Output = ()> + Send + use<C> {
         let closed = Arc::new(Notify::new());
         let signal = closed.clone();
-        let tracked = self.track_connection(client, None, move || signal.notify_one());
+        let tracked = self.track_connection(client, None, None, move || signal.notify_one());
         async move {
             closed.notified().await;
             drop(tracked);
         }
     }
 
-    /// For a client that keeps asking one member until it fails. Without quorum, every second call fails,
-    /// unless the other members are known to be down.
+    /// For a client that keeps asking one member until it fails. While [`MemberHandle::is_shedding`], every
+    /// second call fails.
     ///
     /// # Errors
     /// The client must try another member. It is served if it comes back.
     pub fn admit_poll(&self, client: impl Hash) -> Result<(), MemberError> {
         let cluster = &self.local.cluster;
-        if cluster.has_lost_quorum()
-            && cluster.can_others_lead()
-            && cluster.connections.sheds_poll(client, Instant::now())
-        {
-            return Err(self.local.explain_missing_quorum());
+        if cluster.is_shedding() && cluster.connections.sheds_poll(client, Instant::now()) {
+            return Err(self.local.explain_shedding());
         }
         Ok(())
+    }
+
+    /// Whether clients should look for another member: this one is unfit, or has lost quorum while the others may have it.
+    pub fn is_shedding(&self) -> bool {
+        self.local.cluster.is_shedding()
+    }
+
+    /// Why a load balancer should send no clients here, for the operator. A member without quorum is ready, because all
+    /// members may be in the same state, and clients can still read and register.
+    pub fn reason_not_ready(&self) -> Option<String> {
+        let unfit = self.local.cluster.health.lock().unfit;
+        self.removal().or_else(|| unfit.map(|reason| reason.to_string()))
+    }
+
+    /// The time against which to judge whether stored data has expired. It is [`wall_time`](crate::wall_time), except
+    /// just after a start with a clock that may be wrong.
+    pub fn expiry_time(&self) -> Timestamp {
+        self.local.expiry_time()
+    }
+
+    /// How much longer clients of this member may be between two connections, so that no member knows what they
+    /// subscribe to. `poll_interval` is the longest time between two requests of a client that polls.
+    pub fn missing_clients_for(&self, poll_interval: Duration) -> Duration {
+        let local = &self.local;
+        let replaced_at = *local.replica.replaced_at.lock();
+        let reconnecting = local
+            .lost_connections
+            .reconnecting_until(&local.loss_context(), replaced_at);
+        let polling = local.may_have_had_clients.then(|| local.started + poll_interval);
+        let until = reconnecting.max(polling);
+        until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
     }
 
     /// False during an outage of a cluster and for a moment after it. Another member can have leases then
@@ -225,7 +258,7 @@ impl MemberHandle {
     }
 
     /// Whether the lease may hold a lock that other members could give away. Its client must not be resumed
-    /// before [`LeaseHolder::claimed`] then, even if there is no quorum.
+    /// before [`LeaseHolder::claimed`](crate::LeaseHolder::claimed) then, even if there is no quorum.
     pub fn lease_needs_claim(&self, id: LeaseId) -> bool {
         lock_fence::needs_confirmation(&self.local.raft, &self.local.replica, id)
     }
@@ -236,13 +269,11 @@ impl MemberHandle {
         lock_fence::may_serve(&self.local.raft, &self.local.replica, id, deadline, now)
     }
 
-    /// The client of `holder` has disconnected without ending its lease. Its providers may leave the lists if it
-    /// does not return within [`MemberConfig::lost_connection_grace`](crate::MemberConfig::lost_connection_grace).
-    pub fn report_lost_connection(&self, id: LeaseId, holder: Weak<dyn LeaseHolder>, now: Instant) {
+    /// Reports a connection that this member has not closed itself. Its instances leave the lists within seconds, unless
+    /// the client returns or the other connections suggest that a proxy has restarted.
+    pub fn report_lost_connection(&self, loss: ConnectionLoss, now: Instant) {
         let local = &self.local;
-        if local.replica.lease_deadlines.release_holder(id, &holder) {
-            local.lost_connections.report(id, now);
-        }
+        local.lost_connections.report(loss, &local.replica.lease_deadlines, now);
     }
 
     /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
@@ -280,6 +311,19 @@ impl MemberHandle {
     /// The reason for which the change was rejected or has failed.
     pub async fn change_members(&self, change: ChangeRequest) -> Result<(), ChangeError> {
         self.local.cluster.change(change).await
+    }
+
+    /// Makes a member restart with an empty store and fetch the state of the cluster. Its data is kept for diagnosis.
+    ///
+    /// # Errors
+    /// If the member does not respond, or the cluster would lose quorum without it.
+    pub async fn resync_member(&self, member: MemberId) -> Result<(), ChangeError> {
+        self.local.cluster.resync(member).await
+    }
+
+    /// Completes when this member must stop and start again for a resync.
+    pub async fn wait_for_resync(&self) {
+        self.local.cluster.resync_requested.notified().await;
     }
 
     /// Sets the function that counts the connections of clients for reports about this member.

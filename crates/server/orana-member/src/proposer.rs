@@ -133,6 +133,7 @@ impl Proposer {
                     | CommandAction::Preserve { .. }
                     | CommandAction::ReportHeartbeatStatus { .. }
                     | CommandAction::Reap(_)
+                    | CommandAction::Checkpoint
             );
         if let Err(error) = self.disk.admit(is_essential, bytes) {
             return fail_completions(vec![waiter], &error);

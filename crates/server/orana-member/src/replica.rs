@@ -23,6 +23,7 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::watch;
 
 use crate::error::{MemberError, UnknownOutcome};
+use crate::health::digests::Checkpoints;
 use crate::leases::LeaseDeadlines;
 use crate::provisional::recent_actions::RecentActions;
 use crate::raft::{BatchOrigin, CommandBatch, CommandEntry};
@@ -94,6 +95,9 @@ pub(crate) struct Replica {
     pub(crate) watches: Arc<WatchRegistry>,
     pub(crate) lease_deadlines: LeaseDeadlines,
     pub(crate) recent_actions: RecentActions,
+    pub(crate) checkpoints: Arc<Checkpoints>,
+    /// When a snapshot has last replaced the state, which disconnects all clients.
+    pub(crate) replaced_at: Mutex<Option<Instant>>,
     /// Locked after `state`.
     pub(crate) instance_observers: RwLock<Vec<Arc<dyn orana_state::InstanceObserver>>>,
     pub(crate) timings: Arc<WriteTimings>,
@@ -140,6 +144,8 @@ impl Replica {
             applying: None,
             state: RwLock::new(state),
             recent_actions: RecentActions::default(),
+            checkpoints: Arc::default(),
+            replaced_at: Mutex::default(),
             instance_observers: Default::default(),
             timings: Arc::default(),
             watches,
@@ -256,6 +262,7 @@ impl Replica {
             let applied = pending.extract_if(..next, |_, _| true);
             applied.flat_map(|(_, batch)| batch.waiters).collect()
         };
+        *self.replaced_at.lock() = Some(now);
         let mut wakeups = PendingWakeups::new(self.fan_out.clone());
         let previous = {
             let mut current = self.state.write();
@@ -461,6 +468,7 @@ impl EntryApplier<'_> {
                         replica.lease_deadlines.detach(*lease);
                     }
                 }
+                CommandAction::Checkpoint => replica.checkpoints.reach(&state),
                 _ => {}
             }
             if let Some(lease) = ended_registration {

@@ -18,6 +18,8 @@ use crate::cluster::synchronizer::Synchronizer;
 use crate::cluster::{ClusterConfig, ClusterMember, MemberQueryHandler};
 use crate::config::MemberConfig;
 use crate::error::StartError;
+use crate::health::HealthMonitor;
+use crate::health::digests::Checkpoints;
 use crate::leases::LeaseDeadlines;
 use crate::leases::lost_connections::LostConnections;
 use crate::limits::disk_reserve::DiskReserve;
@@ -38,7 +40,7 @@ use crate::recovery::restore;
 use crate::recovery::skipped_commands;
 use crate::replica::Replica;
 use crate::start_progress::StartProgress;
-use crate::store::{MemberIdentity, MemberStore, StoreOptions};
+use crate::store::{MemberIdentity, MemberStore, StoreOptions, resync};
 use crate::watches::WatchRegistry;
 use crate::watches::fan_out::FanOutPool;
 
@@ -138,7 +140,9 @@ async fn assemble(
         proposer.clone(),
         replica.clone(),
         links,
+        cluster.as_ref(),
     ));
+    let may_start_without_quorum = cluster.as_ref().is_some_and(|cluster| cluster.may_start_without_quorum);
     match cluster {
         None => start_alone(member, &raft).await?,
         Some(cluster) => {
@@ -161,13 +165,19 @@ async fn assemble(
         raft.wait_until_ready(None, &progress).await?;
         raft.stop_clock();
     } else {
-        cluster_member.catch_up(&progress).await?;
+        cluster_member.catch_up(may_start_without_quorum, &progress).await?;
         cluster_member
             .check_other_clusters()
             .await
             .map_err(StartError::OtherCluster)?;
     }
+    // Before the first write, which would carry a wrong clock into the log.
+    let mut health = HealthMonitor::new(cluster_member.clone(), raft.clone(), proposer.clone());
+    health.check().await;
+    tasks.cluster.spawn_critical("member-health", health.run());
     replica.lease_deadlines.reset(&replica.read_state(), Instant::now());
+    // A member with an empty disk may replace one that had clients.
+    let may_have_had_clients = has_log || replica.read_state().stats().leases > 0;
     let local = Arc::new(LocalMember {
         tasks,
         synchronizer: Arc::new(Synchronizer::default()),
@@ -177,6 +187,7 @@ async fn assemble(
         disk,
         cluster: cluster_member,
         lost_connections: LostConnections::default(),
+        lost_connection_grace: config.lost_connection_grace,
         provisional: ProvisionalRegistry::new(
             config.provisional_registrations,
             config.mass_expiry.min_remaining_percent,
@@ -184,6 +195,7 @@ async fn assemble(
         state_guard: StateGuard::new(config.state_limits.clone(), started),
         subscriptions: SubscriptionBudget::new(config.max_subscription_bytes),
         started,
+        may_have_had_clients,
     });
     spawn_tasks(&local, config, is_alone);
     if !is_alone {
@@ -222,6 +234,12 @@ fn spawn_tasks(local: &Arc<LocalMember>, config: MemberConfig, is_alone: bool) {
     // The remaining tasks scan the state, which must not delay Raft heartbeats.
     let runtime = config.maintenance_runtime.clone().unwrap_or_else(Handle::current);
     let _entered = runtime.enter();
+    if !is_alone {
+        let checkpoints = &local.replica.checkpoints;
+        tasks
+            .maintenance
+            .spawn_restarting("state-digests", checkpoints, Checkpoints::run);
+    }
     let maintaining = maintenance::run(Arc::downgrade(local), config);
     tasks.maintenance.spawn_critical("member-maintenance", maintaining);
     if !is_alone {
@@ -252,6 +270,9 @@ fn open_state(
     config: &MemberConfig,
     progress: &watch::Sender<StartProgress>,
 ) -> Result<(Arc<MemberStore>, Arc<Replica>, MemberIdentity), StartError> {
+    if let Some(location) = resync::set_aside_if_marked(&config.dir)? {
+        tracing::warn!(location = %location.display(), "resyncing: the previous data is kept for diagnosis");
+    }
     let (store, opened) = MemberStore::open(&config.dir, StoreOptions::default())?;
     for report in opened.warnings() {
         tracing::warn!("{report}");

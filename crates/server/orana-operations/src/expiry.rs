@@ -7,7 +7,6 @@ use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
@@ -51,8 +50,9 @@ impl Operations {
     pub(crate) async fn expire(self: &Arc<Self>) {
         for round in 1u64.. {
             tokio::time::sleep(INTERVAL).await;
-            let drains = self.member.read(DrainRecord::all).drains;
-            let now = wall_time();
+            let (drains, revision) = self.member.read(|state| (DrainRecord::all(state).drains, state.zxid()));
+            self.deregistrations.prune(&drains, revision);
+            let now = self.member.expiry_time();
             let is_in_charge = self.member.is_leader() && self.member.has_quorum();
             if is_in_charge && let Err(error) = self.end_changes(&drains, now).await {
                 tracing::debug!(%error, "cannot end a drain or a temporary change; retrying");

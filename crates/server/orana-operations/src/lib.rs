@@ -42,7 +42,7 @@ pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
 pub use governance::ConfigPreload;
 pub use inventory::parse_namespace;
-pub use members::describe_member_role;
+pub use members::{describe_member_role, describe_state_check};
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
 pub use monitor::serve_monitor;
 pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};

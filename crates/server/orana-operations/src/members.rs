@@ -8,7 +8,7 @@ use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHea
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
 use orana_member::peer::CallError;
-use orana_member::{MemberQueryHandler, MemberSummary, wall_time};
+use orana_member::{MemberQueryHandler, MemberSummary, StateCheck, wall_time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -66,10 +66,20 @@ pub fn describe_member_role(role: MemberRole) -> api::MemberRole {
     }
 }
 
+/// The result of a member's digest comparison in answers of the API.
+pub fn describe_state_check(check: StateCheck) -> api::StateCheck {
+    match check {
+        StateCheck::Unchecked => api::StateCheck::Unchecked,
+        StateCheck::Matches => api::StateCheck::Matches,
+        StateCheck::Disputed => api::StateCheck::Disputed,
+        StateCheck::Outvoted => api::StateCheck::Outvoted,
+    }
+}
+
 fn state_of(member: &MemberSummary) -> MemberState {
     match member.load {
         None => MemberState::Unreachable,
-        Some(load) if load.rejects_writes || load.has_disk_failed => MemberState::ReadOnly,
+        Some(load) if !load.can_write() => MemberState::ReadOnly,
         Some(_) => MemberState::Ok,
     }
 }
@@ -179,6 +189,8 @@ impl Operations {
                 state_limit_bytes: Some(usage.max_bytes).filter(|limit| *limit < u64::MAX),
                 disk_used_bytes: Some(status.disk.log_bytes + status.disk.snapshot_bytes),
                 slow_flush_ms: slow_flush.map(|time| time.as_millis() as u64),
+                clock_skew_ms: Some(status.clock_skew_ms),
+                state_check: Some(describe_state_check(status.state_check)),
                 ..(self.protocol_load)().load
             },
         }

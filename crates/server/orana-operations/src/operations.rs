@@ -15,7 +15,7 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
 use tokio::sync::watch;
 
-use crate::drains::{DrainObservations, FollowerContacts, ShownCopies};
+use crate::drains::{Deregistrations, DrainObservations, FollowerContacts, ShownCopies};
 use crate::events::EventLog;
 use crate::inventory::EvaluationCache;
 use crate::limits::OperationLimits;
@@ -76,6 +76,7 @@ pub struct Operations {
     pub(crate) event_log: Arc<EventLog>,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
+    pub(crate) deregistrations: Arc<Deregistrations>,
     pub(crate) followers: FollowerContacts,
     pub(crate) shown_copies: Arc<ShownCopies>,
     pub(crate) evaluations: EvaluationCache,
@@ -101,6 +102,7 @@ impl Operations {
             event_log: Arc::new(event_log),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
+            deregistrations: Arc::default(),
             followers: FollowerContacts::default(),
             shown_copies: Arc::new(ShownCopies::new(wall_time())),
             evaluations: EvaluationCache::default(),
@@ -115,6 +117,9 @@ impl Operations {
         operations.member.set_query_handler(members::TOPIC, handler);
         operations.member.add_instance_observer(operations.event_log.clone());
         operations.member.add_instance_observer(operations.shown_copies.clone());
+        operations
+            .member
+            .add_instance_observer(operations.deregistrations.clone());
         operations.offer_setup();
         operations
     }

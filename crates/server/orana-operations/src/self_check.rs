@@ -235,6 +235,34 @@ fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
                 "`orana sites` shows how long its instances stay. `orana site update` changes the link."
             ),
         ),
+        OpenProblemKind::ClockSkew => (
+            message!(
+                CheckClockSkew,
+                "The system clock of this member differs from the time of the cluster by {count} s.",
+                count = problem.count?
+            ),
+            message!(HintClockSkew, "Check the time synchronization of its host."),
+        ),
+        OpenProblemKind::StateOutvoted => (
+            message!(
+                CheckStateOutvoted,
+                "The state of this member differs from that of a quorum."
+            ),
+            message!(
+                HintStateOutvoted,
+                "Run `orana cluster resync` for this member, and report the bug."
+            ),
+        ),
+        OpenProblemKind::StateDisputed => (
+            message!(
+                CheckStateDisputed,
+                "The state of this member differs from that of another member."
+            ),
+            message!(
+                HintStateDisputed,
+                "This is expected only during a rolling upgrade. Otherwise, take a backup of each member and report the bug."
+            ),
+        ),
         OpenProblemKind::TaskFailed => (
             message!(
                 CheckTaskFailed,

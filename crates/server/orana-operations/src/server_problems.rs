@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::Caller;
-use orana_api::cluster::{MemberHealth, MemberState};
+use orana_api::cluster::{MemberHealth, MemberState, StateCheck};
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
-use orana_member::{StateUsage, wall_time};
+use orana_member::{MAX_CLOCK_SKEW, StateUsage, wall_time};
 
 use crate::Operations;
 
@@ -57,6 +57,11 @@ fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: 
             MemberState::ReadOnly => problems.push(problem(OpenProblemKind::ReadOnly)),
             MemberState::Ok => {}
         }
+        match member.load.state_check {
+            Some(StateCheck::Outvoted) => problems.push(problem(OpenProblemKind::StateOutvoted)),
+            Some(StateCheck::Disputed) => problems.push(problem(OpenProblemKind::StateDisputed)),
+            _ => {}
+        }
     }
     for member in members {
         problems.extend(member.load.slow_flush_ms.map(|millis| OpenProblem {
@@ -81,6 +86,13 @@ fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: 
             problems.push(OpenProblem {
                 until: expiry,
                 ..OpenProblem::new(OpenProblemKind::CertificateExpiry, &member.name)
+            });
+        }
+        let skew = Duration::from_millis(member.load.clock_skew_ms.unwrap_or_default().unsigned_abs());
+        if skew > MAX_CLOCK_SKEW {
+            problems.push(OpenProblem {
+                count: Some(skew.as_secs() as usize),
+                ..OpenProblem::new(OpenProblemKind::ClockSkew, &member.name)
             });
         }
         if let Some(tasks) = &member.load.failing_tasks

@@ -10,6 +10,7 @@
 mod adapters;
 mod certificates;
 mod development;
+mod fingerprint;
 mod first_administrator;
 mod http_port;
 mod member;
@@ -94,6 +95,9 @@ pub enum ServerError {
     /// A fault of the program. After a failure of the disk, the server runs on.
     #[error("server stopped because of a bug: {0}; acknowledged writes are safe; restart the server")]
     Failed(MemberFailure),
+    /// An operator has requested a resync, which happens at the next start.
+    #[error("server stopped for a resync; start it again to fetch the state of the cluster")]
+    Resync,
 }
 
 /// Runs the server until `shutdown` completes or the member fails. Calls `on_ready` with the bound addresses
@@ -203,13 +207,14 @@ async fn run_until_shutdown(
         });
     }
 
-    tokio::select! {
+    let outcome = tokio::select! {
         biased;
         error = stop_on_failure(&member, &tasks) => return Err(error),
-        () = shutdown => {}
-    }
+        () = shutdown => Ok(()),
+        () = member.wait_for_resync() => Err(ServerError::Resync),
+    };
     shut_down(&member, &tasks).await;
-    Ok(())
+    outcome
 }
 
 /// Waits until the Raft engine or a critical task fails, then tells the server's tasks to stop. Every step that waits
@@ -269,7 +274,6 @@ fn accept_clients(
             port.protocol.name()
         };
         addresses.push((name, Some(port.address)));
-        port.site.routes.get_or_init(|| adapters.routes(port));
     }
     if let Some(port) = ports.dubbo {
         let bound = port.bound;
@@ -305,6 +309,11 @@ fn accept_clients(
         port.site.grpc.get_or_init(|| grpc.connection_server());
         let listener = ports.nacos_grpc.map(ReservedSocket::listen).transpose()?;
         grpc.spawn_tasks(listener, tasks, SHUTDOWN_TIMEOUT);
+    }
+    // Last, because a port with routes reports that the server is ready.
+    let routes = Vec::from_iter(http_ports.iter().map(|port| (port, adapters.routes(port))));
+    for (port, routes) in routes.into_iter().rev() {
+        port.site.routes.get_or_init(|| routes);
     }
 
     let nacos_address = HttpPort::address_of(http_ports, ProtocolKind::Nacos);

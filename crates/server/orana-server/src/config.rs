@@ -146,6 +146,8 @@ pub struct ServerConfig {
     pub lost_connection_grace: Duration,
     /// Whether a member without quorum registers leased instances in its memory.
     pub provisional_registrations: bool,
+    /// Whether a member serves without quorum although its binary, settings or certificates have changed.
+    pub start_without_quorum: bool,
     /// The name of this cluster among the sites that follow one another.
     pub site: Option<String>,
     /// Size of the state from which new data is rejected; zero for a quarter of the memory.
@@ -467,6 +469,7 @@ impl Default for ServerConfig {
             mass_expiry_hold: mass_expiry.hold,
             lost_connection_grace: Duration::from_secs(3),
             provisional_registrations: true,
+            start_without_quorum: false,
             site: None,
             max_state_bytes: 0,
             namespace_quotas: orana_member::NamespaceQuotas::default(),

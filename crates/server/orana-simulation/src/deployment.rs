@@ -36,6 +36,7 @@ pub(crate) fn run() -> History {
 
 async fn direct(plan: Rc<Plan>, is_over: Rc<Cell<bool>>) {
     note(Topic::Cluster, format!("{plan:?}"));
+    with_history(|history| history.has_balancer = plan.has_balancer);
     let sites: Vec<_> = plan
         .sites
         .iter()

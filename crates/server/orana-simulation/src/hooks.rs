@@ -1,9 +1,10 @@
 //! The simulator's side of the hooks in `orana_member::simulation`.
 
 use std::cell::RefCell;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_member::simulation::{self, Bug, Simulator};
+use orana_member::simulation::{self, Bug, Simulator, SteadyClock};
 use orana_state::LeaseId;
 
 use crate::os::host;
@@ -37,6 +38,10 @@ pub(crate) fn expiries(lease: LeaseId) -> Vec<Instant> {
 impl Simulator for Hooks {
     fn planted_bug(&self) -> Option<Bug> {
         self.planted_bug
+    }
+
+    fn clock(&self) -> Option<Arc<SteadyClock>> {
+        host::current().map(|host| host.process_clock.borrow().clone())
     }
 
     fn disk_delay(&self) -> Duration {

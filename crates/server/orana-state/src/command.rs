@@ -10,6 +10,7 @@ use crate::id::LeaseId;
 use crate::outcome::RejectionReason;
 use crate::records::audit::AuditedChange;
 use crate::records::system::RecordWrite;
+use crate::registry::client_instance::ClientInstance;
 use crate::registry::registration::{Registration, RegistrationKey};
 use crate::registry::setting::SettingWrite;
 use crate::registry::site::CopyWrite;
@@ -23,7 +24,7 @@ use crate::tree::stat_import::StatImport;
 pub struct LogEntry {
     /// Position in the log.
     pub index: u64,
-    /// The wall-clock time, set by the proposer. If it is less than that of an earlier entry, the
+    /// The wall-clock time, set by the proposer. If it is slightly less than that of an earlier entry, the
     /// state keeps the later time.
     pub at: Timestamp,
     /// The commands in the order of execution.
@@ -64,6 +65,7 @@ impl Command {
             CommandAction::Hide { directories, .. } => directories.iter().map(|directory| directory.path.len()).sum(),
             CommandAction::ImportStats(import) => import.stats.iter().map(|stat| stat.path.len()).sum(),
             CommandAction::WriteSiteCopies(write) => write.data_len(),
+            CommandAction::NoteDeregistration(instance) => instance.name_bytes(),
             CommandAction::SetInstance(write) => {
                 let metadata = write.setting.metadata.iter();
                 metadata.map(|(key, value)| key.len() + value.len()).sum()
@@ -175,6 +177,11 @@ pub enum CommandAction {
     ImportStats(Box<StatImport>),
     /// Writes copies of the instances of another site.
     WriteSiteCopies(Box<CopyWrite>),
+    /// Records that a client has deregistered an instance. It changes nothing, but keeps the merge of provisional
+    /// registrations from bringing the instance back.
+    NoteDeregistration(Box<ClientInstance>),
+    /// Marks the position at which all members compute a [digest](crate::State::digest). It takes no zxid.
+    Checkpoint,
 }
 
 /// A write operation on the tree.

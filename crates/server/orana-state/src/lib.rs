@@ -10,7 +10,8 @@
 //!  State    ─▶ encode ─▶ blocks ─▶ decode ─▶ State (equal digest)
 //! ```
 
-pub mod command;
+pub mod clock;
+mod command;
 mod fork;
 pub mod growth;
 pub mod id;
@@ -38,6 +39,7 @@ pub use records::record::{CorruptRecord, Record, StoredRecord};
 pub use records::system::RecordWrite;
 pub use records::{audit, config_attributes, history, system};
 pub use registry::classify::{EntryClass, is_instance_node, is_registration_node};
+pub use registry::client_instance::ClientInstance;
 pub use registry::instance::{
     Address, EntryVersion, InstanceRef, StoredEntry, address_of_record, is_service_directory,
 };

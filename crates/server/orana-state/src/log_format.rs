@@ -7,7 +7,7 @@
 use crate::command::{Command, CommandAction};
 
 /// The format in which a new cluster starts. Every member that can join a cluster supports it.
-pub const BASE: u32 = 6;
+pub const BASE: u32 = 7;
 /// The newest format that this version supports.
 pub const LATEST: u32 = BASE;
 
@@ -44,7 +44,9 @@ impl Command {
             | CommandAction::Hide { .. }
             | CommandAction::ForgetDeletedConfig(_)
             | CommandAction::ImportStats(_)
-            | CommandAction::WriteSiteCopies(_) => BASE,
+            | CommandAction::WriteSiteCopies(_)
+            | CommandAction::NoteDeregistration(_)
+            | CommandAction::Checkpoint => BASE,
         }
     }
 }

@@ -39,6 +39,8 @@ pub enum CommandEffect {
     LogFormatChanged,
     /// The state contains all writes that were acknowledged before the request. Not an effect of a command.
     Synchronized,
+    /// The command has taken its place in the log, which is all that it is for.
+    Logged,
     /// A node was created.
     Created {
         /// Full path, including the sequence number of a sequential node.

@@ -27,7 +27,7 @@ mod record;
 use record::{HeaderRecord, SnapshotRecord};
 
 /// The only snapshot format that this version reads and writes.
-const FORMAT: u32 = 6;
+const FORMAT: u32 = 7;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
 const MAGIC: [u8; 8] = *b"OranaSt\n";
@@ -103,6 +103,7 @@ impl State {
             index: self.index,
             zxid: self.zxid,
             at: self.at,
+            retention_clock: self.retention_clock,
             free_head: self.tree.first_free(),
             ephemerals: self.ephemerals,
             bytes: self.bytes,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use orana_core::Timestamp;
 
+use crate::clock::{RetentionClock, next_time};
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::fork::Fork;
 use crate::id::{LeaseId, Zxid};
@@ -41,6 +42,7 @@ pub struct State {
     pub(crate) zxid: Zxid,
     pub(crate) index: u64,
     pub(crate) at: Timestamp,
+    pub(crate) retention_clock: RetentionClock,
     /// Term of the leader that has written the current entry. Not part of a snapshot.
     pub(crate) term: u64,
     pub(crate) ephemerals: usize,
@@ -107,6 +109,7 @@ impl State {
             zxid: Zxid::ORIGIN,
             index: 0,
             at: Timestamp::UNIX_EPOCH,
+            retention_clock: RetentionClock::default(),
             term: 0,
             ephemerals: 0,
             bytes: RESERVED.iter().map(|path| path.len() as u64).sum(),
@@ -133,7 +136,8 @@ impl State {
     pub fn start_entry(&mut self, index: u64, at: Timestamp) {
         debug_assert!(index > self.index || index == 0, "entries are applied in order");
         self.index = index;
-        self.at = self.at.max(at);
+        self.at = next_time(self.at, at);
+        self.retention_clock.advance(self.at);
     }
 
     /// Sets the term in which the sender of the following commands leads, or 0 if it does not lead.
@@ -153,10 +157,9 @@ impl State {
         changes: &mut Vec<TreeChange>,
         observers: &[Arc<dyn InstanceObserver>],
     ) -> CommandOutcome {
-        self.zxid = self.zxid.next();
-        // The zxid becomes the id of the lease that the command creates, and an imported session can have any id.
-        while self.leases.contains_key(&LeaseId(self.zxid.0)) {
-            self.zxid = self.zxid.next();
+        // An idle cluster keeps its zxid.
+        if !matches!(command.action, CommandAction::Checkpoint) {
+            self.advance_zxid();
         }
         self.decisions.clear();
         let start = changes.len();
@@ -184,6 +187,14 @@ impl State {
         CommandOutcome {
             zxid: self.zxid,
             result,
+        }
+    }
+
+    fn advance_zxid(&mut self) {
+        self.zxid = self.zxid.next();
+        // The zxid becomes the id of the lease that the command creates, and an imported session can have any id.
+        while self.leases.contains_key(&LeaseId(self.zxid.0)) {
+            self.zxid = self.zxid.next();
         }
     }
 
@@ -239,6 +250,7 @@ impl State {
             CommandAction::WriteSiteCopies(write) => self.write_site_copies(write, changes),
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
             CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
+            CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint => Ok(CommandEffect::Logged),
         }
     }
 
@@ -248,6 +260,7 @@ impl State {
             secret,
             owned: 0,
             owned_nodes: OwnerList::NONE,
+            is_orphaned: false,
         };
         self.leases.insert(id, lease);
         CommandEffect::Granted(id)
@@ -297,7 +310,7 @@ impl State {
         self.zxid
     }
 
-    /// The latest timestamp.
+    /// The time of the latest log entry.
     pub fn at(&self) -> Timestamp {
         self.at
     }

@@ -73,7 +73,27 @@ pub struct ClusterMember {
     pub connections: Option<u64>,
     /// Its disk; `null` if it did not respond.
     pub disk: Option<MemberDisk>,
+    /// How far its system clock is ahead of the time of the cluster; `null` if it did not respond.
+    pub clock_skew_ms: Option<i64>,
+    /// How its state compares with those of the others; `null` if it did not respond.
+    pub state_check: Option<StateCheck>,
 }
+
+/// The result of comparing a member's state digest with those of the other members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum StateCheck {
+    /// There has been no comparison since the member started.
+    Unchecked,
+    /// A quorum has the same state.
+    Matches,
+    /// Another member has a different state, but no quorum agrees on one, or the members run different builds.
+    Disputed,
+    /// A quorum agrees on a different state. The member sheds its clients and does not lead until it is resynced.
+    Outvoted,
+}
+display_as_name!(StateCheck);
 
 /// The disk of a member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -147,6 +167,16 @@ pub struct TransferLeadership {
     pub member: String,
 }
 endpoint!(TransferLeadership => Cluster, POST "/v1/cluster/transfer", Json);
+
+/// Makes a member restart, set its data aside and fetch the state of the cluster. It returns with a new ID.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ResyncMember {
+    /// Its id.
+    pub member: String,
+}
+endpoint!(ResyncMember => Cluster, POST "/v1/cluster/resync", Json);
 
 /// Gives a learner its vote.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -271,6 +301,10 @@ pub struct MemberLoad {
     pub backup_failure: Option<String>,
     /// The names of its background tasks that failed in the last five minutes. They restart automatically.
     pub failing_tasks: Option<Vec<String>>,
+    /// How far its system clock is ahead of the time of the cluster.
+    pub clock_skew_ms: Option<i64>,
+    /// How its state compares with those of the others.
+    pub state_check: Option<StateCheck>,
 }
 
 /// Shows the main metrics of one member in the last hour. A member keeps them in its memory.

@@ -51,8 +51,17 @@ pub enum DrainState {
     Applying,
     /// The instance can be stopped.
     Safe,
+    /// The wait is over and no subscriber is known to have the old list, but a member or a site could not confirm that.
+    Unverified,
 }
 display_as_name!(DrainState);
+
+impl DrainState {
+    /// Whether there is nothing left to wait for.
+    pub fn is_finished(self) -> bool {
+        matches!(self, DrainState::Safe | DrainState::Unverified)
+    }
+}
 
 /// A drain with its progress.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -65,12 +74,16 @@ pub struct DrainStatus {
     pub state: DrainState,
     /// Whether the instance can be stopped.
     pub safe: bool,
-    /// The time from which it can, in milliseconds since the Unix epoch; `null` while `telling`.
+    /// The time from which it can, in milliseconds since the Unix epoch; `null` while `notifying`.
     pub safe_at: Option<Timestamp>,
     /// The subscribers of its services, also those at the sites that follow this one.
     pub consumers: DrainConsumers,
     /// The addresses of the members that did not respond. `consumers` lacks their clients.
     pub unresponsive_members: Vec<String>,
+    /// The members whose clients have not all reconnected or polled since a restart or another interruption. The drain
+    /// waits for them for up to 40 seconds.
+    #[serde(default)]
+    pub members_missing_clients: Vec<String>,
     /// The calls that it has reported; `null` if it sends no statistics.
     pub calls_last_minute: Option<u64>,
     /// The other namespaces in which the address is still serving. `safe` says nothing about their consumers.

@@ -95,6 +95,12 @@ pub enum OpenProblemKind {
     BackupFailed,
     /// `count` background tasks of a member failed in the last five minutes. `reason` lists their names.
     TaskFailed,
+    /// The system clock of a member differs from the time of the cluster by `count` seconds.
+    ClockSkew,
+    /// The state of a member differs from the one on which a quorum agrees.
+    StateOutvoted,
+    /// The state of a member differs from that of another one, and no quorum decides which is right.
+    StateDisputed,
     /// The link to another site does not follow, for a `reason`. Its `count` copies stay `until` a time.
     SiteLinkDown,
     /// A service had local instances, but now only `count` instances of the sites in `reason` serve its calls.

@@ -53,6 +53,8 @@ pub enum FollowerDrainState {
     Notifying,
     /// All subscribers there have the new list.
     Notified,
+    /// No subscriber there is known to have the old list, but one of its members is not responding.
+    Unverified,
     /// The site is not responding. Its consumers may still call the instance.
     NoResponse,
     /// The site has not confirmed the drain in the time for which it keeps copies. The drain waits no longer.
@@ -145,6 +147,9 @@ pub struct DrainReport {
     pub revision: i64,
     /// Whether all its subscribers have lists without the instance.
     pub is_notified: bool,
+    /// Set with `is_notified` if one of its members could not confirm that.
+    #[serde(default)]
+    pub is_unverified: bool,
     /// Its subscribers that may have had the instance.
     pub consumers: DrainConsumers,
     /// The first services that have no instance left there.

@@ -18,7 +18,7 @@ use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, wait_for_list, wait_for
 const SHORT_LEASE: Duration = Duration::from_secs(8);
 
 #[tier(basic)]
-fn each_client_is_shed_once_and_served_when_it_returns() {
+fn each_client_is_shed_and_served_when_it_returns() {
     run_scenario("provisional-cut", 0, |scenario| {
         let (mut cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
         let (followers, leader) = cluster.members.roles()?;
@@ -30,7 +30,7 @@ fn each_client_is_shed_once_and_served_when_it_returns() {
         wait_for_rejections(cut)?;
 
         let mut new = ClientGroup::new(OVER_HTTP, "shop", 20, LONG_LEASE, cut);
-        new.expect(LeasedClient::register, &[Rejected, Done])?;
+        new.expect(LeasedClient::register, &[Done])?;
         for group in [&mut old, &mut new] {
             group.expect(LeasedClient::renew, &[Rejected, Done, Rejected, Done])?;
         }
@@ -57,11 +57,12 @@ fn each_client_is_shed_once_and_served_when_it_returns() {
         eventually(MAX_WAIT, || connected.expect(LeasedClient::renew, &[Unknown]))?;
         let mut returned = ClientGroup::new(&[Protocol::NacosGrpc], "shop", 20, LONG_LEASE, cut).registered()?;
         let expected = &new.ports() | &returned.ports();
-        returned.renew_during(&[Done], || {
+        // This client does not reconnect when it is shed again, and its instance must stay all the same.
+        returned.renew_during(&[Done, Unknown], || {
             // These instances outlive their lease by a renewal that is rejected.
             let mut rare = ClientGroup::new(OVER_HTTP, "pay", 10, SHORT_LEASE, cut);
             let renew_at = Instant::now() + SHORT_LEASE * 5 / 8;
-            rare.expect(LeasedClient::register, &[Rejected, Done])?;
+            rare.expect(LeasedClient::register, &[Done])?;
             let expired_at = Instant::now() + SHORT_LEASE * 9 / 8;
             thread::sleep(renew_at.saturating_duration_since(Instant::now()));
             rare.expect(LeasedClient::renew, &[Rejected])?;
@@ -71,6 +72,28 @@ fn each_client_is_shed_once_and_served_when_it_returns() {
             wait_for_merge(&mut cluster, "shop", &expected)
         })?;
         new.expect(LeasedClient::renew, &[Done, Done])
+    });
+}
+
+#[tier(basic)]
+fn a_deregistration_on_the_other_side_ends_what_an_earlier_connection_has_registered() {
+    run_scenario("provisional-other-side", 0, |scenario| {
+        let (mut cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
+        let (followers, leader) = cluster.members.roles()?;
+        let (cut, quorum) = (cluster.ports[followers[0]], cluster.ports[leader]);
+        let client = |base, member| ClientGroup::new(&[Protocol::NacosGrpc], "shop", base, LONG_LEASE, member);
+        network.drop_packets_of(followers[0])?;
+        wait_for_rejections(cut)?;
+
+        // The first connection of each client stays open, as it can behind a load balancer.
+        let _left_at_cut = client(10, cut).registered()?;
+        client(10, quorum).expect(LeasedClient::deregister, &[Done])?;
+        let _left_at_quorum = client(20, quorum).registered()?;
+        client(20, cut).expect(LeasedClient::deregister, &[Done])?;
+        let staying = client(30, cut).registered()?;
+
+        network.repair();
+        wait_for_merge(&mut cluster, "shop", &staying.ports())
     });
 }
 
@@ -108,7 +131,7 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
             for service in ["myShop", "myCart"] {
                 for (base, ending) in endings {
                     let mut unknown = ClientGroup::new(OVER_HTTP, service, base, LONG_LEASE, cut);
-                    unknown.expect(LeasedClient::register, &[Rejected, Done])?;
+                    unknown.expect(LeasedClient::register, &[Done])?;
                     unknown.move_to(quorum);
                     unknown.send(ending)?;
                 }

@@ -83,10 +83,11 @@ impl RecoverCommand {
         }
         print::text(&format!(
             "Member {} is the only one of the new cluster {cluster}\n\n\
-             1. Start it with the same settings as before. Clients continue their sessions.\n\
+             1. Start it with the same settings as before.\n\
              2. Move the data directories of all other members away, and start these servers as before. They join \
-             the new cluster.",
-            report.member
+             the new cluster.\n\n{}",
+            report.member,
+            crate::command::restore::EXPIRY_WARNING
         ))
     }
 

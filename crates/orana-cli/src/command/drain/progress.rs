@@ -49,6 +49,7 @@ fn describe_follower(follower: &FollowerDrain) -> String {
         FollowerDrainState::Notifying | FollowerDrainState::Notified => {
             format!("{} of {} in site {site}", consumers.notified, consumers.total)
         }
+        FollowerDrainState::Unverified => format!("a member of site {site} is not responding"),
         FollowerDrainState::NoResponse => format!(
             "site {site} is not responding, and may keep its copy until {} (if that site is gone: `orana site forget \
              {site}`)",
@@ -64,6 +65,7 @@ fn headline(status: &DrainStatus) -> String {
         (DrainState::Safe, Some(site)) => {
             format!("no calls from this site; drain it in site {site} before you stop it")
         }
+        (DrainState::Unverified, _) => "unverified: their clients may still call it".to_owned(),
         (DrainState::Applying, _) => "consumers are still applying the list".to_owned(),
         (DrainState::Notifying, _) => {
             let mut names: Vec<_> = status.consumers.missing.iter().map(consumer_name).collect();
@@ -76,6 +78,8 @@ fn headline(status: &DrainStatus) -> String {
                     names.push(format!("site {}", follower.site));
                 }
             }
+            let interrupted = status.members_missing_clients.iter();
+            names.extend(interrupted.map(|member| format!("the clients of member {member} to reconnect or poll")));
             if names.is_empty() {
                 "waiting for its clients to fail over".to_owned()
             } else {

@@ -11,6 +11,7 @@
 mod canary_history;
 mod definitions;
 mod dubbo;
+mod freshness;
 mod history;
 mod id;
 mod patch;

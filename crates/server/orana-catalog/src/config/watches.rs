@@ -270,6 +270,13 @@ impl ConfigSubscription {
         md5.clone_into(&mut self.known_md5);
     }
 
+    /// Calls the listener as if the configuration had just changed.
+    pub fn notify(&self) {
+        if let Some(watcher) = self.config.watchers.lock().get(&self.number) {
+            (watcher.on_change)();
+        }
+    }
+
     /// Whether the client has the text that it would get now.
     pub fn is_current(&self, client: &ConfigClient) -> bool {
         self.known_md5 == self.md5(client)

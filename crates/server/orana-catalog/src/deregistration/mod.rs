@@ -4,12 +4,12 @@
 mod decision;
 mod history;
 
-use futures_util::future::join_all;
-use orana_access::Caller;
+use futures_util::future::{join, join_all};
+use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Address, Category, ServiceKey};
 use orana_member::wall_time;
-use orana_state::{LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record};
+use orana_state::{ClientInstance, LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record};
 
 pub use decision::{Holder, NotOwner, Requester};
 pub use history::ClientFingerprint;
@@ -87,6 +87,22 @@ impl Deregistration<'_> {
             address,
             self.requester.fingerprint(),
         )
+    }
+
+    /// The instance, if a member across a partition may hold it under a key that this member does not know. A connection
+    /// may have left a registration there even if it has one here.
+    fn client_instance(&self, is_registered_here: bool) -> Option<ClientInstance> {
+        match (&self.requester, &self.target) {
+            (Requester::NacosConnection { client, .. }, DeregistrationTarget::At { address, .. }) => {
+                Some(ClientInstance::nacos(self.directory, address, Some(client.0)))
+            }
+            _ if is_registered_here => None,
+            (Requester::NacosHttp, DeregistrationTarget::At { address, .. }) => {
+                Some(ClientInstance::nacos(self.directory, address, None))
+            }
+            (Requester::Eureka, DeregistrationTarget::Id(id)) => Some(ClientInstance::eureka(self.directory, id)),
+            _ => None,
+        }
     }
 
     /// The registrations of all clients that have the name of an expected key.
@@ -192,8 +208,11 @@ impl Catalog {
         };
 
         let remove = |key| self.deregister(Author::Client(caller), key, request.ends_lease);
+        let note = self.note_for_minorities(caller, request, !chosen.is_empty());
+        let (removals, noted) = join(join_all(keys.into_iter().map(remove)), note).await;
+        noted?;
         let mut has_removed = false;
-        for removed in join_all(keys.into_iter().map(remove)).await {
+        for removed in removals {
             has_removed |= removed?;
         }
         Ok(if has_removed {
@@ -201,6 +220,23 @@ impl Catalog {
         } else {
             otherwise
         })
+    }
+
+    async fn note_for_minorities(
+        &self,
+        caller: &Caller,
+        request: &Deregistration<'_>,
+        is_registered_here: bool,
+    ) -> Result<(), CatalogError> {
+        let directory = request.directory;
+        // The note can remove a registration, so it needs the same permissions.
+        let may_note = self.member.minorities_may_register()
+            && caller.role() >= Some(Role::Client)
+            && caller.may_write(&directory.namespace, &directory.path);
+        match request.client_instance(is_registered_here).filter(|_| may_note) {
+            Some(instance) => self.note_deregistration(caller, directory, instance).await,
+            None => Ok(()),
+        }
     }
 
     /// Records that a connection is closing, so that its client can still deregister its instances on the next one.

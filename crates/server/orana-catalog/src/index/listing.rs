@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use ahash::RandomState;
 use indexmap::IndexMap;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, Timestamp};
+use orana_core::{Category, ServiceKey};
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::{
     Address, ClientProtocol, EntryVersion, InstanceRef, Permission, ServiceDirectory, State, drain,
@@ -36,9 +36,6 @@ pub struct Listing {
     pub revision: i64,
     /// Differs from that of any other listing on this member.
     pub serial: u64,
-    /// Time of the latest command when the directory was read. Never lower at a
-    /// later revision, on any member.
-    pub read_at: Timestamp,
     /// Whether the directory exists, with or without instances.
     pub is_known: bool,
     /// Whether an ACL hides the directory from ZooKeeper clients without a password.
@@ -130,7 +127,6 @@ impl Listing {
             directory: directory.clone(),
             revision: state.revision_of(revision),
             serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
-            read_at: state.at(),
             is_known: changed.is_some(),
             is_protected,
             groups,

@@ -397,10 +397,7 @@ fn read_listing(member: &MemberHandle, directory: &ServiceDirectory, previous: O
     let read = |state: &State| Listing::read(state, directory, previous);
     let of_small =
         member.read_instances(|state| (state.entry_count(directory) <= MAX_LOCKED_ENTRIES).then(|| read(state)));
-    let mut listing = of_small.unwrap_or_else(|| read(&member.read_instances(State::clone)));
-    // Nacos clients ignore a list that is older than the one they have.
-    listing.read_at = listing.read_at.max(member.last_fork_at());
-    listing
+    of_small.unwrap_or_else(|| read(&member.read_instances(State::clone)))
 }
 
 /// The directories that have instances, settings or a site policy of a service, or a mapping of Dubbo 3.

@@ -9,8 +9,8 @@ use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::{
-    CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
-    RejectionReason, ServiceDirectory,
+    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RegistrationKey,
+    RegistrationOwner, RejectionReason, ServiceDirectory,
 };
 
 use super::listed::tls_from_metadata;
@@ -36,16 +36,8 @@ pub struct NewRegistration {
 }
 
 impl Catalog {
-    /// Called before the registration of a client that has no connection which could be closed. `subject` names the
-    /// instance or its lease.
-    ///
-    /// # Errors
-    /// If the client must look for quorum first. The same request is admitted when it is repeated.
-    pub fn admit_registration(&self, caller: &Caller, subject: impl Hash) -> Result<(), CatalogError> {
-        Ok(self.member.admit_poll(("register", caller.origin().address, subject))?)
-    }
-
-    /// As [`Catalog::admit_registration`], but called after a renewal, so that a rejected one counts, too.
+    /// Sheds a client that has no connection which could be closed. It is called after a renewal, so that a rejected one
+    /// counts, too. A registration is never shed, because an application exits if its first one fails.
     ///
     /// # Errors
     /// If the client must look for quorum first.
@@ -126,6 +118,18 @@ impl Catalog {
             Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Logs a deregistration for the members that this one cannot reach, which may hold the registration.
+    pub(crate) async fn note_deregistration(
+        &self,
+        caller: &Caller,
+        directory: &ServiceDirectory,
+        instance: ClientInstance,
+    ) -> Result<(), CatalogError> {
+        let note = CommandAction::NoteDeregistration(Box::new(instance));
+        let noted = self.execute(Author::Client(caller), &directory.path, note).await;
+        noted.map(drop)
     }
 
     /// Checks that the caller may renew or remove a registration.

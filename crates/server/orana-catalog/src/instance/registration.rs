@@ -40,6 +40,8 @@ pub struct Registration {
     pub changed_at: Timestamp,
     /// When the process started. For a Dubbo process, it stays the same when the process registers again.
     pub started_at: Timestamp,
+    /// Whether the process has reported `started_at` itself, so that it stays the same after a reconnect.
+    pub reports_start: bool,
     /// Differs after each change of its data, or of the setting that is laid over them.
     pub version: EntryVersion,
     /// Whether only members without quorum have it.
@@ -109,6 +111,7 @@ impl Registration {
             let mut registration = Registration::new(entry, kind, facts, Some(&record));
             if let Some(start) = record.metadata.get("timestamp").and_then(|start| start.parse().ok()) {
                 registration.started_at = start;
+                registration.reports_start = true;
             }
             return Ok((Address::new(record.host, record.port), registration));
         };
@@ -124,6 +127,7 @@ impl Registration {
             .ok_or("its name is not a Dubbo URL of this interface")?;
         let mut registration = Registration::new(entry, InstanceKind::DubboProvider, facts, stored.as_ref());
         registration.started_at = url.number_or("timestamp", entry.registered_at);
+        registration.reports_start = url.number_or("timestamp", Timestamp::MAX) != Timestamp::MAX;
         registration.process_id = url.number_or("pid", 0);
         let address = Address::new(host, url.port().unwrap_or(0));
         Ok((address.into_owned(), registration))
@@ -148,6 +152,7 @@ impl Registration {
             registered_at: entry.registered_at,
             changed_at: entry.changed_at,
             started_at: entry.registered_at,
+            reports_start: false,
             version: entry.version,
             reported: entry.class().map_or(InstanceFacts::READY, |class| class.facts),
             liveness: Liveness::Alive,

@@ -119,6 +119,12 @@ cluster-card-clients = { $count ->
    *[other] { $count } clients
   }
 cluster-card-storage = storage { $share }
+cluster-notice-clock-skew = The clock of { $member } is wrong
+cluster-hint-clock-skew = Check the time synchronization of its host.
+cluster-notice-state-outvoted = The state of { $member } has diverged
+cluster-hint-state-outvoted = Run orana cluster resync for this member, and report the bug.
+cluster-notice-state-disputed = The state of { $member } differs from that of another member
+cluster-hint-state-disputed = This is expected only during a rolling upgrade. Otherwise, take a backup of each member and report the bug.
 cluster-notice-task-failed = A background task failed on { $member }
 cluster-hint-task-failed = Affected tasks restart automatically: { $reason }. Please report this bug with the log of the member.
 cluster-notice-backup-failed = The scheduled backup of { $member } failed

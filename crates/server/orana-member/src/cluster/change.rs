@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::formation::PeerStatus;
 use super::{CALL_TIMEOUT, ClusterMember};
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberReport, MemberRole, check_change};
+use crate::health::StateCheck;
 use crate::peer::{CallError, ConnectionPurpose, MemberId};
 use crate::proposer::forward_permit::ForwardPermit;
 use crate::raft::{Leadership, method};
@@ -21,8 +22,8 @@ const LEARNING_TIME: Duration = Duration::from_millis(500);
 const PROMOTION_INTERVAL: Duration = Duration::from_millis(500);
 /// Delay after which another task completes a change of the members.
 const COMPLETION_DELAY: Duration = Duration::from_millis(500);
-/// Interval at which a leader checks its disk.
-const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval at which a leader checks whether it is fit to lead.
+const FITNESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The body of the peer call `CHANGE`.
 #[derive(Serialize, Deserialize)]
@@ -51,9 +52,9 @@ impl ClusterMember {
         }
         self.check(change).await?;
         if let ChangeRequest::Transfer(next) = change
-            && self.lacks_space(next).await
+            && let Some(objection) = self.objection_to_leader(next).await
         {
-            return Err(ChangeError::LowDiskSpace(next));
+            return Err(objection);
         }
         let changing = async {
             match change {
@@ -150,22 +151,27 @@ impl ClusterMember {
         }
     }
 
-    /// The most suitable follower, and whether its disk lacks space.
+    /// The most suitable follower, and whether there is an objection to it.
     async fn find_next_leader(&self) -> Option<(bool, MemberId)> {
         let members = self.raft.members().into_iter().map(|(report, _)| report);
         // An ended connection is known before a heartbeat is missing.
         let is_connected = |member| self.links.connected(member, ConnectionPurpose::Control).is_ok();
         let followers =
             members.filter(|one| one.role == MemberRole::Follower && one.is_reachable && is_connected(one.member));
-        let candidates =
-            followers.map(async |one: MemberReport| (self.lacks_space(one.member).await, one.lag, one.member));
+        let candidates = followers.map(async |one: MemberReport| {
+            let has_objection = self.objection_to_leader(one.member).await.is_some();
+            (has_objection, one.lag, one.member)
+        });
         let next = join_all(candidates).await.into_iter().min();
-        next.map(|(lacks_space, _, member)| (lacks_space, member))
+        next.map(|(has_objection, _, member)| (has_objection, member))
     }
 
-    async fn lacks_space(&self, member: MemberId) -> bool {
-        let load = self.ask_load(member).await;
-        load.is_none_or(|load| load.rejects_writes || load.has_disk_failed)
+    async fn objection_to_leader(&self, member: MemberId) -> Option<ChangeError> {
+        match self.ask_load(member).await {
+            Some(load) if load.state_check == StateCheck::Outvoted => Some(ChangeError::Diverged(member)),
+            Some(load) if load.can_write() => None,
+            _ => Some(ChangeError::LowDiskSpace(member)),
+        }
     }
 
     /// Makes another member the leader and waits until it leads.
@@ -186,18 +192,18 @@ impl ClusterMember {
     }
 }
 
-/// Hands over the leadership while the disk of this member has too little free space, because all members
-/// depend on the disk of their leader.
-pub(super) async fn avoid_full_disk(member: Arc<ClusterMember>) {
-    let mut timer = tokio::time::interval(DISK_CHECK_INTERVAL);
+/// Hands over the leadership while this member has too little disk space or a diverged state, because all members
+/// depend on the disk and the snapshots of their leader.
+pub(super) async fn step_down_while_unfit(member: Arc<ClusterMember>) {
+    let mut timer = tokio::time::interval(FITNESS_CHECK_INTERVAL);
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         timer.tick().await;
         if member.raft.leader().is_own()
-            && member.proposer.disk().is_low()
+            && (member.proposer.disk().is_low() || member.is_outvoted())
             && let Some((false, next)) = member.find_next_leader().await
         {
-            tracing::warn!(%next, "free disk space is below the reserve: another member takes over leadership");
+            tracing::warn!(%next, "this member lacks disk space or has a diverged state: another member takes over leadership");
             member.hand_over_to(next, CALL_TIMEOUT).await;
         }
     }

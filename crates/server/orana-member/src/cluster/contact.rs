@@ -94,6 +94,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
     let mut reported = Instant::now();
     let mut connected_at = reported;
     let mut others_down_at = reported;
+    let mut fit_at = reported;
     let mut replication = ReplicationState::Healthy;
     let mut contact = None;
     let mut leadership = member.raft.leadership();
@@ -144,7 +145,13 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
         }
         if has_quorum {
             connected_at = now;
-            member.serve_with_quorum();
+            if member.health.lock().unfit.is_none() {
+                fit_at = now;
+                member.serve_with_quorum();
+            } else {
+                member.rejects_writes.store(false, Ordering::Relaxed);
+                member.connections.shed(fit_at, now);
+            }
         } else {
             if !member.can_others_lead() {
                 others_down_at = now;
@@ -201,6 +208,10 @@ impl ClusterMember {
                  are disconnected once, so that they register again"
             );
         }
+        // It may have started without quorum.
+        if has_rejected {
+            self.save_fingerprint();
+        }
     }
 
     /// If the other members have a leader, it does not receive renewals from here and ends the leases. They had
@@ -228,6 +239,11 @@ impl ClusterMember {
                  that they try other members"
             );
         }
+    }
+
+    /// Whether clients should look for another member.
+    pub(crate) fn is_shedding(&self) -> bool {
+        self.health.lock().unfit.is_some() || (self.has_lost_quorum() && self.can_others_lead())
     }
 
     /// Whether the other voters that are not known to be down are enough for a quorum.
@@ -274,7 +290,7 @@ pub(super) async fn replace_lost_leaders(member: Arc<ClusterMember>) {
         tokio::select! {
             end = wait_for_process_end(link) => {
                 // A leader that stops in an orderly way has handed over before.
-                if end.is_some_and(|end| end != ConnectionEnd::Goodbye) {
+                if end.is_some_and(|end| end != ConnectionEnd::Goodbye) && !member.is_outvoted() {
                     tracing::warn!(%leader, "the leader process has exited: starting an election");
                     member.raft.replace_leader(leader).await;
                 }

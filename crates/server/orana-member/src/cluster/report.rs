@@ -4,12 +4,15 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterMember;
 use crate::cluster::membership::{MemberAddresses, MemberReport, MemberRole};
+use crate::health::{StateCheck, StateDigest};
 use crate::peer::{CallError, ClusterId, ConnectionPurpose, MemberId, PeerError};
 use crate::raft::{Leadership, method};
+use crate::runtime::clock::system_time;
 
 /// Counts the open connections of clients at this member.
 pub(crate) type ConnectionCounter = Box<dyn Fn() -> usize + Send + Sync>;
@@ -49,7 +52,7 @@ pub struct MemberSummary {
 }
 
 /// What a member reports about itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberLoad {
     /// Open connections of clients.
     pub connections: u64,
@@ -59,6 +62,27 @@ pub struct MemberLoad {
     pub rejects_writes: bool,
     /// Whether its disk has failed, so that it only answers reads.
     pub has_disk_failed: bool,
+    /// Whether it has finished starting.
+    pub is_serving: bool,
+    /// Whether it is in contact with a quorum.
+    pub has_quorum: bool,
+    /// The reading of its system clock.
+    pub system_time: Timestamp,
+    /// How far that clock is ahead of the time of the cluster, in milliseconds.
+    pub clock_skew_ms: i64,
+    /// Its [`MemberFingerprint::build`](crate::MemberFingerprint::build).
+    pub build: u64,
+    /// Its state at the latest checkpoint that it has hashed.
+    pub digest: Option<StateDigest>,
+    /// How its state compares with those of the others.
+    pub state_check: StateCheck,
+}
+
+impl MemberLoad {
+    /// Whether its disk accepts writes.
+    pub fn can_write(&self) -> bool {
+        !self.rejects_writes && !self.has_disk_failed
+    }
 }
 
 /// The answer of one member to a question for all.
@@ -170,8 +194,16 @@ impl ClusterMember {
     }
 
     /// The answer to [`method::LOAD`].
-    pub(super) fn load(&self) -> MemberLoad {
+    pub(crate) fn load(&self) -> MemberLoad {
+        let health = *self.health.lock();
         MemberLoad {
+            is_serving: self.connection_counter.get().is_some(),
+            has_quorum: self.has_quorum(),
+            system_time: system_time(),
+            clock_skew_ms: health.clock_skew_ms,
+            build: self.fingerprint.build,
+            digest: self.replica.checkpoints.digest(),
+            state_check: health.state_check,
             connections: self.connection_counter.get().map_or(0, |count| count() as u64),
             free_bytes: self.raft.store().and_then(|store| store.free_bytes()).ok(),
             rejects_writes: self.proposer.disk().is_low(),
@@ -179,7 +211,7 @@ impl ClusterMember {
         }
     }
 
-    pub(super) async fn ask_load(&self, member: MemberId) -> Option<MemberLoad> {
+    pub(crate) async fn ask_load(&self, member: MemberId) -> Option<MemberLoad> {
         if member == self.member {
             Some(self.load())
         } else {

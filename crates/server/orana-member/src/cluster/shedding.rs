@@ -1,8 +1,9 @@
-//! Sheds client connections from a member that has lost quorum, for all protocols.
+//! Sheds client connections from a member that has lost quorum or is unfit, for all protocols.
 //!
 //! ```text
-//!  quorum lost ─▶ each client is disconnected once ─┬─▶ it reconnects to a member that has quorum
-//!                                                   └─▶ it reconnects here, and is served for the rest of the outage
+//!  quorum lost ─▶ each client is disconnected ─┬─▶ it reconnects to a member that has quorum
+//!                             ▲                └─▶ a load balancer sends it back, or it can reach nothing else
+//!                             └──────────────────── it is served for a time that grows to minutes
 //!  quorum restored ─▶ connections that had a write rejected are closed, so that their clients register again
 //! ```
 //!
@@ -11,6 +12,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -21,6 +23,9 @@ const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2500);
 /// Leaves a client enough time to detect the disconnect and reconnect within 15 s.
 const MAX_GRACE_PERIOD: Duration = Duration::from_secs(10);
 const GRACE_PERIOD_WITHOUT_LEASE: Duration = Duration::from_secs(5);
+/// How long a client is served after it has come back for the first and the second time. Later stays double.
+const MIN_BACKOFF: Duration = Duration::from_secs(5);
+const MAX_BACKOFF: Duration = Duration::from_mins(4);
 /// How long a shed client is remembered, which is long enough for it to try all other members.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(90);
 /// Caps the table of shed clients. A client that does not fit is treated as new when it reconnects.
@@ -53,13 +58,20 @@ struct TrackedTable {
     /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
     shed_at: Option<Instant>,
     has_rejected_writes: bool,
+    /// When a client was last told to connect again.
+    moved_at: Option<Instant>,
+    /// When a connection last ended for any reason.
+    closed_at: Option<Instant>,
 }
 
 struct TrackedEntry {
     client: u64,
     arrived: Instant,
     grace_period: Duration,
-    has_returned: bool,
+    /// The trusted proxy through which the connection has come.
+    proxy: Option<IpAddr>,
+    /// Set if the client has been shed before.
+    backoff: Option<Backoff>,
     has_rejected_write: bool,
     close: CloseFunction,
 }
@@ -68,6 +80,28 @@ struct TrackedEntry {
 struct ExpectedClients {
     count: usize,
     since: Instant,
+    backoff: Backoff,
+}
+
+/// When a client that has come back is shed again.
+#[derive(Clone, Copy)]
+struct Backoff {
+    attempts: u32,
+    until: Instant,
+}
+
+impl Backoff {
+    /// After one more attempt. Behind a load balancer, each attempt succeeds only by chance, so the first ones come soon.
+    fn next(previous: Option<Backoff>, random: u64, now: Instant) -> Backoff {
+        let attempts = previous.map_or(0, |previous| previous.attempts).saturating_add(1);
+        let factor = 2_u32.saturating_pow(attempts.saturating_sub(2));
+        let delay = MIN_BACKOFF.saturating_mul(factor).min(MAX_BACKOFF);
+        let jitter = delay * (random % 100) as u32 / 200;
+        Backoff {
+            attempts,
+            until: now + delay + jitter,
+        }
+    }
 }
 
 /// How long a connection stays open after its member has lost quorum.
@@ -86,6 +120,7 @@ impl ConnectionTracker {
         self: &Arc<Self>,
         client: impl Hash,
         lease_period: Option<Duration>,
+        proxy: Option<IpAddr>,
         close: CloseFunction,
         now: Instant,
     ) -> TrackedConnection {
@@ -95,7 +130,8 @@ impl ConnectionTracker {
             client,
             arrived: now,
             grace_period: grace_period(lease_period),
-            has_returned: table.take_expected(client),
+            proxy,
+            backoff: table.take_expected(client),
             has_rejected_write: false,
             close,
         };
@@ -112,10 +148,29 @@ impl ConnectionTracker {
     pub(crate) fn sheds_poll(&self, client: impl Hash, now: Instant) -> bool {
         let client = self.hasher.hash_one(client);
         let mut table = self.table.lock();
-        if table.shed_at.is_none() || table.take_expected(client) {
+        if table.shed_at.is_none() || table.take_expected(client).is_some() {
             return false;
         }
-        table.expect(client, now)
+        table.expect(client, Backoff::next(None, random(), now), now)
+    }
+
+    /// The number of connections through `proxy`, or through none, that have been open since before `time`.
+    pub(crate) fn open_since(&self, proxy: Option<IpAddr>, time: Instant) -> usize {
+        let table = self.table.lock();
+        let connections = table.connections.values();
+        connections
+            .filter(|tracked| tracked.proxy == proxy && tracked.arrived < time)
+            .count()
+    }
+
+    /// When a client was last told to connect again.
+    pub(crate) fn moved_at(&self) -> Option<Instant> {
+        self.table.lock().moved_at
+    }
+
+    /// When a connection last ended for any reason.
+    pub(crate) fn closed_at(&self) -> Option<Instant> {
+        self.table.lock().closed_at
     }
 
     /// Closes the connections whose grace period has elapsed, and returns their number. `since` is the earliest time
@@ -125,10 +180,12 @@ impl ConnectionTracker {
         table.shed_at = Some(now);
         table.expected.retain(|_, clients| now < clients.since + RETURN_TIMEOUT);
         let due = table.take_connections(|tracked| {
-            !tracked.has_returned && now >= tracked.arrived.max(since) + tracked.grace_period
+            now >= tracked.arrived.max(since) + tracked.grace_period
+                && tracked.backoff.is_none_or(|backoff| now >= backoff.until)
         });
         for tracked in &due {
-            table.expect(tracked.client, now);
+            table.expect(tracked.client, Backoff::next(tracked.backoff, random(), now), now);
+            table.moved_at = Some(now);
         }
         drop(table);
         close_all(&due)
@@ -144,12 +201,17 @@ impl ConnectionTracker {
         table.has_rejected_writes = false;
         table.expected = HashMap::new();
         for tracked in table.connections.values_mut() {
-            tracked.has_returned = false;
+            tracked.backoff = None;
         }
         let rejected = table.take_connections(|tracked| tracked.has_rejected_write);
         drop(table);
         close_all(&rejected)
     }
+}
+
+/// Jitter is not worth failing for.
+fn random() -> u64 {
+    getrandom::u64().unwrap_or(0)
 }
 
 fn close_all(connections: &[TrackedEntry]) -> usize {
@@ -166,30 +228,39 @@ impl TrackedTable {
     }
 
     /// Returns false if the table is full.
-    fn expect(&mut self, client: u64, now: Instant) -> bool {
+    fn expect(&mut self, client: u64, backoff: Backoff, now: Instant) -> bool {
         if self.expected.len() >= MAX_EXPECTED_CLIENTS {
             return false;
         }
         let clients = self.expected.entry(client);
-        let clients = clients.or_insert(ExpectedClients { count: 0, since: now });
+        let clients = clients.or_insert(ExpectedClients {
+            count: 0,
+            since: now,
+            backoff,
+        });
         clients.count += 1;
+        clients.backoff = backoff;
         clients.since = now;
         true
     }
 
-    fn take_expected(&mut self, client: u64) -> bool {
-        let Some(clients) = self.expected.get_mut(&client) else {
-            return false;
-        };
+    fn take_expected(&mut self, client: u64) -> Option<Backoff> {
+        let clients = self.expected.get_mut(&client)?;
+        let backoff = clients.backoff;
         clients.count -= 1;
         if clients.count == 0 {
             self.expected.remove(&client);
         }
-        true
+        Some(backoff)
     }
 }
 
 impl TrackedConnection {
+    /// Records that the client was told to move to another member.
+    pub fn note_move(&self, now: Instant) {
+        self.connections.table.lock().moved_at = Some(now);
+    }
+
     /// Records that a write on this connection was rejected because quorum was lost.
     pub fn note_rejected_write(&self) {
         let mut table = self.connections.table.lock();
@@ -203,14 +274,13 @@ impl TrackedConnection {
 impl Drop for TrackedConnection {
     fn drop(&mut self) {
         let mut table = self.connections.table.lock();
+        table.closed_at = Some(Instant::now());
         let Some(tracked) = table.connections.remove(&self.number) else {
             return;
         };
-        // The client has already tried the other members, so its next connection is not shed either.
-        if let Some(now) = table.shed_at
-            && tracked.has_returned
-        {
-            table.expect(tracked.client, now);
+        // The backoff carries over to the client's next connection or long poll.
+        if let Some((now, backoff)) = table.shed_at.zip(tracked.backoff) {
+            table.expect(tracked.client, backoff, now);
         }
     }
 }
@@ -220,7 +290,7 @@ mod tests {
     use super::*;
 
     fn begin(connections: &Arc<ConnectionTracker>, client: &str, now: Instant) -> TrackedConnection {
-        connections.begin(client, None, Box::new(|| {}), now)
+        connections.begin(client, None, None, Box::new(|| {}), now)
     }
 
     #[test]
@@ -232,24 +302,24 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_shed_once_in_each_outage() {
+    fn a_client_that_keeps_coming_back_is_shed_less_and_less_often() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let connections = Arc::<ConnectionTracker>::default();
-        let _first = begin(&connections, "a", at(0));
-        assert_eq!(connections.shed(at(10), at(14)), 0);
-        assert_eq!(connections.shed(at(10), at(15)), 1);
+        let mut second = 0;
+        for shortest_stay in [5, 5, 5, 10, 20, 40, 80, 160, 240, 240] {
+            let arrived = second;
+            let _connection = begin(&connections, "a", at(arrived));
+            while connections.shed(start, at(second)) == 0 {
+                second += 1;
+            }
+            let stay = second - arrived;
+            assert!((shortest_stay..=shortest_stay * 3 / 2 + 1).contains(&stay), "{stay} s");
+        }
 
-        let returned = begin(&connections, "a", at(16));
-        let _newcomer = begin(&connections, "b", at(16));
-        assert_eq!(connections.shed(at(10), at(20)), 0);
-        assert_eq!(connections.shed(at(10), at(500)), 1, "only the newcomer");
-        drop(returned);
-        let _reconnected = begin(&connections, "a", at(501));
-        assert_eq!(connections.shed(at(10), at(600)), 0);
-
+        let _connection = begin(&connections, "a", at(second));
         assert_eq!(connections.end_shedding(), 0);
-        assert_eq!(connections.shed(at(700), at(705)), 1);
+        assert_eq!(connections.shed(at(second), at(second + 5)), 1, "a new outage");
     }
 
     #[test]

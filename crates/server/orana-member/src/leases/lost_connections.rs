@@ -1,139 +1,430 @@
-//! Decides whether a closed connection shows that its client has ended. It does not if this member may be the cause,
-//! or if most connections have closed together, as they do when a proxy restarts. This file reads no clock.
+//! Decides whether a closed connection shows that its client has exited. It does not if this member may be the cause, or
+//! if many connections have closed together, as they do when a proxy restarts. This file reads no clock.
+//!
+//! | verdict | a lease that its client can resume | the lease of a Nacos connection |
+//! |---|---|---|
+//! | the client has exited | its providers may be hidden | revoked |
+//! | unclear | the same, a few seconds later | the same, a few seconds later |
+//! | the client will reconnect | ends with its period | revoked after the reconnect window |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Weak;
 use std::time::{Duration, Instant};
 
 use orana_state::LeaseId;
 
-use crate::leases::LeaseDeadlines;
+use crate::cluster::shedding::ConnectionTracker;
+use crate::leases::{LeaseDeadlines, LeaseHolder};
 use crate::runtime::panic_policy::Mutex;
 
 /// Fewer connections may be all clients of a small installation.
 const MIN_MASS_LOSS: usize = 10;
 /// After a pause, the member needs this time to notice the connections that were closed during it.
 const AFTERMATH: Duration = Duration::from_secs(1);
+/// A proxy that exits closes all of its connections within this time.
+const BURST_TIME: Duration = Duration::from_millis(500);
+/// A client whose proxy has restarted at once is back within this time, and has registered and subscribed again.
+const RECONNECT_TIME: Duration = Duration::from_secs(8);
+/// Just below the period of a connection's lease, whose expiry could start self-preservation.
+const RECONNECT_WINDOW: Duration = Duration::from_secs(28);
+/// Caps the losses without a lease, which serve only as evidence. The others are bounded by the number of leases.
+const MAX_LOSSES: usize = 100_000;
 
-/// The connections with a lease that clients have closed lately.
+/// A connection that its client, a proxy or the network has closed.
+pub struct ConnectionLoss {
+    /// The address of the client.
+    pub host: IpAddr,
+    /// The trusted proxy through which the connection has come.
+    pub proxy: Option<IpAddr>,
+    /// Whether the client has announced the end of the connection.
+    pub is_clean: bool,
+    /// The lease that the connection has kept alive.
+    pub lease: Option<LostLease>,
+}
+
+/// The lease of a closed connection.
+pub enum LostLease {
+    /// The client can resume the lease on a new connection, as with a ZooKeeper session.
+    Resumable {
+        /// The lease.
+        id: LeaseId,
+        /// The closed connection.
+        holder: Weak<dyn LeaseHolder>,
+    },
+    /// The client gets a new lease on its next connection, and registers its instances again.
+    Bound(LeaseId),
+}
+
+/// The connections that have closed lately.
 #[derive(Default)]
 pub(crate) struct LostConnections(Mutex<LossTable>);
 
+/// The leases whose clients count as gone.
 #[derive(Default)]
-struct LossTable {
-    losses: BTreeMap<LeaseId, ConnectionLoss>,
-    /// The last time at which this member did not serve its clients well.
-    disturbed_at: Option<Instant>,
+pub(crate) struct AbandonedLeases {
+    pub(crate) resumable: Vec<LeaseId>,
+    pub(crate) bound: Vec<LeaseId>,
 }
 
-struct ConnectionLoss {
+/// What a member knows about itself when it judges losses.
+pub(crate) struct LossContext<'c> {
+    pub(crate) deadlines: &'c LeaseDeadlines,
+    pub(crate) connections: &'c ConnectionTracker,
+    /// The setting `lost-connection-grace`.
+    pub(crate) grace: Duration,
+    /// In a long outage, Nacos clients are served provisionally and have no reason to reconnect.
+    pub(crate) has_lost_quorum: bool,
+}
+
+#[derive(Default)]
+struct LossTable {
+    losses: Vec<RecordedLoss>,
+    /// The last time at which this member did not serve its clients well.
+    disturbed_at: Option<Instant>,
+    /// The last loss whose client is expected back.
+    interrupted_at: Option<Instant>,
+}
+
+struct RecordedLoss {
+    loss: ConnectionLoss,
     at: Instant,
-    is_evaluated: bool,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Stage {
+    Unjudged,
+    AbandonedAt(Instant),
+    /// It only counts as evidence for the others.
+    Settled,
+}
+
+/// The connections through one proxy, or those through none, around the time of a loss.
+#[derive(Clone, Copy, Debug)]
+struct Evidence {
+    is_proxied: bool,
+    lost: usize,
+    lost_hosts: usize,
+    survivors: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Exited,
+    Unclear,
+    WillReconnect,
+}
+
+impl Evidence {
+    fn verdict(self) -> Verdict {
+        let has_lost_proxy = self.is_proxied && self.survivors == 0;
+        if (self.lost >= MIN_MASS_LOSS && self.lost > self.survivors) || (has_lost_proxy && self.lost_hosts > 1) {
+            Verdict::WillReconnect
+        } else if has_lost_proxy {
+            Verdict::Unclear
+        } else {
+            Verdict::Exited
+        }
+    }
+}
+
+impl LostLease {
+    fn id(&self) -> LeaseId {
+        match self {
+            LostLease::Resumable { id, .. } | LostLease::Bound(id) => *id,
+        }
+    }
+}
+
+impl RecordedLoss {
+    fn judged_at(&self, grace: Duration) -> Instant {
+        match self.loss.lease {
+            Some(LostLease::Resumable { .. }) => self.at + grace.max(BURST_TIME),
+            _ => self.at + BURST_TIME,
+        }
+    }
+
+    /// A client that closes its session can disconnect before the lease has ended.
+    fn counts_as_lost(&self, deadlines: &LeaseDeadlines) -> bool {
+        let has_lease = |lease: &LostLease| deadlines.get(lease.id()).is_some();
+        !self.loss.is_clean && self.loss.lease.as_ref().is_none_or(has_lease)
+    }
+
+    fn next_stage(&self, verdict: Verdict) -> Stage {
+        match (verdict, &self.loss.lease) {
+            (_, None) | (Verdict::WillReconnect, Some(LostLease::Resumable { .. })) => Stage::Settled,
+            (Verdict::Exited, _) => Stage::AbandonedAt(self.at),
+            (Verdict::Unclear, _) => Stage::AbandonedAt(self.at + RECONNECT_TIME),
+            (Verdict::WillReconnect, Some(LostLease::Bound(_))) => Stage::AbandonedAt(self.at + RECONNECT_WINDOW),
+        }
+    }
+}
+
+impl LossTable {
+    /// The verdicts on the unjudged losses that `is_due` selects, by their positions.
+    fn judge(&self, context: &LossContext<'_>, is_due: impl Fn(&RecordedLoss) -> bool) -> Vec<(usize, Verdict)> {
+        let mut by_proxy: BTreeMap<Option<IpAddr>, Evidence> = BTreeMap::new();
+        let mut verdicts = Vec::new();
+        for (position, recorded) in self.losses.iter().enumerate() {
+            if recorded.stage != Stage::Unjudged || !is_due(recorded) {
+                continue;
+            }
+            let is_resumable = matches!(recorded.loss.lease, Some(LostLease::Resumable { .. }));
+            let is_explained = self.disturbed_at.is_some_and(|at| recorded.at < at + AFTERMATH)
+                && (is_resumable || !context.has_lost_quorum);
+            let verdict = if is_explained {
+                Verdict::WillReconnect
+            } else if !recorded.counts_as_lost(context.deadlines) {
+                Verdict::Exited
+            } else {
+                let proxy = recorded.loss.proxy;
+                let evidence = by_proxy.entry(proxy);
+                evidence
+                    .or_insert_with(|| self.evidence(proxy, recorded.at, context))
+                    .verdict()
+            };
+            verdicts.push((position, verdict));
+        }
+        verdicts
+    }
+
+    fn evidence(&self, proxy: Option<IpAddr>, at: Instant, context: &LossContext<'_>) -> Evidence {
+        let is_related = |other: &&RecordedLoss| {
+            other.loss.proxy == proxy && at <= other.at + BURST_TIME && other.counts_as_lost(context.deadlines)
+        };
+        let hosts = Vec::from_iter(self.losses.iter().filter(is_related).map(|other| other.loss.host));
+        Evidence {
+            is_proxied: proxy.is_some(),
+            lost: hosts.len(),
+            lost_hosts: BTreeSet::from_iter(hosts).len(),
+            survivors: context.connections.open_since(proxy, at),
+        }
+    }
 }
 
 impl LostConnections {
-    pub(crate) fn report(&self, lease: LeaseId, at: Instant) {
-        let loss = ConnectionLoss {
-            at,
-            is_evaluated: false,
-        };
-        self.0.lock().losses.insert(lease, loss);
+    pub(crate) fn report(&self, loss: ConnectionLoss, deadlines: &LeaseDeadlines, at: Instant) {
+        match &loss.lease {
+            // The client has resumed or closed its session.
+            Some(LostLease::Resumable { id, holder }) if !deadlines.release_holder(*id, holder) => return,
+            Some(LostLease::Bound(id)) => {
+                if let Some(deadline) = deadlines.get(*id) {
+                    deadline.touch(at);
+                }
+            }
+            _ => {}
+        }
+        let mut table = self.0.lock();
+        if loss.lease.is_some() || table.losses.len() < MAX_LOSSES {
+            let stage = Stage::Unjudged;
+            table.losses.push(RecordedLoss { loss, at, stage });
+        }
     }
 
-    /// This member was paused, or has no quorum. Clients close their connections for such reasons.
+    /// This member was paused, or has no stable quorum. Clients close their connections for such reasons.
     pub(crate) fn note_disturbance(&self, now: Instant) {
         self.0.lock().disturbed_at = Some(now);
     }
 
-    /// Returns the leases whose client has not returned within `grace`, each one once.
-    pub(crate) fn take_abandoned(&self, deadlines: &LeaseDeadlines, grace: Duration, now: Instant) -> Vec<LeaseId> {
+    /// Returns the leases whose clients count as gone, each one once.
+    pub(crate) fn take_abandoned(&self, context: &LossContext<'_>, now: Instant) -> AbandonedLeases {
         let mut table = self.0.lock();
-        let disturbed_at = table.disturbed_at;
-        // A loss counts for those that follow it within the grace.
-        table
-            .losses
-            .retain(|_, loss| !loss.is_evaluated || now < loss.at + 2 * grace);
-        let mut abandoned = Vec::new();
-        let mut returned = 0;
-        for (lease, loss) in &mut table.losses {
-            let is_due = !loss.is_evaluated && now >= loss.at + grace;
-            loss.is_evaluated |= is_due;
-            let Some(deadline) = deadlines.get(*lease) else {
-                continue;
-            };
-            let is_explained = disturbed_at.is_some_and(|disturbed| loss.at < disturbed + AFTERMATH);
-            if deadline.is_connected() {
-                returned += 1;
-            } else if is_due && !is_explained && !deadline.is_renewed_after(loss.at) {
-                abandoned.push(*lease);
+        let mut held = 0;
+        for (position, verdict) in table.judge(context, |recorded| now >= recorded.judged_at(context.grace)) {
+            let recorded = &mut table.losses[position];
+            recorded.stage = recorded.next_stage(verdict);
+            held += usize::from(verdict == Verdict::WillReconnect && recorded.loss.lease.is_some());
+            if verdict != Verdict::Exited {
+                table.interrupted_at = table.interrupted_at.max(Some(table.losses[position].at));
             }
         }
-        let closed = table.losses.len();
-        drop(table);
-        if !abandoned.is_empty() && closed >= MIN_MASS_LOSS && closed + returned > deadlines.connected_count() {
+        if held >= MIN_MASS_LOSS {
             tracing::warn!(
-                connections = closed,
-                "most connections to this member have closed together: their instances stay listed until their leases \
-                 expire; check the network between the clients and this member"
+                connections = held,
+                "many connections to this member have closed together: their instances stay listed while the clients \
+                 reconnect; check the load balancer and the network between the clients and this member"
             );
-            return Vec::new();
         }
+
+        let mut abandoned = AbandonedLeases::default();
+        for recorded in &mut table.losses {
+            if !matches!(recorded.stage, Stage::AbandonedAt(due) if now >= due) {
+                continue;
+            }
+            recorded.stage = Stage::Settled;
+            match recorded.loss.lease {
+                Some(LostLease::Bound(id)) => abandoned.bound.push(id),
+                Some(LostLease::Resumable { id, .. }) => {
+                    let deadline = context.deadlines.get(id);
+                    if deadline.is_some_and(|one| !one.is_connected() && !one.is_renewed_after(recorded.at)) {
+                        abandoned.resumable.push(id);
+                    }
+                }
+                None => {}
+            }
+        }
+        let relevant_for = 2 * (context.grace + BURST_TIME);
+        table
+            .losses
+            .retain(|recorded| recorded.stage != Stage::Settled || now < recorded.at + relevant_for);
         abandoned
+    }
+
+    /// Until when clients of this member may be between two connections, so that no member knows their subscriptions.
+    /// `disconnected_at` is the last time at which this member has closed all connections itself.
+    pub(crate) fn reconnecting_until(
+        &self,
+        context: &LossContext<'_>,
+        disconnected_at: Option<Instant>,
+    ) -> Option<Instant> {
+        let table = self.0.lock();
+        let unjudged = table.judge(context, |_| true).into_iter();
+        let expected_back = unjudged.filter(|(_, verdict)| *verdict != Verdict::Exited);
+        let closed_at = context.connections.closed_at();
+        let disturbed_at = table.disturbed_at.max(disconnected_at);
+        let interruptions = [
+            table.interrupted_at,
+            expected_back.map(|(position, _)| table.losses[position].at).max(),
+            context.connections.moved_at(),
+            disturbed_at.filter(|at| closed_at.is_some_and(|closed_at| *at < closed_at + RECONNECT_TIME)),
+        ];
+        Some(interruptions.into_iter().flatten().max()? + RECONNECT_TIME)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
     use std::sync::Arc;
 
     use super::*;
-    use crate::{LeaseHolder, PendingWakeups};
+    use crate::{PendingWakeups, TrackedConnection};
 
     const GRACE: Duration = Duration::from_secs(3);
+    const PROXY: Option<IpAddr> = Some(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 100)));
 
-    struct Connection;
+    struct Holder;
 
-    impl LeaseHolder for Connection {
+    impl LeaseHolder for Holder {
         fn revoked(&self, _: &mut PendingWakeups) {}
         fn replaced(&self) {}
     }
 
-    /// The first clients close their connections, and the first of those return.
-    fn count_abandoned(clients: i64, closed: i64, returned: i64, is_disturbed: bool) -> usize {
-        let start = Instant::now();
-        let deadlines = LeaseDeadlines::default();
-        let losses = LostConnections::default();
-        let connection: Arc<dyn LeaseHolder> = Arc::new(Connection);
-        for client in 0..clients {
-            let deadline = deadlines.insert(LeaseId(client), 40_000, start);
-            if client < closed {
-                losses.report(LeaseId(client), start);
-            }
-            if client < returned || client >= closed {
-                deadline.attach(Arc::downgrade(&connection));
+    /// A member at which each client has its own host, and all losses happen at the same time.
+    struct Member {
+        deadlines: LeaseDeadlines,
+        connections: Arc<ConnectionTracker>,
+        losses: LostConnections,
+        holder: Arc<dyn LeaseHolder>,
+        survivors: Vec<TrackedConnection>,
+        lost_at: Instant,
+    }
+
+    impl Member {
+        fn new(survivors: usize, proxy: Option<IpAddr>) -> Member {
+            let start = Instant::now();
+            let connections = Arc::<ConnectionTracker>::default();
+            let connect = |client| connections.begin(client, None, proxy, Box::new(|| {}), start);
+            Member {
+                survivors: (0..survivors).map(connect).collect(),
+                connections,
+                deadlines: LeaseDeadlines::default(),
+                losses: LostConnections::default(),
+                holder: Arc::new(Holder),
+                lost_at: start + Duration::from_secs(1),
             }
         }
-        if is_disturbed {
-            losses.note_disturbance(start + GRACE / 2);
+
+        fn lose(&self, client: u8, proxy: Option<IpAddr>, is_resumable: bool, is_clean: bool) {
+            let id = LeaseId(client.into());
+            let holder = Arc::downgrade(&self.holder);
+            self.deadlines.insert(id, 40_000, self.lost_at).attach(holder.clone());
+            let loss = ConnectionLoss {
+                host: Ipv4Addr::new(10, 0, 1, client).into(),
+                proxy,
+                is_clean,
+                lease: Some(if is_resumable {
+                    LostLease::Resumable { id, holder }
+                } else {
+                    LostLease::Bound(id)
+                }),
+            };
+            self.losses.report(loss, &self.deadlines, self.lost_at);
         }
-        assert!(losses.take_abandoned(&deadlines, GRACE, start + GRACE / 2).is_empty());
-        let abandoned = losses.take_abandoned(&deadlines, GRACE, start + GRACE);
-        assert!(losses.take_abandoned(&deadlines, GRACE, start + GRACE).is_empty());
-        abandoned.len()
+
+        fn context(&self) -> LossContext<'_> {
+            LossContext {
+                deadlines: &self.deadlines,
+                connections: &self.connections,
+                grace: GRACE,
+                has_lost_quorum: false,
+            }
+        }
+
+        /// After how many seconds how many leases count as abandoned.
+        fn abandoned(&self) -> Vec<(u64, usize)> {
+            let count_at = |second| {
+                let now = self.lost_at + Duration::from_secs(second);
+                let abandoned = self.losses.take_abandoned(&self.context(), now);
+                (second, abandoned.bound.len() + abandoned.resumable.len())
+            };
+            (0..60).map(count_at).filter(|(_, count)| *count > 0).collect()
+        }
     }
 
     #[test]
-    fn a_closed_connection_counts_unless_most_have_closed_or_this_member_was_disturbed() {
-        for (clients, closed, returned, is_disturbed, abandoned) in [
-            (20, 6, 0, false, 6),
-            (20, 6, 2, false, 4),
-            (20, 6, 0, true, 0),
-            (9, 9, 0, false, 9),
-            (20, 10, 0, false, 10),
-            (20, 11, 0, false, 0),
-            (25, 20, 19, false, 0),
+    fn the_other_connections_tell_a_crash_from_a_proxy_restart() {
+        for (lost, survivors, proxy, bound_after, resumable_after) in [
+            (1, 0, None, 1, Some(3)),
+            (9, 0, None, 1, Some(3)),
+            (10, 10, None, 1, Some(3)),
+            (11, 9, None, 28, None),
+            (1, 1, PROXY, 1, Some(3)),
+            (1, 0, PROXY, 8, Some(8)),
+            (2, 0, PROXY, 28, None),
         ] {
-            let found = count_abandoned(clients, closed, returned, is_disturbed);
-            assert_eq!(found, abandoned, "{closed} of {clients}, {returned} return");
+            for (is_resumable, after) in [(false, Some(bound_after)), (true, resumable_after)] {
+                let member = Member::new(survivors, proxy);
+                (0..lost).for_each(|client| member.lose(client, proxy, is_resumable, false));
+                let is_reconnecting = member.losses.reconnecting_until(&member.context(), None).is_some();
+                let expected = Vec::from_iter(after.map(|after| (after, usize::from(lost))));
+                assert_eq!(member.abandoned(), expected, "{lost} lost, {survivors} left, {proxy:?}");
+                assert_eq!(is_reconnecting, bound_after > 1);
+                assert_eq!(member.survivors.len(), survivors);
+            }
         }
+    }
+
+    #[test]
+    fn clients_that_leave_cleanly_never_count_as_lost() {
+        let member = Member::new(1, None);
+        (0..20).for_each(|client| member.lose(client, None, false, true));
+        for client in 20..40 {
+            member.lose(client, None, true, false);
+            member
+                .deadlines
+                .remove(LeaseId(client.into()), &mut PendingWakeups::default());
+        }
+        member.lose(40, None, true, false);
+        assert_eq!(member.abandoned(), [(1, 20), (3, 1)]);
+    }
+
+    #[test]
+    fn a_loss_during_a_disturbance_is_no_crash() {
+        let member = Member::new(5, None);
+        member.lose(0, None, false, true);
+        member.lose(1, None, true, false);
+        member.losses.note_disturbance(member.lost_at);
+        assert_eq!(member.abandoned(), [(28, 1)]);
+    }
+
+    #[test]
+    fn a_client_that_resumes_its_lease_has_not_abandoned_it() {
+        let member = Member::new(5, None);
+        member.lose(0, None, true, false);
+        let deadline = member.deadlines.get(LeaseId(0)).expect("the lease exists");
+        deadline.attach(Arc::downgrade(&member.holder));
+        assert_eq!(member.abandoned(), []);
     }
 }

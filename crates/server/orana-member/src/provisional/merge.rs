@@ -168,11 +168,28 @@ impl Merge<'_> {
             return Ok(false);
         }
         self.propose_all(endings).await?;
-        let subjects: Vec<Subject> = steps.iter().map(|step| step.subject.clone()).collect();
+        let mut subjects: Vec<Subject> = steps.iter().map(|step| step.subject.clone()).collect();
+        let contacts = steps.iter().filter_map(|step| step.last_contact.as_ref());
+        subjects.extend(contacts.map(|contact| contact.instance.clone()));
         let cluster_view = exchange::collect_cluster_view(self.member, &subjects, &silent).await;
+        let replica = &self.member.replica;
+        let last_action = |subject: &Subject| {
+            replica
+                .recent_actions
+                .last(subject)
+                .max(cluster_view.last_action(subject))
+        };
         steps.retain(|step| {
-            let own = self.member.replica.recent_actions.last(&step.subject);
-            let is_superseded = step.is_superseded(own.max(cluster_view.last_action(&step.subject)));
+            let contact = step.last_contact.as_ref();
+            let has_moved = contact.is_some_and(|contact| contact.is_outdated(last_action(&contact.instance)));
+            // Should the client still be connected here, it must notice the loss and register again.
+            if has_moved
+                && let Subject::Registration(key) = &step.subject
+                && let Some(lease) = key.client
+            {
+                replica.lease_deadlines.detach(lease);
+            }
+            let is_superseded = has_moved || step.is_superseded(last_action(&step.subject));
             if is_superseded {
                 self.settled.insert(step.subject.clone());
             }

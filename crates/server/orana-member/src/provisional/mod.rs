@@ -169,11 +169,6 @@ impl LocalMember {
         let ended = {
             let mut overlay = registry.overlay.write();
             let ended = overlay.take();
-            if let Some(ended) = &ended {
-                registry
-                    .last_fork_at
-                    .fetch_max(ended.state.at().as_millis(), Ordering::Relaxed);
-            }
             registry.has_overlay.store(false, Ordering::Release);
             self.report_new_fork();
             registry.mode.send_replace(WriteMode::Replicated);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use orana_core::Timestamp;
 use orana_state::{
-    Command, CommandAction, CommandEffect, CommandOutcome, InstanceObserver, LeaseId, RegistrationKey,
+    ClientInstance, Command, CommandAction, CommandEffect, CommandOutcome, InstanceObserver, LeaseId, RegistrationKey,
     RegistrationOwner, State, Zxid,
 };
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,8 @@ pub(super) type Observers = [Arc<dyn InstanceObserver>];
 pub(super) enum Subject {
     Lease(LeaseId),
     Registration(RegistrationKey),
+    /// All registrations that a client has made for one instance, whichever member knows them.
+    Instance(ClientInstance),
 }
 
 /// The last command of a client for one subject.
@@ -77,6 +79,7 @@ impl Subject {
             CommandAction::GrantWithId { lease, .. } | CommandAction::Revoke(lease) => Some(Subject::Lease(*lease)),
             CommandAction::Register(registration) => Subject::of_key(&registration.key),
             CommandAction::Deregister { key, .. } => Subject::of_key(key),
+            CommandAction::NoteDeregistration(instance) => Some(Subject::Instance((**instance).clone())),
             _ => None,
         }
     }
@@ -95,7 +98,7 @@ impl Subject {
     /// When a state has last changed it, if it is a registration there.
     pub(super) fn stored_at(&self, state: &State) -> Option<Timestamp> {
         match self {
-            Subject::Lease(_) => None,
+            Subject::Lease(_) | Subject::Instance(_) => None,
             Subject::Registration(key) => state.registration(key).map(|stored| stored.changed_at),
         }
     }
@@ -104,6 +107,7 @@ impl Subject {
     pub(super) fn bytes(&self) -> usize {
         match self {
             Subject::Lease(_) => size_of::<Subject>(),
+            Subject::Instance(instance) => size_of::<Subject>() + instance.name_bytes(),
             Subject::Registration(key) => {
                 size_of::<Subject>() + key.namespace.len() + key.directory.len() + key.name.len()
             }
@@ -115,13 +119,17 @@ impl Subject {
         match self {
             Subject::Lease(lease) => state.lease(*lease).map(|_| *lease),
             Subject::Registration(key) => state.registration(key)?.lease,
+            Subject::Instance(_) => None,
         }
     }
 }
 
 /// Whether a command removes its subject.
 pub(super) fn is_ending(action: &CommandAction) -> bool {
-    matches!(action, CommandAction::Revoke(_) | CommandAction::Deregister { .. })
+    matches!(
+        action,
+        CommandAction::Revoke(_) | CommandAction::Deregister { .. } | CommandAction::NoteDeregistration(_)
+    )
 }
 
 /// Whether a lease owns nothing but registrations, as those of ZooKeeper clients do not.

@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orana_core::Timestamp;
-use orana_state::{Command, CommandAction, LeaseId, Registration, RegistrationKey, RegistrationOwner, State, Zxid};
+use orana_state::{
+    ClientInstance, Command, CommandAction, LeaseId, Registration, RegistrationKey, RegistrationOwner, State, Zxid,
+};
 
 use super::overlay::{Change, Numbered, Overlay, Subject, is_ending, owns_only_registrations};
 use super::recent_actions::{ClientAction, RecentActions};
@@ -21,6 +23,26 @@ pub(super) struct MergeStep {
     /// The last command of the log that the fork contains.
     base: Zxid,
     command: Command,
+    /// Set if the step creates a registration whose client may have moved to the majority.
+    pub(super) last_contact: Option<LastContact>,
+}
+
+/// When this minority has last heard from the client of an instance.
+#[derive(Clone, Debug)]
+pub(super) struct LastContact {
+    /// A [`Subject::Instance`].
+    pub(super) instance: Subject,
+    at: Timestamp,
+    /// When the replicated state has last received the same instance from another connection of the client.
+    replaced_at: Option<Timestamp>,
+}
+
+impl LastContact {
+    /// Whether the client has since registered the instance again at the majority, or has deregistered it there. The
+    /// registration that it left behind here would outlast its deregistration.
+    pub(super) fn is_outdated(&self, deregistration: Option<ClientAction>) -> bool {
+        self.replaced_at.max(deregistration.map(|action| action.at)) > Some(self.at)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,6 +101,9 @@ impl Overlay {
             let step = |kind| self.step_of_change(kind, subject, change, replicated);
             if is_ending(&change.command.action) {
                 endings.push(step(StepKind::End));
+                if let Subject::Instance(instance) = subject {
+                    endings.extend(self.plan_unseen_endings(instance, change.at, replicated, now));
+                }
             } else if let Some(kind) = self.kind_of_change(&change.command.action, replicated, now) {
                 steps.push(step(kind));
             }
@@ -230,6 +255,57 @@ impl Overlay {
         steps
     }
 
+    /// Ends the registrations that a client made at the majority before it moved here and deregistered the instance.
+    fn plan_unseen_endings(
+        &self,
+        instance: &ClientInstance,
+        at: Timestamp,
+        replicated: &State,
+        now: Timestamp,
+    ) -> Vec<MergeStep> {
+        let mut keys = replicated.registrations_of(instance);
+        keys.retain(|key| {
+            let subject = Subject::Registration(key.clone());
+            subject.stored_at(replicated) < Some(at)
+                && !self.changes.contains_key(&subject)
+                && key.client.is_none_or(|lease| !self.is_living(lease, now))
+        });
+        let plan = |key: RegistrationKey| {
+            // If a connection is alive after all, only the loss of its lease makes its client register again.
+            let (subject, action) = match key.client {
+                Some(lease) => (Subject::Lease(lease), CommandAction::Revoke(lease)),
+                None => (
+                    Subject::Registration(key.clone()),
+                    CommandAction::Deregister { key, ends_lease: true },
+                ),
+            };
+            let command = Command::of_server(action);
+            self.step_of_change(StepKind::End, &subject, &Change { at, command }, replicated)
+        };
+        keys.into_iter().map(plan).collect()
+    }
+
+    fn last_contact(&self, subject: &Subject, changed_at: Timestamp, replicated: &State) -> Option<LastContact> {
+        let Subject::Registration(key) = subject else {
+            return None;
+        };
+        let instance = self.state.client_instance(key)?;
+        let mut others = replicated.registrations_like(key);
+        others.retain(|other| {
+            let other_key = RegistrationKey {
+                client: other.client,
+                ..key.clone()
+            };
+            replicated.client_instance(&other_key).as_ref() == Some(&instance)
+        });
+        let renewed_at = self.renewed_at(subject.lease_in(&self.state)?);
+        Some(LastContact {
+            instance: Subject::Instance(instance),
+            at: renewed_at.map_or(changed_at, |renewed_at| renewed_at.max(changed_at)),
+            replaced_at: others.iter().map(|other| other.changed_at).max(),
+        })
+    }
+
     fn plan_creation(&self, key: RegistrationKey, owner: &RegistrationOwner, replicated: &State) -> Option<MergeStep> {
         let subject = Subject::Registration(key.clone());
         let change = self.changes.get(&subject).map(|change| &change.entry);
@@ -267,7 +343,11 @@ impl Overlay {
     }
 
     fn step_of_change(&self, kind: StepKind, subject: &Subject, change: &Change, replicated: &State) -> MergeStep {
+        let is_creation = kind == StepKind::Create;
         MergeStep {
+            last_contact: is_creation
+                .then(|| self.last_contact(subject, change.at, replicated))
+                .flatten(),
             subject: subject.clone(),
             kind,
             at: change.at,
@@ -289,6 +369,7 @@ pub(super) fn repeated_ending(subject: &Subject, replicated: &State, last: Optio
             key: key.clone(),
             ends_lease: key.client.is_none(),
         },
+        Subject::Instance(_) => return None,
     };
     Some(Command::of_server(action).with_client_time(ending.at))
 }

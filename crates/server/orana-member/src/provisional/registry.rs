@@ -1,6 +1,6 @@
 //! Holds the overlay of a member, and records where writes for leased instances currently go.
 
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use tokio::sync::watch;
@@ -28,8 +28,6 @@ pub(crate) struct ProvisionalRegistry {
     pub(super) has_overlay: AtomicBool,
     /// Changes only while `overlay` is locked for writing.
     pub(super) mode: watch::Sender<WriteMode>,
-    /// The time of the last fork that was dropped, in milliseconds since 1970.
-    pub(super) last_fork_at: AtomicI64,
     pub(super) merged_commands: AtomicU64,
 }
 
@@ -41,7 +39,6 @@ impl ProvisionalRegistry {
             overlay: RwLock::default(),
             has_overlay: AtomicBool::new(false),
             mode: watch::Sender::new(WriteMode::Replicated),
-            last_fork_at: AtomicI64::new(0),
             merged_commands: AtomicU64::new(0),
         }
     }

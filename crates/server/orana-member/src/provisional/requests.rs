@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State};
 
 use super::ProvisionalStatus;
@@ -50,7 +49,7 @@ impl MemberHandle {
             let mut deregistrations = 0;
             for (subject, change) in &overlay.changes {
                 if is_ending(&change.entry.command.action) {
-                    deregistrations += 1;
+                    deregistrations += usize::from(!matches!(subject, Subject::Instance(_)));
                 } else if matches!(subject, Subject::Registration(_)) && subject.lease_in(&overlay.state).is_some() {
                     registrations += 1;
                 }
@@ -74,11 +73,6 @@ impl MemberHandle {
     /// The number of provisional changes that this process has written to the log.
     pub fn merged_changes(&self) -> u64 {
         self.local.provisional.merged_commands.load(Ordering::Relaxed)
-    }
-
-    /// The latest [`State::at`] of a fork that has ended. The clock of the leader can be behind it.
-    pub fn last_fork_at(&self) -> Timestamp {
-        Timestamp::from_millis(self.local.provisional.last_fork_at.load(Ordering::Relaxed))
     }
 
     /// Whether a minority can have registrations that the log lacks. A deregistration of something unknown must be
@@ -139,18 +133,7 @@ impl MemberHandle {
     /// Ends the lease of a closed connection, and does not wait. If that fails, the lease expires. The caller must not
     /// have locked the state for writing.
     pub fn revoke_instance_lease(&self, lease: LeaseId) {
-        let command = Command::of_server(CommandAction::Revoke(lease));
-        if !self.local.may_have_overlay() {
-            return self.submit(command, 64, Arc::new(IgnoreOutcome), 0);
-        }
-        let command = command.with_client_time(wall_time());
-        if !self.local.end_in_overlay(&command) {
-            let fallback = ProvisionalFallback {
-                member: Arc::downgrade(&self.local),
-                command: command.clone(),
-            };
-            self.submit(command, 64, Arc::new(fallback), 0);
-        }
+        self.local.revoke_instance_lease(lease);
     }
 
     /// Checks that a renewal at this member counts: for the leader, or provisionally.
@@ -233,6 +216,22 @@ impl MemberHandle {
 }
 
 impl LocalMember {
+    /// See [`MemberHandle::revoke_instance_lease`].
+    pub(crate) fn revoke_instance_lease(self: &Arc<Self>, lease: LeaseId) {
+        let command = Command::of_server(CommandAction::Revoke(lease));
+        if !self.may_have_overlay() {
+            return self.submit(command, 64, Arc::new(IgnoreOutcome), 0);
+        }
+        let command = command.with_client_time(wall_time());
+        if !self.end_in_overlay(&command) {
+            let fallback = ProvisionalFallback {
+                member: Arc::downgrade(self),
+                command: command.clone(),
+            };
+            self.submit(command, 64, Arc::new(fallback), 0);
+        }
+    }
+
     async fn propose_with_capacity(&self, command: Command) -> Result<CommandOutcome, MemberError> {
         self.proposer.wait_for_capacity().await;
         self.propose(command).await

@@ -163,6 +163,11 @@ impl RaftEngine {
         self.raft().runtime_config().tick(false);
     }
 
+    /// Sets whether this member starts elections. It votes in either case.
+    pub(crate) fn set_may_campaign(&self, may_campaign: bool) {
+        self.raft().runtime_config().elect(may_campaign);
+    }
+
     /// Waits until there is a leader and this member has applied the log up to `index`, or the whole log.
     pub(crate) async fn wait_until_ready(
         &self,
@@ -424,6 +429,9 @@ pub(super) fn config() -> Config {
         // A leader that restarts may have lost entries that were sent to others before they were durable
         // here. It must not write other entries with the same term and index.
         enable_leader_restore: Some(false),
+        // A follower whose disk was restored from an older copy lacks entries that it has acknowledged. The leader logs
+        // a warning and sends them again, as any new leader would.
+        allow_log_reversion: Some(true),
         ..Config::default()
     }
 }

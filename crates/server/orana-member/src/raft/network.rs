@@ -50,6 +50,7 @@ pub(crate) mod method {
     /// A question about data that each member keeps for itself.
     pub(crate) const QUERY: u8 = 17;
     pub(crate) const HAS_QUORUM: u8 = 18;
+    pub(crate) const RESYNC: u8 = 19;
 }
 
 /// Maximum time until a follower has received and flushed entries. The engine sends them again after an

@@ -141,8 +141,8 @@ impl SurvivingMember {
         }
     }
 
-    /// Makes this member the only one of a new cluster, and returns the id of the cluster. Sessions and their
-    /// nodes stay.
+    /// Makes this member the only one of a new cluster, and returns the id of the cluster. The nodes of ZooKeeper
+    /// sessions stay for one session timeout, but no session can be resumed.
     ///
     /// # Errors
     /// [`RecoveryError`] if the data cannot be written. The call can be repeated.
@@ -153,7 +153,7 @@ impl SurvivingMember {
             ..self.identity
         };
         let mut state = std::mem::take(&mut *self.replica.state.write());
-        state.prepare_for_new_cluster(wall_time());
+        state.prepare_for_new_cluster(wall_time(), cluster.0 as u8);
         self.log.start_cluster(&self.store, identity, state)?;
         Ok(cluster)
     }

@@ -4,9 +4,12 @@
 //! `simulation` feature, which release builds leave out, every check in this module is constant and compiles to nothing.
 
 use std::cell::Cell;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_state::LeaseId;
+
+pub use super::clock::SteadyClock;
 
 /// A deliberate bug. Each one proves that the simulator can detect its kind of failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +48,8 @@ pub enum Bug {
 pub trait Simulator {
     /// The bug that this run plants, if any.
     fn planted_bug(&self) -> Option<Bug>;
+    /// The clock of the running process; `None` outside of any process.
+    fn clock(&self) -> Option<Arc<SteadyClock>>;
     /// How long the next flush takes.
     fn disk_delay(&self) -> Duration;
     /// The free space on the disk, in bytes.

@@ -35,9 +35,11 @@ mod reclaimer;
 mod records;
 mod recovery;
 mod reopening;
+pub(crate) mod resync;
 mod snapshots;
 mod temp_files;
 
+use crate::cluster::fingerprint::MemberFingerprint;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -295,6 +297,24 @@ impl MemberStore {
             let since = u64::from_be_bytes(since.try_into().ok()?);
             Some((u64::from_be_bytes(*cluster), since))
         }))
+    }
+
+    /// Saves the fingerprint with which this member has had quorum. Durable on return.
+    pub(crate) fn save_fingerprint(&self, fingerprint: MemberFingerprint) -> Result<(), StoreError> {
+        let bytes = postcard::to_allocvec(&fingerprint).map_err(std::io::Error::other);
+        let bytes = bytes.context("encode the fingerprint in", &self.directory)?;
+        self.records.put(RecordKind::Fingerprint, &bytes)
+    }
+
+    /// `None` if this member has never had quorum, or another version has saved the fingerprint in another format.
+    pub(crate) fn fingerprint(&self) -> Result<Option<MemberFingerprint>, StoreError> {
+        let saved = self.records.get(RecordKind::Fingerprint)?;
+        Ok(saved.and_then(|bytes| postcard::from_bytes(&bytes).ok()))
+    }
+
+    /// Makes the next start set this store aside and begin with an empty one. Durable on return.
+    pub(crate) fn mark_for_resync(&self) -> Result<(), StoreError> {
+        resync::mark(&self.directory)
     }
 
     /// Saves the Raft vote. Durable on return.

@@ -22,10 +22,18 @@ pub(super) enum RecordKind {
     Snapshot = 3,
     Member = 4,
     Removal = 5,
+    Fingerprint = 6,
 }
 
 impl RecordKind {
-    const ALL: [Self; 5] = [Self::Vote, Self::Purged, Self::Snapshot, Self::Member, Self::Removal];
+    const ALL: [Self; 6] = [
+        Self::Vote,
+        Self::Purged,
+        Self::Snapshot,
+        Self::Member,
+        Self::Removal,
+        Self::Fingerprint,
+    ];
 
     fn key(self) -> [u8; 1] {
         [self as u8]

@@ -21,6 +21,8 @@ impl PeerListener for BrokenListener {
 async fn a_member_stops_waiting_for_its_cluster_when_a_critical_task_fails() {
     let directory = tempfile::tempdir().expect("a directory");
     let cluster = ClusterConfig {
+        fingerprint: Default::default(),
+        may_start_without_quorum: false,
         listen: Box::new(|| Ok(Box::new(BrokenListener) as Box<dyn PeerListener>)),
         transport: Arc::new(TcpTransport),
         peers: Vec::new(),

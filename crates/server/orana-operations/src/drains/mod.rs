@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!  StartDrain ─▶ plan.rs ─▶ record.rs in the state ─▶ progress.rs:
-//!  telling ── every subscriber has read the new list ─▶ applying ── the apply time has passed ─▶ safe
+//!  notifying ── every subscriber has read the new list ─▶ applying ── the apply time has passed ─▶ safe
+//!            └─ a member or a site stays unreachable ───▶ applying ──────────────────────────────▶ unverified
 //! ```
 //!
 //! With several sites, `forecast.rs` decides whether another one takes over, and the subscribers include those of the
@@ -12,6 +13,7 @@ mod followers;
 mod forecast;
 mod plan;
 mod preview;
+mod process_exit;
 mod progress;
 mod record;
 mod reporter;
@@ -44,6 +46,7 @@ use record::is_own_instance;
 use target::{DrainTarget, not_drained};
 
 pub(crate) use followers::FollowerContacts;
+pub(crate) use process_exit::Deregistrations;
 pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;
 pub(crate) use shown_copies::ShownCopies;
@@ -140,6 +143,8 @@ impl Operations {
         request: &StartDrain,
     ) -> OperationResult<DrainStatus> {
         let address = target.id();
+        // A deployment may have just seen the replacement at another member.
+        self.catch_up_with_cluster().await?;
         // Each round is lost only to another drain that has succeeded.
         loop {
             // Before the snapshot, whose services then include all drains up to this one.
@@ -172,7 +177,7 @@ impl Operations {
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
     pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> OperationResult<DrainStatus> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
-        let address = self.member.read(|state| target.find(state, caller))?;
+        let address = self.find_drain(caller, &target).await?;
         let TimeSpan(wait) = request.wait.unwrap_or_default();
         let deadline = Instant::now() + wait.min(MAX_WAIT);
         loop {
@@ -181,11 +186,34 @@ impl Operations {
                 .filter(|drain| drain.is_visible(caller))
                 .ok_or_else(|| not_drained(&address))?;
             let progress = self.observe_drain(&drain).await;
-            if progress.is_safe(wall_time()) || Instant::now() >= deadline || *self.stopping.borrow() {
+            if progress.state.is_finished() || Instant::now() >= deadline || *self.stopping.borrow() {
                 return self.describe_progress(caller, &drain, progress).await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
+    async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> OperationResult<String> {
+        let find = |state: &State| {
+            let id = target.find(state, caller)?;
+            OperationResult::Ok((state.record(Area::Drains, &[&id]).is_some(), id))
+        };
+        if let Ok((true, id)) = self.member.read(find) {
+            return Ok(id);
+        }
+        self.catch_up_with_cluster().await?;
+        self.member.read(find).map(|(_, id)| id)
+    }
+
+    async fn catch_up_with_cluster(&self) -> OperationResult<()> {
+        if self.member.has_lost_quorum() {
+            self.member.check_quorum()?;
+        }
+        if self.member.has_other_members() {
+            self.member.catch_up().await?;
+        }
+        Ok(())
     }
 
     /// Lists a drained address again.

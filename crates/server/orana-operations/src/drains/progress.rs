@@ -16,16 +16,15 @@ use orana_state::{Address, Zxid};
 
 use super::DrainRecord;
 use super::forecast::serving_providers;
+use super::process_exit::{AddressObservation, ProcessWatch, RunningProcess};
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_protocol_kind;
 use crate::{OperationResult, Operations};
 
-/// After this time, the clients of a member that does not answer have moved to another one. The slowest ones are
-/// Eureka clients, which need two polls.
-const MOVE_TIME: Duration = Duration::from_secs(70);
-/// After this time, a process without registrations does not reconnect any more.
-const RECONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a drain waits for a member that does not respond. By then, the clients that can reach another member have
+/// moved. The slowest ones are Eureka clients, which need two polls.
+const MAX_MEMBER_WAIT: Duration = Duration::from_secs(70);
 
 /// What this member has seen of each drain, by the command that has created it.
 #[derive(Default)]
@@ -33,12 +32,21 @@ pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
 
 #[derive(Default)]
 pub(super) struct DrainTimes {
-    /// Since when all subscribers have the new list.
-    notified_at: Option<Timestamp>,
-    /// Since when each of these members does not answer.
-    unresponsive_since: BTreeMap<String, Timestamp>,
-    /// When the drained process was last registered.
-    process_seen_at: Option<Timestamp>,
+    /// When all subscribers have, or will have, the new list. It is set once all members have confirmed the subscribers
+    /// that they know, and allows for the clients that were missing then. A later interruption takes no list away.
+    notified: Option<Notification>,
+    /// Since when some member has failed to confirm that.
+    unconfirmed_since: Option<Timestamp>,
+    /// The members that were missing clients when `notified` was set.
+    awaited_members: Vec<String>,
+    process: ProcessWatch,
+}
+
+#[derive(Clone, Copy)]
+struct Notification {
+    at: Timestamp,
+    /// False if the drain has only stopped waiting for a member or a site.
+    is_verified: bool,
 }
 
 pub(super) struct DrainProgress {
@@ -46,97 +54,96 @@ pub(super) struct DrainProgress {
     /// The subscribers with an old list.
     behind: Vec<Arc<Subscriber>>,
     unresponsive_members: Vec<String>,
+    members_missing_clients: Vec<String>,
     followers: Vec<FollowerDrain>,
-    /// The time from which a stop is safe.
+    pub(super) state: DrainState,
+    /// Whether all members and sites have confirmed the state.
+    pub(super) is_verified: bool,
+    /// The time at which the wait ends.
     safe_at: Option<Timestamp>,
 }
 
-impl DrainProgress {
-    pub(super) fn is_safe(&self, now: Timestamp) -> bool {
-        self.state(now) == DrainState::Safe
-    }
-
-    /// Whether all subscribers have the new list.
-    pub(super) fn is_notified(&self) -> bool {
-        self.safe_at.is_some()
-    }
-
-    fn state(&self, now: Timestamp) -> DrainState {
-        match self.safe_at {
-            None => DrainState::Notifying,
-            Some(safe_at) if now < safe_at => DrainState::Applying,
-            Some(_) => DrainState::Safe,
+/// The oldest list of each client. A client that follows several services is notified once it has all of their lists.
+fn oldest_lists(by_directory: Vec<Vec<Arc<Subscriber>>>) -> Vec<Arc<Subscriber>> {
+    let mut by_client: BTreeMap<_, Arc<Subscriber>> = BTreeMap::new();
+    for subscriber in by_directory.into_iter().flatten() {
+        let oldest = by_client
+            .entry(subscriber.client())
+            .or_insert_with(|| subscriber.clone());
+        if subscriber.revision < oldest.revision {
+            *oldest = subscriber;
         }
     }
+    by_client.into_values().collect()
 }
 
 impl DrainTimes {
-    /// Whether a member that does not answer may still have clients.
-    fn may_have_unknown_clients(&mut self, unresponsive_members: &[String], now: Timestamp) -> bool {
-        self.unresponsive_since
-            .retain(|member, _| unresponsive_members.contains(member));
-        for member in unresponsive_members {
-            self.unresponsive_since.entry(member.clone()).or_insert(now);
-        }
-        self.unresponsive_since.values().any(|since| now - *since < MOVE_TIME)
-    }
-
-    /// Without quorum, the clients of the silent members need not move.
     pub(super) fn progress(
         &mut self,
         drain: &DrainRecord,
-        report: SubscriberReport,
+        mut report: SubscriberReport,
         followers: Vec<FollowerDrain>,
-        has_quorum: bool,
         now: Timestamp,
     ) -> DrainProgress {
-        if !has_quorum {
-            self.unresponsive_since.clear();
-        }
-        // A client that follows several services is told once it has all of their lists.
-        let mut by_client: BTreeMap<_, Arc<Subscriber>> = BTreeMap::new();
-        for subscriber in report.by_directory.into_iter().flatten() {
-            let oldest = by_client
-                .entry(subscriber.client())
-                .or_insert_with(|| subscriber.clone());
-            if subscriber.revision < oldest.revision {
-                *oldest = subscriber;
-            }
-        }
-        let subscribers = by_client.len();
-        let behind: Vec<_> = by_client
-            .into_values()
-            .filter(|subscriber| subscriber.revision < drain.created.0 && !has_bug(Bug::HastyDrain))
-            .collect();
-        let may_have_others = self.may_have_unknown_clients(&report.unresponsive_members, now);
-        let are_followers_done = followers.iter().all(|follower| {
+        let mut behind = oldest_lists(std::mem::take(&mut report.by_directory));
+        let subscribers = behind.len();
+        behind.retain(|subscriber| subscriber.revision < drain.created.0 && !has_bug(Bug::HastyDrain));
+        let is_open = |follower: &FollowerDrain| {
             matches!(
                 follower.state,
-                FollowerDrainState::Notified | FollowerDrainState::Expired
+                FollowerDrainState::Notifying | FollowerDrainState::NoResponse
             )
-        });
-        self.notified_at = if behind.is_empty() && !may_have_others && are_followers_done {
-            self.notified_at.or(Some(now))
-        } else {
-            None
         };
+        self.note_members(&report, !behind.is_empty() || followers.iter().any(is_open), now);
+
+        let notified = self.notified.filter(|notified| notified.at <= now);
+        let safe_at = notified.map(|notified| notified.at + drain.apply_time());
+        let is_verified = notified.is_some_and(|notified| notified.is_verified)
+            && followers.iter().all(|one| one.state == FollowerDrainState::Notified);
+        let state = match safe_at {
+            None => DrainState::Notifying,
+            Some(safe_at) if now < safe_at => DrainState::Applying,
+            Some(_) if is_verified => DrainState::Safe,
+            Some(_) => DrainState::Unverified,
+        };
+        if notified.is_some() {
+            self.awaited_members.clear();
+        }
         DrainProgress {
             subscribers,
             behind,
             unresponsive_members: report.unresponsive_members,
+            members_missing_clients: self.awaited_members.clone(),
             followers,
-            safe_at: self.notified_at.map(|notified_at| notified_at + drain.apply_time()),
+            state,
+            is_verified,
+            safe_at,
         }
     }
 
-    /// `running` has the start times of the processes that are registered at the address.
-    fn has_process_exited(&mut self, drain: &DrainRecord, running: &[Timestamp], now: Timestamp) -> bool {
-        if running.iter().any(|started_at| drain.processes.contains(started_at)) {
-            self.process_seen_at = Some(now);
-            return false;
+    /// `is_pending` is true while a subscriber or a site is known to have the old list.
+    fn note_members(&mut self, report: &SubscriberReport, is_pending: bool, now: Timestamp) {
+        if is_pending {
+            self.notified = None;
         }
-        let seen_at = *self.process_seen_at.get_or_insert(now);
-        !running.is_empty() || now - seen_at > RECONNECT_TIMEOUT
+        if self.notified.is_some_and(|notified| notified.is_verified) {
+            return;
+        }
+        if report.unresponsive_members.is_empty() {
+            self.unconfirmed_since = None;
+            let missing = &report.members_missing_clients;
+            let delay = missing.iter().map(|(_, delay)| *delay).max().unwrap_or_default();
+            self.awaited_members = missing.iter().map(|(member, _)| member.clone()).collect();
+            self.notified = (!is_pending).then_some(Notification {
+                at: now + delay,
+                is_verified: true,
+            });
+        } else if now - *self.unconfirmed_since.get_or_insert(now) >= MAX_MEMBER_WAIT && !is_pending {
+            self.notified.get_or_insert(Notification {
+                at: now,
+                is_verified: false,
+            });
+        }
     }
 }
 
@@ -187,13 +194,10 @@ impl Operations {
         let report = self.catalog.subscribers(&drain.directories, drain.created.0).await;
         let followers = self.observe_followers(drain).await;
         let mut observations = self.drains.0.lock();
-        observations.entry(drain.created).or_default().progress(
-            drain,
-            report,
-            followers,
-            self.member.has_quorum(),
-            wall_time(),
-        )
+        observations
+            .entry(drain.created)
+            .or_default()
+            .progress(drain, report, followers, wall_time())
     }
 
     /// The subscribers at this site.
@@ -247,7 +251,10 @@ impl Operations {
             let snapshot = self.catalog.snapshot().await?;
             serves_elsewhere = DrainTarget::parse(&drain.id(), None)?.serves_elsewhere(&snapshot, caller);
         }
-        let state = progress.state(wall_time());
+        let state = progress.state;
+        // A server without other members has no peer address.
+        let missing = progress.members_missing_clients.iter();
+        let members_missing_clients = missing.map(|address| self.member_name(address)).collect();
         Ok(DrainStatus {
             drain: drain.describe(),
             state,
@@ -257,6 +264,7 @@ impl Operations {
             followers: progress.followers,
             taken_over_by,
             unresponsive_members: progress.unresponsive_members,
+            members_missing_clients,
             serves_elsewhere,
             calls_last_minute: self.calls_at(&drain.address).await,
         })
@@ -272,14 +280,14 @@ impl Operations {
                 .0
                 .lock()
                 .get(&drain.created)
-                .is_some_and(|times| times.notified_at.is_some());
+                .is_some_and(|times| times.notified.is_some());
             if !is_notified {
                 self.observe_drain(drain).await;
             }
         }
     }
 
-    /// The reason why a drain is over at the time `now`.
+    /// The reason why a drain is over. `now` is the [expiry time](orana_member::MemberHandle::expiry_time).
     pub(crate) async fn drain_end_reason(
         &self,
         drain: &DrainRecord,
@@ -297,13 +305,19 @@ impl Operations {
             .instances_at(&address)
             .filter(|(service, _)| drain.holds_in(&service.id.namespace))
             .flat_map(|(_, instance)| &instance.registrations);
-        let running: Vec<Timestamp> = registrations.map(|registration| registration.started_at).collect();
+        let running = registrations.map(|registration| RunningProcess {
+            started_at: registration.started_at,
+            reports_start: registration.reports_start,
+            lease: registration.lease,
+        });
+        let observation = AddressObservation {
+            running: running.collect(),
+            revision: Zxid(snapshot.revision),
+            last_deregistration: self.deregistrations.last_at(&address),
+        };
         let mut observations = self.drains.0.lock();
-        let has_ended = observations
-            .entry(drain.created)
-            .or_default()
-            .has_process_exited(drain, &running, now);
-        Ok(has_ended.then_some("the process has exited"))
+        let process = &mut observations.entry(drain.created).or_default().process;
+        Ok(process.observe(drain, &observation, wall_time()))
     }
 }
 
@@ -317,7 +331,6 @@ mod tests {
         DrainRecord {
             created: Zxid(10),
             apply_ms: 500,
-            processes: [Timestamp::from_millis(7)].into(),
             ..DrainRecord::default()
         }
     }
@@ -339,50 +352,72 @@ mod tests {
                 .map(|revision| vec![subscriber(revision).into()])
                 .collect(),
             unresponsive_members: vec!["10.0.0.9:7711".to_owned(); unresponsive_members],
+            members_missing_clients: Vec::new(),
+        }
+    }
+
+    /// Each step has the time in milliseconds, the revisions, the number of unresponsive members and the expected state.
+    fn check(steps: &[(i64, [i64; 2], usize, DrainState)]) {
+        let mut times = DrainTimes::default();
+        for (now, revisions, unresponsive_members, expected) in steps {
+            let report = report(revisions, *unresponsive_members);
+            let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_millis(*now));
+            assert_eq!((progress.state, progress.subscribers), (*expected, 1), "at {now}");
         }
     }
 
     #[test]
     fn a_drain_is_safe_some_time_after_all_subscribers_have_all_lists() {
-        let mut times = DrainTimes::default();
-        for (now, revisions, unresponsive_members, expected) in [
+        check(&[
             (0, [10, 9], 0, DrainState::Notifying),
             (100, [10, 10], 0, DrainState::Applying),
             (599, [10, 11], 0, DrainState::Applying),
             (600, [10, 11], 0, DrainState::Safe),
-            (700, [10, 11], 1, DrainState::Notifying),
-            (70_699, [10, 11], 1, DrainState::Notifying),
-            (70_700, [10, 11], 1, DrainState::Applying),
-            (71_200, [10, 11], 1, DrainState::Safe),
-        ] {
-            let now = Timestamp::from_millis(now);
-            let progress = times.progress(
-                &drain(),
-                report(&revisions, unresponsive_members),
-                Vec::new(),
-                true,
-                now,
-            );
-            assert_eq!((progress.state(now), progress.subscribers), (expected, 1), "at {now}");
-        }
+            (700, [10, 11], 1, DrainState::Safe),
+            (800, [9, 11], 0, DrainState::Notifying),
+        ]);
     }
 
     #[test]
-    fn a_member_without_quorum_never_says_that_a_stop_is_safe() {
+    fn an_unreachable_member_makes_a_drain_unverified_until_it_returns() {
+        check(&[
+            (0, [10, 10], 1, DrainState::Notifying),
+            (69_999, [10, 10], 1, DrainState::Notifying),
+            (70_000, [10, 10], 1, DrainState::Applying),
+            (70_500, [10, 10], 1, DrainState::Unverified),
+            (80_000, [10, 9], 1, DrainState::Notifying),
+            (90_000, [10, 10], 0, DrainState::Applying),
+            (90_500, [10, 10], 0, DrainState::Safe),
+        ]);
+    }
+
+    #[test]
+    fn a_drain_waits_for_the_clients_that_were_missing_and_not_for_later_ones() {
         let mut times = DrainTimes::default();
-        for now in [0, 100_000, 200_000].map(Timestamp::from_millis) {
-            let progress = times.progress(&drain(), report(&[], 2), Vec::new(), false, now);
-            assert_eq!(progress.state(now), DrainState::Notifying);
+        for (second, expected) in [
+            (0, DrainState::Notifying),
+            (39, DrainState::Notifying),
+            (40, DrainState::Applying),
+            (41, DrainState::Safe),
+        ] {
+            let report = SubscriberReport {
+                members_missing_clients: vec![("b:7711".to_owned(), Duration::from_secs(40))],
+                ..report(&[], 0)
+            };
+            let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_secs(second));
+            assert_eq!(progress.state, expected, "at {second} s");
+            assert_eq!(progress.members_missing_clients.is_empty(), second >= 40);
         }
     }
 
     #[test]
-    fn a_drain_waits_for_each_follower_that_may_still_show_the_instance() {
+    fn only_a_confirmation_from_each_follower_makes_a_drain_safe() {
         for (state, expected) in [
             (FollowerDrainState::Notifying, DrainState::Notifying),
             (FollowerDrainState::NoResponse, DrainState::Notifying),
-            (FollowerDrainState::Notified, DrainState::Applying),
-            (FollowerDrainState::Expired, DrainState::Applying),
+            (FollowerDrainState::Notified, DrainState::Safe),
+            (FollowerDrainState::Unverified, DrainState::Unverified),
+            (FollowerDrainState::Expired, DrainState::Unverified),
         ] {
             let follower = FollowerDrain {
                 site: "west".to_owned(),
@@ -391,25 +426,12 @@ mod tests {
                 waits_until: Timestamp::UNIX_EPOCH,
                 without_provider: Vec::new(),
             };
-            let progress =
-                DrainTimes::default().progress(&drain(), report(&[], 0), vec![follower], true, Timestamp::UNIX_EPOCH);
-            assert_eq!(progress.state(Timestamp::UNIX_EPOCH), expected, "{state}");
-        }
-    }
-
-    #[test]
-    fn a_process_has_ended_when_another_one_registers_or_it_stays_away() {
-        let mut times = DrainTimes::default();
-        for (now, running, expected) in [
-            (0, &[7][..], false),
-            (1, &[7, 8], false),
-            (60_001, &[], false),
-            (60_002, &[], true),
-            (2, &[8], true),
-        ] {
-            let now = Timestamp::from_millis(now);
-            let running: Vec<Timestamp> = running.iter().copied().map(Timestamp::from_millis).collect();
-            assert_eq!(times.has_process_exited(&drain(), &running, now), expected, "at {now}");
+            let mut times = DrainTimes::default();
+            let [_, later] = [0, 1].map(|second| {
+                let followers = vec![follower.clone()];
+                times.progress(&drain(), report(&[], 0), followers, Timestamp::from_secs(second))
+            });
+            assert_eq!(later.state, expected, "{state}");
         }
     }
 }

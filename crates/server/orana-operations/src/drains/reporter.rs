@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use orana_api::TimeSpan;
 use orana_api::client::ApiClient;
-use orana_api::drains::DrainConsumers;
+use orana_api::drains::{DrainConsumers, DrainState};
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
 use orana_catalog::{LinkRecord, ServiceId, Snapshot, SubscriberReport};
 use orana_core::Backoff;
@@ -118,6 +118,7 @@ impl FollowedDrain {
         let mut report = DrainReport {
             revision,
             is_notified: false,
+            is_unverified: false,
             consumers: DrainConsumers::default(),
             without_provider: Vec::new(),
         };
@@ -139,8 +140,9 @@ impl FollowedDrain {
             .collect();
         report.without_provider = services_without_provider(&catalog.snapshot().await?, &followed);
         let times = &mut self.times;
-        let progress = times.progress(arrived, subscribers, Vec::new(), member.has_quorum(), wall_time());
-        report.is_notified = progress.is_notified();
+        let progress = times.progress(arrived, subscribers, Vec::new(), wall_time());
+        report.is_notified = progress.state != DrainState::Notifying;
+        report.is_unverified = report.is_notified && !progress.is_verified;
         report.consumers = operations.describe_consumers(arrived, &progress).await?;
         Ok(report)
     }

@@ -138,7 +138,7 @@ impl ListeningPort {
             server: socket.local_addr().ok()?,
             is_loopback_port: is_loopback(self.address),
             is_encrypted: false,
-            is_proxied: self.admission.proxies.contains(peer.ip()),
+            proxy: self.admission.proxies.contains(peer.ip()).then(|| peer.ip()),
             is_forwarded: false,
         };
         self.admission.admit(self.kind, route, Instant::now())
@@ -151,7 +151,7 @@ impl ListeningPort {
         stopping: watch::Receiver<bool>,
     ) -> Option<(OpenedConnection, ConnectionSlot)> {
         let route = slot.0.route();
-        if route.is_proxied
+        if route.proxy.is_some()
             && let Some(header) = supervise(&slot.0, &stopping, self.read_proxy_header(&mut socket)).await?
         {
             // The place was that of the proxy. The client must fit into its own limit.

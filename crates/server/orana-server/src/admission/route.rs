@@ -19,8 +19,8 @@ pub(crate) struct ClientRoute {
     pub(super) is_loopback_port: bool,
     /// Whether the client uses TLS, with the server or with a trusted proxy.
     pub(crate) is_encrypted: bool,
-    /// Whether the connection comes from a trusted proxy.
-    pub(crate) is_proxied: bool,
+    /// The trusted proxy from which the connection comes.
+    pub(crate) proxy: Option<IpAddr>,
     /// Whether any proxy says that it has forwarded the client.
     pub(crate) is_forwarded: bool,
 }
@@ -41,7 +41,7 @@ impl ClientRoute {
             address: self.client.ip(),
             is_loopback_port: self.is_loopback_port && !self.is_forwarded,
             is_encrypted: self.is_encrypted,
-            is_proxied: self.is_proxied,
+            is_proxied: self.proxy.is_some(),
         }
     }
 
@@ -175,7 +175,7 @@ mod tests {
             server: "127.0.0.1:2".parse().unwrap(),
             is_loopback_port: true,
             is_encrypted: false,
-            is_proxied: false,
+            proxy: None,
             is_forwarded: false,
         };
         proxies.follow_headers(route, &headers)

@@ -20,7 +20,7 @@ fn route(host: u8) -> ClientRoute {
         server: ([10, 0, 0, 0], 2).into(),
         is_loopback_port: false,
         is_encrypted: false,
-        is_proxied: false,
+        proxy: None,
         is_forwarded: false,
     }
 }

@@ -88,6 +88,8 @@ pub(super) async fn cluster_config(
         join: config.join.clone(),
         peer_address: config.peer_address.clone().or(bound.map(|address| address.to_string())),
         client_address: config.client_address.clone(),
+        fingerprint: super::fingerprint::of(config),
+        may_start_without_quorum: config.start_without_quorum,
         claimed_log_format: u32::try_from(config.test_upgrade_format)
             .ok()
             .filter(|format| *format > 0),

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use orana_access::AccessControl;
 use orana_api::sites::SiteLink;
 use orana_catalog::Catalog;
-use orana_member::MemberHandle;
 use orana_member::panic_policy::PANICKED_REQUESTS;
+use orana_member::{MemberHandle, StateCheck};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -48,6 +48,12 @@ pub(super) fn render(
         .gauge("members", member.members().len() as u64);
     page.about("Committed log entries that this member has not applied yet")
         .gauge("lag_entries", status.lag);
+    page.about("How far the system clock of this host is ahead of the time of the cluster; negative if it is behind")
+        .seconds("clock_skew", status.clock_skew_ms as f64 / 1000.0);
+    page.about("1 if a quorum agrees on a state that differs from this member's, so that it needs a resync")
+        .gauge("state_outvoted", u64::from(status.state_check == StateCheck::Outvoted));
+    page.about("1 if this member's state differs from another member's, and no quorum of one build decides the matter")
+        .gauge("state_disputed", u64::from(status.state_check == StateCheck::Disputed));
     page.about("Seconds since the server started")
         .gauge("uptime_seconds", status.uptime.as_secs());
     page.about("Read requests and blocking steps of background tasks that failed because of a bug in Orana")

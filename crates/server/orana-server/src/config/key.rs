@@ -496,6 +496,12 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Switch(|c| &mut c.provisional_registrations),
     },
     SettingKey {
+        name: "start-without-quorum",
+        doc: "Become ready without quorum even if the binary, settings or certificates have changed since this member \
+              last had quorum",
+        field: SettingField::Flag(|c| &mut c.start_without_quorum),
+    },
+    SettingKey {
         name: "site",
         doc: "Name of this cluster among the sites that follow one another, such as east; the same at all members",
         field: SettingField::SiteName(|c| &mut c.site),

@@ -4,7 +4,20 @@
 use std::fmt;
 
 use super::key::SettingField;
-use super::{LoadedConfig, SettingOrigin};
+use super::{KEYS, LoadedConfig, ServerConfig, SettingOrigin};
+
+/// Changing one of these cannot cost a member its quorum, and operators do so in the middle of an outage.
+const HARMLESS_SETTINGS: [&str; 4] = ["data", "log-format", "log-level", "start-without-quorum"];
+
+impl ServerConfig {
+    /// The values of all other settings, one per line.
+    pub(crate) fn cluster_settings(&self) -> String {
+        // The table accesses fields for writing, too.
+        let mut config = self.clone();
+        let keys = KEYS.iter().filter(|key| !HARMLESS_SETTINGS.contains(&key.name));
+        keys.map(|key| key.format(&mut config) + "\n").collect()
+    }
+}
 
 impl fmt::Display for LoadedConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -68,7 +68,9 @@ impl ConnectionHandler {
         if is_browser {
             forbid_embedding(response.headers_mut());
         }
-        if version == Version::HTTP_11 && self.client.is_near_deadline(Instant::now()) {
+        // A load balancer chooses a member for each connection, so a client has to open a new one to get elsewhere.
+        let is_shedding = self.site.routes.get().is_some_and(|routes| routes.member.is_shedding());
+        if version == Version::HTTP_11 && (is_shedding || self.client.is_near_deadline(Instant::now())) {
             let close = HeaderValue::from_static("close");
             response.headers_mut().insert(header::CONNECTION, close);
         }

@@ -123,10 +123,10 @@ impl HttpSite {
             .ok_or_else(|| format!("starting: {}", *self.starting.borrow()))
     }
 
-    /// Why clients cannot read here; `None` if they can.
+    /// Why clients should not come here; `None` if this member is ready.
     fn reason_not_ready(&self) -> Option<String> {
         match self.running() {
-            Ok(routes) => routes.member.removal(),
+            Ok(routes) => routes.member.reason_not_ready(),
             Err(reason) => Some(reason),
         }
     }

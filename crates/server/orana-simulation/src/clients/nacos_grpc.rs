@@ -2,6 +2,8 @@
 //! or subscription.
 
 use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -49,6 +51,8 @@ struct Connection {
     requests: SendRequest<Bytes>,
     /// The bodies of acknowledged pushes. It closes with the connection.
     pushes: mpsc::Receiver<Value>,
+    /// Set when the server has asked the client to move.
+    is_reset: Arc<AtomicBool>,
     _tasks: JoinSet<Option<()>>,
 }
 
@@ -105,7 +109,12 @@ impl NacosGrpcClient {
     }
 
     pub(crate) async fn call(&mut self, kind: &str, body: Value) -> Reply<Value> {
-        let reply = self.try_call(kind, body).await;
+        let mut reply = self.try_call(kind, body.clone()).await;
+        // The Java client opens its next connection before it closes the old one, and repeats the requests in flight.
+        // A health check is not repeated, so that its caller notices the new connection.
+        if matches!(reply, Err(Failure::NoResponse)) && kind != "HealthCheckRequest" && self.was_reset() {
+            reply = self.try_call(kind, body).await;
+        }
         if let Err(failure) = &reply
             && !failure.has_code(CONFIG_NOT_FOUND)
         {
@@ -114,6 +123,11 @@ impl NacosGrpcClient {
             self.route.fail_over();
         }
         reply
+    }
+
+    fn was_reset(&self) -> bool {
+        let connection = self.connection.as_ref();
+        connection.is_some_and(|connection| connection.is_reset.load(Ordering::Relaxed))
     }
 
     async fn try_call(&mut self, kind: &str, body: Value) -> Reply<Value> {
@@ -265,7 +279,8 @@ impl Connection {
             .send_data(frame("ConnectionSetupRequest", &setup, None), false)
             .ok()?;
         let (received, pushes) = mpsc::channel(MAX_WAITING_PUSHES);
-        tasks.spawn(acknowledge_pushes(response, stream, received));
+        let is_reset = Arc::<AtomicBool>::default();
+        tasks.spawn(acknowledge_pushes(response, stream, received, is_reset.clone()));
         while !pushes.is_closed()
             && exchange(&requests, frame("HealthCheckRequest", &json!({}), None)).await?["resultCode"] != 200
         {
@@ -274,6 +289,7 @@ impl Connection {
         Some(Connection {
             requests,
             pushes,
+            is_reset,
             _tasks: tasks,
         })
     }
@@ -283,6 +299,7 @@ async fn acknowledge_pushes(
     response: ResponseFuture,
     mut stream: SendStream<Bytes>,
     received: mpsc::Sender<Value>,
+    is_reset: Arc<AtomicBool>,
 ) -> Option<()> {
     let mut messages = response.await.ok()?.into_body();
     let mut buffer = BytesMut::new();
@@ -297,7 +314,10 @@ async fn acknowledge_pushes(
             .ok()?;
         match kind.as_str() {
             "NotifySubscriberRequest" | "ConfigChangeNotifyRequest" => received.send(push).await.ok()?,
-            "ConnectResetRequest" => return None,
+            "ConnectResetRequest" => {
+                is_reset.store(true, Ordering::Relaxed);
+                return None;
+            }
             _ => {}
         }
     }

@@ -183,6 +183,8 @@ impl World {
         let listed = all.filter(|(other, member)| member.is_wanted || *other == number);
         let address = member.address.clone();
         let cluster = ClusterConfig {
+            fingerprint: Default::default(),
+            may_start_without_quorum: false,
             listen: Box::new(|| Ok(Box::new(TcpListener::from_std(std::net::TcpListener::bind(address)?)?))),
             transport: Arc::new(TcpTransport),
             peers: listed.map(|(_, member)| member.address.clone()).collect(),

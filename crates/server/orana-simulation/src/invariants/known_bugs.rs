@@ -17,50 +17,7 @@ pub(crate) struct KnownBug {
     is_lasting: bool,
 }
 
-const KNOWN_BUGS: &[KnownBug] = &[
-    KnownBug {
-        summary: "a balancer restart unlists gRPC instances",
-        issue: 52,
-        faults: &[Fault::BalancerRestart],
-        invariants: &[Invariant::LiveInstanceIsListed, Invariant::NewInstanceIsListed],
-        is_lasting: false,
-    },
-    KnownBug {
-        summary: "a restarted member reports \"safe to stop\" before its polling clients return",
-        issue: 52,
-        faults: &[Fault::Crash, Fault::PowerFailure, Fault::RollingRestart, Fault::Restore],
-        invariants: &[Invariant::SafeToStopMeansUnused],
-        is_lasting: false,
-    },
-    KnownBug {
-        summary: "an instance that registered on the isolated side returns after its deregistration on the other",
-        issue: 52,
-        faults: &[Fault::ClientPartition],
-        invariants: &[Invariant::DeregisteredInstanceStaysGone],
-        is_lasting: false,
-    },
-    KnownBug {
-        summary: "a lagging member moves a config listener back",
-        issue: 52,
-        faults: &[Fault::Crash, Fault::Pause, Fault::MemberPartition, Fault::LostDisk],
-        invariants: &[Invariant::ListenerNeverGoesBack],
-        is_lasting: false,
-    },
-    KnownBug {
-        summary: "ZooKeeper sessions survive a restore",
-        issue: 52,
-        faults: &[Fault::Restore],
-        invariants: &[Invariant::OneLockHolder],
-        is_lasting: true,
-    },
-    KnownBug {
-        summary: "a Java client ignores the current list, because its lastRefTime is lower",
-        issue: 52,
-        faults: &[Fault::MemberPartition, Fault::ClientPartition, Fault::Restore],
-        invariants: &[Invariant::ClientAcceptsCurrentList],
-        is_lasting: false,
-    },
-];
+const KNOWN_BUGS: &[KnownBug] = &[];
 
 /// The known bug that explains a violation, if any.
 pub(crate) fn find(violation: &Violation, disturbances: &Disturbances) -> Option<&'static KnownBug> {

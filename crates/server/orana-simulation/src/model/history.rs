@@ -6,13 +6,14 @@ use std::net::Ipv4Addr;
 use std::ops::Range;
 
 use super::Time;
-use super::disturbances::Disturbances;
+use super::disturbances::{Disturbances, Fault, PROPAGATION};
 use super::names::{ConfigId, InstanceId, Protocol, Service, SiteId, Topic};
 use super::register::Register;
 
 #[derive(Default)]
 pub(crate) struct History {
     pub(crate) disturbances: Disturbances,
+    pub(crate) has_balancer: bool,
     pub(crate) member_starts: Vec<Contact>,
     pub(crate) providers: Vec<Provider>,
     pub(crate) overrides: BTreeMap<InstanceId, Overrides>,
@@ -177,6 +178,17 @@ impl History {
         self.consumers
             .iter()
             .flat_map(|consumer| consumer.views.iter().map(move |view| (consumer, view)))
+    }
+
+    /// A member that starts with a wrong clock and without the others has no way to learn the right time.
+    pub(crate) fn has_started_with_wrong_clock(&self, until: Time) -> bool {
+        let mut starts = self.member_starts.iter().filter(|start| start.at <= until);
+        starts.any(|start| {
+            let faults = [Fault::ClockSkew, Fault::ClockJump];
+            faults
+                .iter()
+                .any(|fault| self.disturbances.overlaps(*fault, start.at..start.at + PROPAGATION))
+        })
     }
 
     pub(crate) fn has_restarted(&self, member: Ipv4Addr, during: Range<Time>) -> bool {

@@ -17,6 +17,8 @@ pub(crate) const LEASE: Duration = Duration::from_secs(10);
 pub(crate) const SELF_PRESERVATION: Duration = Duration::from_secs(10);
 /// The lease of a Nacos gRPC connection, which the server chooses.
 const CONNECTION_LEASE: Duration = Duration::from_secs(30);
+/// How long a member waits if the only connection that it had from the load balancer has closed.
+const LONE_CONNECTION_GRACE: Duration = Duration::from_secs(8);
 /// For an election, and for the next check of the deadlines.
 const EXPIRY_DELAY: Duration = Duration::from_secs(5);
 /// A client that has not had a response for longer does not count as reaching a member.
@@ -73,12 +75,28 @@ impl History {
         let exited = provider.exited.unwrap_or(Time::MAX);
         let lease = match provider.protocol {
             Protocol::NacosGrpc if faults.is_calm(exited) && faults.is_calm(exited.saturating_add(EXPIRY_DELAY)) => {
-                return exited;
+                return exited.saturating_add(self.doubt_about_balancer(provider, exited));
             }
             Protocol::NacosGrpc => CONNECTION_LEASE,
             _ => LEASE,
         };
         faults.after_quiet(exited, lease + SELF_PRESERVATION + EXPIRY_DELAY)
+    }
+
+    /// A member can tell a crash from a restart of the load balancer only if another connection stays open.
+    fn doubt_about_balancer(&self, provider: &Provider, exited: Time) -> Duration {
+        let member = provider.heartbeats.last().map(|contact| contact.member);
+        let has_witness = self.consumers.iter().any(|consumer| {
+            let latest = consumer.views.iter().rfind(|view| view.contact.at < exited);
+            matches!(consumer.protocol, Protocol::NacosGrpc | Protocol::ZooKeeper)
+                && latest.is_some_and(|view| Some(view.contact.member) == member)
+        });
+        let exits = self.providers.iter().filter_map(|other| other.exited);
+        match exits.filter(|at| at.abs_diff(exited) <= HEARTBEAT_INTERVAL).count() {
+            _ if has_witness || !self.has_balancer => Duration::ZERO,
+            ..=1 => LONE_CONNECTION_GRACE,
+            _ => CONNECTION_LEASE,
+        }
     }
 
     pub(crate) fn may_be_registered(&self, instance: InstanceId, window: &ReadWindow) -> bool {

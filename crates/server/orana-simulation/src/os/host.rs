@@ -3,11 +3,16 @@
 use std::cell::{Cell, RefCell};
 use std::net::Ipv4Addr;
 use std::rc::Rc;
+use std::sync::Arc;
+
+use orana_member::simulation::SteadyClock;
 
 pub(crate) struct Host {
     pub(crate) ip: Ipv4Addr,
     /// How far its wall clock is ahead.
     pub(crate) clock_offset_seconds: Cell<i64>,
+    /// Replaced whenever a process starts.
+    pub(crate) process_clock: RefCell<Arc<SteadyClock>>,
     pub(crate) has_slow_disk: Cell<bool>,
     pub(crate) has_full_disk: Cell<bool>,
 }
@@ -21,6 +26,7 @@ impl Host {
         Rc::new(Host {
             ip,
             clock_offset_seconds: Cell::new(0),
+            process_clock: RefCell::default(),
             has_slow_disk: Cell::new(false),
             has_full_disk: Cell::new(false),
         })

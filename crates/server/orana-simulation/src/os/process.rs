@@ -60,6 +60,7 @@ thread_local! {
 
 impl Process {
     pub(crate) fn start(host: &Rc<Host>, main: impl Future<Output = ()> + 'static) -> Process {
+        host.process_clock.take();
         let runtime = Builder::new_current_thread().enable_all().build();
         let tasks = LocalSet::new();
         let main = tasks.spawn_local(main);

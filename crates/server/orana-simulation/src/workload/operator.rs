@@ -1,7 +1,7 @@
 //! The operator of a service, who drains, disables and weights its instances without regard to deployments or faults.
 
 use std::rc::Rc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -14,7 +14,7 @@ use crate::clients::registration::Registration;
 use crate::clients::{Registrar, Reply, elements, text};
 use crate::cluster::Site;
 use crate::model::Time;
-use crate::model::disturbances::Fault;
+use crate::model::disturbances::{Fault, PROPAGATION};
 use crate::model::history::{Drain, History, Overrides, Provider, with_history};
 use crate::model::names::{InstanceId, Protocol, Service, Team, Topic};
 use crate::model::register::{Outcome, Register};
@@ -25,7 +25,9 @@ use crate::timeline::note;
 
 const NOT_FOUND: i64 = 404;
 const LAST_INSTANCE: i64 = 409;
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
+/// After a restart, a member waits this long for its polling clients.
+const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 
 struct Operator {
     site: Rc<Site>,
@@ -123,9 +125,8 @@ impl Operator {
             &format!("operator drains {instance} (force: {is_forced})"),
             &reply,
         );
-        if reply.is_err() {
-            return;
-        }
+        let Ok(response) = reply else { return };
+        self.check_timestamp(&response.json()["at"], sent);
         let request = sent..now();
         let path = format!("/v1/drains/{}", encode(&any_spelling(instance)));
         let safe_at = self.wait_until_safe(&path).await;
@@ -155,10 +156,24 @@ impl Operator {
         );
     }
 
+    /// The operator's own clock is right, and so must be the time of a write, whichever clock has jumped.
+    fn check_timestamp(&self, stamped: &Value, sent: Time) {
+        let true_time = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time after 1970");
+        let error = true_time.abs_diff(Duration::from_millis(stamped.as_u64().unwrap_or_default()));
+        if error > now() - sent + PROPAGATION && !with_history(|history| history.has_started_with_wrong_clock(now())) {
+            record_false_report(self.topic(), format!("the timestamp of a drain is off by {error:?}"));
+        }
+    }
+
     async fn wait_until_safe(&mut self, path: &str) -> Option<Time> {
         let start = now();
         let mut status = Value::Null;
-        while now() < start + DRAIN_TIMEOUT {
+        let is_after_restart = with_history(|history| {
+            let mut starts = history.member_starts.iter();
+            starts.any(|contact| contact.at > Time::ZERO && start < contact.at + POLL_TIMEOUT)
+        });
+        let timeout = DRAIN_TIMEOUT + if is_after_restart { POLL_TIMEOUT } else { Duration::ZERO };
+        while now() < start + timeout {
             match self.console.http.call("GET", &format!("{path}?wait=3s")).await {
                 Ok(response) => status = response.json(),
                 Err(_) => back_off().await,

@@ -18,9 +18,18 @@ pub struct Lease {
     /// Number of nodes owned by the lease.
     pub owned: u32,
     pub(crate) owned_nodes: OwnerList,
+    /// Set if the lease is older than a restore or recovery. No ZooKeeper client may resume it, because the client may
+    /// rely on writes that were lost.
+    pub is_orphaned: bool,
 }
 
 impl Lease {
+    /// The first bytes of the secret. If the lease belongs to a connection, they are a hash that identifies the client.
+    pub fn client_fingerprint(&self) -> [u8; 4] {
+        let [a, b, c, d, ..] = self.secret;
+        [a, b, c, d]
+    }
+
     /// [`Lease::period_ms`] as a duration.
     pub fn period(&self) -> Duration {
         Duration::from_millis(u64::from(self.period_ms))

@@ -176,9 +176,13 @@ impl State {
         let mut bytes = 0;
         let excess = self.versions(path).enumerate().find(|(position, version)| {
             bytes += version.data.len() + version.attributes.len();
-            *position >= 2 && (*position >= MAX_VERSIONS || bytes > MAX_BYTES || self.at - version.at > RETENTION)
+            *position >= 2 && (*position >= MAX_VERSIONS || bytes > MAX_BYTES)
         });
-        let kept = excess.map_or(usize::MAX, |(position, _)| position);
+        // One version with a wrong timestamp must not take the older ones with it.
+        let retained = self.versions(path).enumerate();
+        let retained = retained.filter(|(_, version)| !self.retention_clock.has_outlived(version.at, RETENTION));
+        let young = retained.last().map_or(0, |(position, _)| position + 1);
+        let kept = excess.map_or(usize::MAX, |(position, _)| position).min(young.max(2));
         while self.tree.node(versions).children as usize > kept {
             self.forget_version(self.tree.node(versions).first_child);
         }

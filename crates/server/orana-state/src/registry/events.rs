@@ -27,6 +27,8 @@ struct TouchedEntry {
     was_listed: bool,
     is_listed: bool,
     has_new_data: bool,
+    /// A new session has replaced the znode. Watchers see an update, because a deletion would leave a gap in their caches.
+    is_taken_over: bool,
     /// `None` if the command did not write the znode at this path.
     znode: Option<WrittenZnode>,
 }
@@ -54,7 +56,7 @@ impl TouchedEntry {
         };
         // An unlisted znode can still be read and watched by its path, and such a watch waits for the deletion.
         let is_gone = existed && !exists && !self.is_listed;
-        is_gone || (existed == self.was_listed && exists == self.is_listed)
+        !self.is_taken_over && (is_gone || (existed == self.was_listed && exists == self.is_listed))
     }
 
     fn derived_event(self) -> Option<ChangeKind> {
@@ -73,6 +75,14 @@ impl State {
     pub(crate) fn touch(&self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
         let mut change = self.change_of(slot, ChangeKind::DataSet);
         change.entry.is_touch = true;
+        changes.push(change);
+    }
+
+    /// Notes that this command has deleted and created the znode in `slot` in order to give it to a new session.
+    pub(crate) fn note_takeover(&self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
+        let mut change = self.change_of(slot, ChangeKind::DataSet);
+        change.entry.is_touch = true;
+        change.entry.is_takeover = true;
         changes.push(change);
     }
 
@@ -126,6 +136,7 @@ impl State {
         for change in changes {
             if let Some(entry) = touched.get_mut(&change.path) {
                 entry.was_listed |= change.entry.was_listed;
+                entry.is_taken_over |= change.entry.is_takeover;
                 if !change.entry.is_touch {
                     entry.record_write(change.kind);
                 }

@@ -6,6 +6,7 @@ use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction, WriteOp};
+use crate::fork::CLIENT_TIME_SCHEME;
 use crate::id::Zxid;
 use crate::outcome::CommandEffect;
 use crate::path;
@@ -76,6 +77,13 @@ pub struct InstanceChange<'a> {
     pub origin: ChangeOrigin,
     /// The client that has sent the command.
     pub identities: &'a [ClientIdentity],
+}
+
+impl InstanceChange<'_> {
+    /// Whether a client has sent the command, and not the server itself.
+    pub fn is_from_client(&self) -> bool {
+        self.identities.iter().any(|one| *one.scheme != *CLIENT_TIME_SCHEME)
+    }
 }
 
 /// Follows the instances. It is called while the state is locked, so it must be fast and must not block.

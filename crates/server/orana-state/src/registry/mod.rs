@@ -4,6 +4,7 @@
 //! facts, `status.rs` turns the facts into a status, and `events.rs` tells ZooKeeper clients what has changed.
 
 pub(crate) mod classify;
+pub(crate) mod client_instance;
 pub mod drain;
 mod events;
 pub(crate) mod instance;

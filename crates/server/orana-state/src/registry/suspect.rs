@@ -188,9 +188,6 @@ impl State {
 
     /// Whether the node at `path` is a registration that a new session of its client may replace.
     pub(crate) fn is_replaceable(&self, path: &str, by: Option<LeaseId>) -> bool {
-        if self.suspicions.is_empty() {
-            return false;
-        }
         let Some(slot) = self.tree.find(path) else {
             return false;
         };
@@ -200,7 +197,7 @@ impl State {
         let may_be_gone = match self.suspicion(owner).map(|suspicion| suspicion.cause) {
             Some(SuspicionCause::MissedHeartbeats) => true,
             Some(SuspicionCause::LostConnection) => by != Some(owner),
-            None => false,
+            None => self.lease(owner).is_some_and(|lease| lease.is_orphaned) && by != Some(owner),
         };
         // Even a suspect can hold a lock: its client may return and take one before the leader ends the suspicion.
         may_be_gone && self.service_of(slot).is_some()

@@ -146,6 +146,7 @@ impl SnapshotDecoder {
             zxid: header.zxid,
             index: header.index,
             at: header.at,
+            retention_clock: header.retention_clock,
             term: 0,
             fork: None,
             ephemerals: header.ephemerals,

@@ -24,18 +24,25 @@ const MIN_TIME: Timestamp = Timestamp::from_millis(1_577_836_800_000);
 const MIN_DISTANCE: i64 = 1 << 40;
 
 impl State {
-    /// Raises all zxids, and forgets the members. Leases stay, so that clients can resume their sessions.
-    pub fn prepare_for_new_cluster(&mut self, now: Timestamp) {
+    /// Raises all zxids, and forgets the members. Leases stay for one period, so that no list becomes empty, but they are
+    /// [orphaned](crate::Lease::is_orphaned). `random` separates the session IDs of two restores with a wrong clock.
+    pub fn prepare_for_new_cluster(&mut self, now: Timestamp, random: u8) {
         let by_time = Zxid::ORIGIN
             .0
             .saturating_add(now.as_millis().saturating_mul(ZXIDS_PER_MS));
-        let by_distance = self.zxid.0.saturating_add(MIN_DISTANCE);
+        let by_distance = self.zxid.0.saturating_add(MIN_DISTANCE + (i64::from(random) << 32));
         // A clock far in the future must not use up the zxids.
         let is_plausible = now >= MIN_TIME && self.zxid.0 < by_time && by_time < Zxid::ORIGIN.0 * 2;
         self.zxid = Zxid(if is_plausible { by_time } else { by_distance });
         let zxid = self.zxid;
         self.tree.change_all(|node| (node.mzxid, node.pzxid) = (zxid, zxid));
         self.members = Members::default();
+        let leases = Vec::from_iter(self.leases().map(|(id, _)| id));
+        for id in leases {
+            if let Some(lease) = self.leases.get_mut(&id) {
+                lease.is_orphaned = true;
+            }
+        }
     }
 }
 
@@ -78,31 +85,31 @@ mod tests {
         let mut backup = State::new();
         perform(&mut backup, 1, create("/a"));
         let (mut first, mut second) = (backup.clone(), backup.clone());
-        first.prepare_for_new_cluster(NOW);
+        first.prepare_for_new_cluster(NOW, 0);
         assert!(first.zxid().0 - backup.zxid().0 >= MIN_DISTANCE);
         let stat = first.node("/a").expect("a node").stat();
         assert_eq!((stat.mzxid, stat.pzxid), (first.zxid(), first.zxid()));
         assert_eq!(stat.czxid, backup.node("/a").expect("a node").stat().czxid);
         // Clients have seen a thousand changes, then the same backup is restored again.
         (0..1000).for_each(|number| _ = perform(&mut first, 1, create(&format!("/{number}"))));
-        second.prepare_for_new_cluster(NOW + Duration::from_millis(1));
+        second.prepare_for_new_cluster(NOW + Duration::from_millis(1), 0);
         assert!(second.zxid() > first.zxid());
         // The same after a recovery of the restored cluster.
-        first.prepare_for_new_cluster(NOW + Duration::from_millis(2));
-        backup.prepare_for_new_cluster(NOW + Duration::from_millis(3));
+        first.prepare_for_new_cluster(NOW + Duration::from_millis(2), 0);
+        backup.prepare_for_new_cluster(NOW + Duration::from_millis(3), 0);
         assert!(backup.zxid() > first.zxid());
         assert!(State::decode(second.encode()).is_ok());
         // JSON numbers of browsers have 53 bits.
         assert!(second.zxid().0 < 1 << 53);
         for wrong in [Timestamp::MIN, Timestamp::UNIX_EPOCH, Timestamp::MAX] {
             let before = second.zxid();
-            second.prepare_for_new_cluster(wrong);
+            second.prepare_for_new_cluster(wrong, 0);
             assert_eq!(second.zxid().0 - before.0, MIN_DISTANCE, "{wrong}");
         }
     }
 
     #[test]
-    fn clients_of_any_member_resume_their_leases() {
+    fn leases_stay_as_orphans_without_a_member() {
         let mut state = State::new();
         let grant = CommandAction::Grant {
             period_ms: 1000,
@@ -117,8 +124,8 @@ mod tests {
             period_ms: 1000,
         };
         perform(&mut state, 2, attach);
-        state.prepare_for_new_cluster(NOW);
-        assert_eq!(state.lease(lease).map(|lease| lease.secret), Some([7; 16]));
+        state.prepare_for_new_cluster(NOW, 0);
+        assert_eq!(state.lease(lease).map(|lease| lease.is_orphaned), Some(true));
         assert_eq!((state.attachments(lease), state.last_batch(2)), (0, None));
         assert!(state.start_batch(
             3,

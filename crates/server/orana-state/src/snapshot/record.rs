@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::clock::RetentionClock;
 use crate::id::{LeaseId, Zxid};
 use crate::leases::heartbeat_status::HeartbeatStatus;
 use crate::leases::lease::Lease;
@@ -45,6 +46,7 @@ pub(super) struct HeaderRecord {
     pub(super) index: u64,
     pub(super) zxid: Zxid,
     pub(super) at: Timestamp,
+    pub(super) retention_clock: RetentionClock,
     pub(super) free_head: NodeSlot,
     pub(super) ephemerals: usize,
     pub(super) bytes: u64,

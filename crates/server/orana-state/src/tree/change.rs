@@ -34,6 +34,8 @@ pub struct TreeChange {
 pub struct EntryChange {
     /// The node was not written, but its status may have changed.
     pub(crate) is_touch: bool,
+    /// The touch follows the replacement of a znode by a new session.
+    pub(crate) is_takeover: bool,
     /// Whether the node was listed before the command.
     pub(crate) was_listed: bool,
     /// `None` if the node did not exist before this change, or was an ordinary node.
@@ -65,6 +67,7 @@ impl TreeChange {
             is_ephemeral: node.is_ephemeral(),
             entry: EntryChange {
                 is_touch: false,
+                is_takeover: false,
                 was_listed: node.was_listed_before(self.zxid),
                 kind_before: node.instance_kind().filter(|_| self.kind != ChangeKind::Created),
                 kind_after: node.instance_kind().filter(|_| self.kind != ChangeKind::Deleted),

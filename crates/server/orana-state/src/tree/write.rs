@@ -46,14 +46,16 @@ impl State {
         write: &WriteOp,
         changes: &mut Vec<TreeChange>,
     ) -> Result<CommandEffect, RejectionReason> {
+        let applied = self.apply_write(by, write, changes);
         // A client that returns with a new session replaces its registration. After "node exists", Curator
-        // would only set the data, and the node would disappear with the suspect.
+        // would only set the data, and the node would disappear with the earlier session.
         if let WriteOp::Create {
             path,
             sequential: false,
             ..
         }
         | WriteOp::CreateWithParents { path, .. } = write
+            && matches!(applied, Err(RejectionReason::NodeExists))
             && self.is_replaceable(path, by.issuer)
         {
             let delete = WriteOp::Delete {
@@ -61,10 +63,13 @@ impl State {
                 version: -1,
             };
             if let Some(Ok(effect)) = self.multi(by, &[delete, write.clone()], changes).pop() {
+                if let Some(slot) = self.tree.find(path) {
+                    self.note_takeover(slot, changes);
+                }
                 return Ok(effect);
             }
         }
-        let (effect, undo) = self.apply_write(by, write, changes)?;
+        let (effect, undo) = applied?;
         self.discard_undo(undo);
         Ok(effect)
     }

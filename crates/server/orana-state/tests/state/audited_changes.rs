@@ -161,8 +161,9 @@ fn a_text_keeps_its_last_hundred_versions() -> Result<(), RejectionReason> {
     );
     assert_eq!(state.audit_log().count(), 150);
 
-    // After a year, the next change removes the entries and all but two versions.
+    // After a year, the next change removes the entries and all but two versions. One timestamp alone may be wrong.
     state.start_entry(1, Timestamp::from_secs(366 * 86_400));
+    state.start_entry(2, Timestamp::from_secs(367 * 86_400));
     apply(state, set_drain("h", true))?;
     assert_eq!((state.audit_log().count(), state.versions(RULE).count()), (1, 2));
     apply(

@@ -332,17 +332,12 @@ fn check_step(state: &mut State, client: usize, step: Step) {
     }
     assert_eq!(cache, after, "{events:?}");
 
-    // As in ZooKeeper, each write of a multi has an event. The takeover of a suspect's znode is a multi, too.
+    // As in ZooKeeper, each write of a multi has an event.
     let znode = |state: &State, path: &str| {
         let node = state.node(path).filter(|node| node.registration().is_none());
         node.map(|node| node.stat().czxid)
     };
-    let is_takeover = |path: &str| {
-        znode(&previous, path)
-            .zip(znode(state, path))
-            .is_some_and(|(old, new)| old != new)
-    };
-    if is_multi || events.iter().any(|(_, path)| is_takeover(path)) {
+    if is_multi {
         return;
     }
     for (kind, path) in &events {

@@ -314,6 +314,8 @@ fn is_covered(command: &Command) {
         | CommandAction::ForgetDeletedConfig(_)
         | CommandAction::ImportStats(_)
         | CommandAction::WriteSiteCopies(_)
+        | CommandAction::NoteDeregistration(_)
+        | CommandAction::Checkpoint
         | CommandAction::Audited(_)
         | CommandAction::SetInstance(_)
         | CommandAction::RemoveDirectory(_) => {}
@@ -466,7 +468,13 @@ fn site_commands() -> Vec<Command> {
         }],
         removed: vec!["b".into()],
     };
-    vec![Command::of_server(CommandAction::WriteSiteCopies(Box::new(write)))]
+    let instance = orana_state::ClientInstance::eureka(&write.directory, "a");
+    let actions = [
+        CommandAction::WriteSiteCopies(Box::new(write)),
+        CommandAction::NoteDeregistration(Box::new(instance)),
+        CommandAction::Checkpoint,
+    ];
+    actions.map(Command::of_server).into()
 }
 
 #[test]

@@ -79,12 +79,14 @@ impl DrainStep {
 
 impl DrainsTemplate<'_> {
     fn is_in_progress(&self) -> bool {
-        self.drains.iter().any(|status| !status.safe)
+        self.drains.iter().any(|status| !status.state.is_finished())
     }
 
     /// A process that serves another namespace or site is not safe to stop, however far this drain is.
     fn headline(&self, status: &DrainStatus) -> Sentence {
-        if !status.safe {
+        if status.state == DrainState::Unverified {
+            self.request.say("drains-unverified")
+        } else if !status.safe {
             self.request.say("drains-not-yet")
         } else if has_other_callers(status) {
             self.request.say("drains-only-here")
@@ -98,7 +100,9 @@ impl DrainsTemplate<'_> {
     fn steps(&self, status: &DrainStatus) -> [DrainStep; 3] {
         let request = self.request;
         let level = |step: DrainState| {
-            if status.safe || step < status.state {
+            if status.state == DrainState::Unverified {
+                Level::Warn
+            } else if status.safe || step < status.state {
                 Level::Ok
             } else if step == status.state {
                 Level::Info
@@ -121,6 +125,11 @@ impl DrainsTemplate<'_> {
                 request
                     .say("drains-safe-in")
                     .markup("duration", request.duration((safe_at - request.now).as_millis() + 999)),
+            ),
+            DrainState::Unverified => (
+                1.0,
+                request.say("drains-applying-over"),
+                request.say("drains-safe-unverified"),
             ),
             DrainState::Safe => (
                 1.0,
@@ -191,6 +200,10 @@ impl DrainsTemplate<'_> {
                     .with("members", status.unresponsive_members.join(", ")),
             );
         }
+        if !status.members_missing_clients.is_empty() {
+            let members = status.members_missing_clients.join(", ");
+            warnings.push(request.say("drains-missing-clients").with("members", members));
+        }
         if !status.serves_elsewhere.is_empty() {
             warnings.push(
                 request
@@ -209,6 +222,7 @@ impl DrainsTemplate<'_> {
                     warnings.push(sentence.markup("time", ui::time(follower.waits_until)));
                 }
                 FollowerDrainState::Expired => warnings.push(about(request.say("drains-follower-expired"))),
+                FollowerDrainState::Unverified => warnings.push(about(request.say("drains-follower-unverified"))),
                 FollowerDrainState::Notifying | FollowerDrainState::Notified => {}
             }
             if !follower.without_provider.is_empty() {

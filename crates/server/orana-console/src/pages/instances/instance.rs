@@ -208,7 +208,7 @@ impl ListDelivery {
 
 impl InstanceTemplate<'_> {
     fn is_draining(&self) -> bool {
-        !self.details.drains.is_empty() && !self.details.drains.iter().any(|drain| drain.safe)
+        !self.details.drains.is_empty() && !self.details.drains.iter().any(|drain| drain.state.is_finished())
     }
 
     fn level(&self) -> Level {

@@ -87,6 +87,9 @@ fn has_headline(kind: Kind) -> bool {
         | Kind::NoAdministrator
         | Kind::BackupFailed
         | Kind::TaskFailed
+        | Kind::ClockSkew
+        | Kind::StateOutvoted
+        | Kind::StateDisputed
         | Kind::SiteLinkDown => false,
     }
 }

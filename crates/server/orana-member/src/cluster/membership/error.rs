@@ -59,4 +59,13 @@ pub enum ChangeError {
     /// The call to the leader failed.
     #[error(transparent)]
     Peer(#[from] PeerError),
+    /// The requested leader was outvoted.
+    #[error("member {0} cannot become leader, because its state differs from that of a quorum; resync it first")]
+    Diverged(MemberId),
+    /// The member cannot be spared for a resync.
+    #[error("the cluster would have no healthy quorum without member {0}; repair or add another member first")]
+    NeededForQuorum(MemberId),
+    /// The member would not find its cluster after a resync.
+    #[error("member {0} knows no other member from its settings; restart it with `--peers` or `--join` first")]
+    CannotRejoin(MemberId),
 }

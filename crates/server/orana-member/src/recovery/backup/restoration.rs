@@ -19,8 +19,8 @@ const LOST_FILES: &str = "lost+found";
 /// Creates the data directory of a new cluster with one member, and returns the id of the cluster.
 /// `directory` must be empty or missing. A corrupted backup changes nothing on the disk.
 ///
-/// Leases stay in force. They get their full period when the member starts, so that running applications
-/// resume their sessions.
+/// Leases get their full period when the member starts, so that running applications stay listed until they have
+/// registered again. No ZooKeeper session can be resumed.
 ///
 /// # Errors
 /// [`BackupError`] if the backup is corrupted, or if the directory cannot be used.
@@ -30,7 +30,7 @@ pub fn restore_backup(
 ) -> Result<(BackupHeader, ClusterId), BackupError> {
     expect_empty(directory)?;
     let (header, mut state) = read_backup(backup)?;
-    state.prepare_for_new_cluster(wall_time());
+    state.prepare_for_new_cluster(wall_time(), random_id()? as u8);
     Ok((header, create_data_directory(directory, state)?))
 }
 

@@ -1,6 +1,7 @@
 //! Clusters of three members, each with its own store, engine and runtime, connected over TCP. Dropping a
 //! runtime has the same effect on the others as the end of a process.
 
+mod health;
 mod outage;
 mod test_link;
 
@@ -98,6 +99,8 @@ impl Member {
         let starting = runtime.spawn(async move {
             let listener = TestLinkListener(bind(&address).await, test_link.clone());
             let cluster = ClusterConfig {
+                fingerprint: Default::default(),
+                may_start_without_quorum: false,
                 listen: Box::new(|| Ok(Box::new(listener))),
                 transport: Arc::new(test_link),
                 peers,

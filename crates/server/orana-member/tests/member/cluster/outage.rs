@@ -105,7 +105,7 @@ fn track(member: &Member, name: &str, period: Duration) -> (TrackedConnection, A
     let closed = client.clone();
     let tracked = member
         .handle()
-        .track_connection(name, Some(period), move || closed.isolated());
+        .track_connection(name, Some(period), None, move || closed.isolated());
     (tracked, client)
 }
 
@@ -123,7 +123,7 @@ fn clients_leave_an_isolated_member_in_time_for_their_lease() {
     assert!(since.elapsed() >= Duration::from_secs(2), "an election takes less");
     let (_next_connection, returned) = track(cut, "short", Duration::from_secs(6));
     eventually("the other client tries another member", || long.disconnects() == 1);
-    assert_eq!(returned.disconnects(), 0);
+    eventually("a client that comes back is shed again", || returned.disconnects() == 1);
 }
 
 #[test]

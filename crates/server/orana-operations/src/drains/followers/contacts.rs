@@ -118,7 +118,9 @@ pub(super) fn evaluate(
     // Either the follower has read the list without the instance by then, or its copies have expired. Its consumers
     // that poll need about as long to notice that as to apply a list.
     let waits_until = drain.at + MAX_TRANSIT_TIME + follower.keep + drain.apply_time();
-    let state = if report.is_some_and(|report| report.is_notified) {
+    let state = if report.is_some_and(|report| report.is_unverified) {
+        FollowerDrainState::Unverified
+    } else if report.is_some_and(|report| report.is_notified) {
         FollowerDrainState::Notified
     } else if now >= waits_until {
         FollowerDrainState::Expired
@@ -156,6 +158,7 @@ mod tests {
 
     fn report(revision: i64, is_notified: bool) -> DrainReport {
         DrainReport {
+            is_unverified: false,
             revision,
             is_notified,
             consumers: DrainConsumers::default(),

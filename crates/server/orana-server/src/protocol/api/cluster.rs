@@ -8,13 +8,13 @@ use axum::http::StatusCode;
 use orana_access::{Caller, Role};
 use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, JoinCommand, MemberAddition, MemberDisk, PromoteMember,
-    RemoveMember, ReplaceMember, TransferLeadership,
+    RemoveMember, ReplaceMember, ResyncMember, TransferLeadership,
 };
 use orana_core::Address;
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
-use orana_operations::{describe_member_role, describe_provisional};
+use orana_operations::{describe_member_role, describe_provisional, describe_state_check};
 
 use super::routing::{ApiRouter, ResponseHead, RouteAccess, RouteContext, route};
 use crate::http::ApiError;
@@ -40,6 +40,7 @@ pub(super) fn add_routes(router: ApiRouter, member: &MemberHandle, administrator
         .add(member, route(administrators.clone(), replace_member))
         .add(member, route(administrators.clone(), transfer_leadership))
         .add(member, route(administrators.clone(), promote_member))
+        .add(member, route(administrators.clone(), resync_member))
 }
 
 fn conflict(reason: impl Into<String>) -> ApiError {
@@ -57,6 +58,8 @@ async fn describe_cluster(own: &MemberHandle) -> Cluster {
         lag: member.lag,
         version: member.version,
         connections: member.load.map(|load| load.connections),
+        clock_skew_ms: member.load.map(|load| load.clock_skew_ms),
+        state_check: member.load.map(|load| describe_state_check(load.state_check)),
         disk: member.load.map(|load| MemberDisk {
             free: load.free_bytes,
             writes_rejected: load.rejects_writes,
@@ -173,6 +176,14 @@ async fn transfer_leadership(
 
 async fn promote_member(member: &MemberHandle, _: &Caller, request: PromoteMember) -> Result<Cluster, ApiError> {
     change(member, ChangeRequest::Promote(parse_id(&request.member)?)).await
+}
+
+/// Responds with the members before the resync, because the member that restarts can be this one.
+async fn resync_member(member: &MemberHandle, _: &Caller, request: ResyncMember) -> Result<Cluster, ApiError> {
+    let cluster = describe_cluster(member).await;
+    let resynced = member.resync_member(parse_id(&request.member)?).await;
+    resynced.map_err(|reason| conflict(reason.to_string()))?;
+    Ok(cluster)
 }
 
 /// Makes a change and answers with the members after it.

@@ -21,7 +21,7 @@ use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, decode_path};
 use super::new_instance::{InstanceOwner, NewInstance, check_name, service_directory};
-use super::shared_lease::{LeaseToken, is_provisional_lease};
+use super::shared_lease::LeaseToken;
 use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
 use crate::member_addresses::{self, AdvertisedPort};
@@ -88,10 +88,6 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
         record: instance.record,
         owner,
     };
-    // A client with a provisional lease has looked for quorum before it got the lease.
-    if !client.is_some_and(|lease| is_provisional_lease(server.member(), lease)) {
-        server.catalog().admit_registration(&server.caller, &registration.key)?;
-    }
     let is_new = server.catalog().register(&server.caller, registration).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, [(header::LOCATION, location)], Json(response)).into_response())

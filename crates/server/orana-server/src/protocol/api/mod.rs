@@ -175,11 +175,11 @@ async fn metrics(render: Arc<dyn Fn() -> String + Send + Sync>) -> Response {
     }
 }
 
-/// `/health/ready`: the data is loaded, and clients can read.
+/// `/health/ready`: all ports serve, and this member does not leave its clients to the others.
 async fn ready(State(member): State<MemberHandle>) -> Response {
-    match member.removal() {
+    match member.reason_not_ready() {
         None => "ready\n".into_response(),
-        Some(removal) => unavailable(removal),
+        Some(reason) => unavailable(reason),
     }
 }
 

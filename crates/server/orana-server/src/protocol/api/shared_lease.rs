@@ -105,11 +105,6 @@ fn unknown_lease() -> ApiError {
     ApiError::not_found("the lease does not exist anymore; request a new one and register again")
 }
 
-/// Whether a minority has granted a lease that exists.
-pub(super) fn is_provisional_lease(member: &MemberHandle, lease: LeaseId) -> bool {
-    member.is_provisional() && member.read(|state| state.lease(lease).is_none())
-}
-
 /// Binds a lease to a stream of events. If the client drops the stream, its connection counts as lost.
 pub(super) struct LeaseBinding {
     member: MemberHandle,
@@ -123,6 +118,7 @@ pub(super) struct LeaseBinding {
     pub(super) is_released: bool,
     /// A proxy closes connections for its own reasons.
     is_proxied: bool,
+    host: std::net::IpAddr,
 }
 
 /// Signals that the stream must end.
@@ -140,6 +136,7 @@ impl LeaseBinding {
             is_claimed: false,
             is_released: false,
             is_proxied: server.caller.origin().is_proxied,
+            host: server.client.ip(),
         };
         binding.claim();
         Ok(binding)
@@ -179,8 +176,16 @@ impl LeaseBinding {
 impl Drop for LeaseBinding {
     fn drop(&mut self) {
         if !self.is_released && !self.is_proxied {
-            self.member
-                .report_lost_connection(self.lease, Arc::downgrade(&self.holder) as _, Instant::now());
+            let loss = orana_member::ConnectionLoss {
+                host: self.host,
+                proxy: None,
+                is_clean: false,
+                lease: Some(orana_member::LostLease::Resumable {
+                    id: self.lease,
+                    holder: Arc::downgrade(&self.holder) as _,
+                }),
+            };
+            self.member.report_lost_connection(loss, Instant::now());
         }
     }
 }
@@ -235,7 +240,6 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     }
     let granted_leases = &server.api.granted_leases;
     granted_leases.check_room(server.member(), server.client.ip(), Instant::now())?;
-    server.catalog().admit_registration(&server.caller, PATH_PREFIX)?;
     let secret = rand::random();
     let period_ms = ttl.as_millis() as u32;
     let grant = server.member().instance_lease_grant(period_ms, secret, rand::random());

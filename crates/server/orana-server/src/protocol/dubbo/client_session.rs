@@ -441,11 +441,13 @@ impl ClientSession {
 
 fn track_connection(adapter: &DubboAdapter, peer: SocketAddr, session: Weak<ClientSession>) -> TrackedConnection {
     let period = Some(adapter.config.dubbo_session_timeout);
-    adapter.member.track_connection(("dubbo", peer.ip()), period, move || {
-        if let Some(session) = session.upgrade() {
-            session.isolated();
-        }
-    })
+    adapter
+        .member
+        .track_connection(("dubbo", peer.ip()), period, None, move || {
+            if let Some(session) = session.upgrade() {
+                session.isolated();
+            }
+        })
 }
 
 impl LeaseHolder for ClientSession {

@@ -245,11 +245,6 @@ impl<'r> RequestHandler<'r> {
                 self.check_application(name, Access::Write)?;
             }
         }
-        // Another server that passes requests on has no next server to try.
-        if !self.client.is_replicated {
-            let subject = (&instance.app, &instance.instance_id);
-            self.adapter.catalog.admit_registration(self.caller, subject)?;
-        }
         self.registrar.register(instance, self.client.is_replicated).await?;
         // Java clients take 200 for a failure.
         Ok(StatusCode::NO_CONTENT.into_response())

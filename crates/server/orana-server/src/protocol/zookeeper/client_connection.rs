@@ -130,8 +130,8 @@ impl ClientConnection {
     }
 
     /// Whether the connection comes from a trusted proxy. Its end then says nothing about the client.
-    pub(super) fn is_proxied(&self) -> bool {
-        self.admitted.route().is_proxied
+    pub(super) fn proxy(&self) -> Option<std::net::IpAddr> {
+        self.admitted.route().proxy
     }
 
     /// Closes the connection to free memory for others. Returns false if it is closing already.
@@ -307,7 +307,10 @@ impl ClientConnection {
             }
         };
         let period = Duration::from_millis(session.timeout_ms.into());
-        let tracked = self.adapter.member.track_connection(session.lease, Some(period), close);
+        let tracked = self
+            .adapter
+            .member
+            .track_connection(session.lease, Some(period), self.proxy(), close);
         // Both are set once, because a connection has one session.
         let _ = self.tracked.set(tracked);
         let _ = self.session.set(session);

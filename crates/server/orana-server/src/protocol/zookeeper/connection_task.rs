@@ -488,12 +488,17 @@ impl ConnectionTask {
         adapter.connections.lock().remove(&connection.id);
         connection.disconnect(end_stream);
         adapter.on_connection_closed(&connection);
-        if let (CloseReason::Disconnected, Some(session)) = (&close_reason, connection.session.get())
-            && !connection.is_proxied()
-        {
-            adapter
-                .member
-                .report_lost_connection(session.lease, connection.weak_self.clone(), Instant::now());
+        if let (CloseReason::Disconnected, Some(session)) = (&close_reason, connection.session.get()) {
+            let loss = orana_member::ConnectionLoss {
+                host: connection.peer.ip(),
+                proxy: connection.proxy(),
+                is_clean: false,
+                lease: Some(orana_member::LostLease::Resumable {
+                    id: session.lease,
+                    holder: connection.weak_self.clone(),
+                }),
+            };
+            adapter.member.report_lost_connection(loss, Instant::now());
         }
         let overflowed = connection.queue.lock().overflowed;
         let reason = match close_reason {

@@ -125,6 +125,8 @@ mod tests {
         };
         EnsembleReport {
             status: MemberStatus {
+                clock_skew_ms: 0,
+                state_check: Default::default(),
                 member: MemberId(1),
                 role,
                 term: 3,

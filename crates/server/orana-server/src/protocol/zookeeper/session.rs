@@ -39,7 +39,7 @@ pub(super) enum ConnectDecision {
     Resumed(SessionLease),
     /// The session is about to end. It continues if the leader changes before.
     Ending,
-    /// The session is unknown or expired.
+    /// The session is unknown, has expired, or is older than a restore.
     SessionExpired,
     /// The password of the session is wrong.
     WrongPassword,
@@ -87,7 +87,9 @@ pub(super) fn decide_connect(
         (Some(secret), Some(password)) => bool::from(secret.as_slice().ct_eq(password)),
         _ => false,
     };
+    let is_orphaned = member.read(|state| state.lease(lease).is_some_and(|lease| lease.is_orphaned));
     match deadline {
+        _ if proved && is_orphaned => ConnectDecision::SessionExpired,
         Some(deadline) if proved && deadline.is_revoking() => ConnectDecision::Ending,
         Some(deadline) if proved => ConnectDecision::Resumed(SessionLease {
             lease,

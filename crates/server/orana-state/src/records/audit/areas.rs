@@ -105,7 +105,9 @@ impl State {
         while let Some(oldest) = self.tree.node(slot).first_child.some()
             && (self.tree.node(slot).children > area.max_entries
                 || bytes > area.max_bytes
-                || self.at - self.tree.node(oldest).ctime > RETENTION)
+                || self
+                    .retention_clock
+                    .has_outlived(self.tree.node(oldest).ctime, RETENTION))
         {
             if let Some(entry) = self.record_ref(oldest).and_then(decode) {
                 for path in entry.configs.iter().chain(&entry.canaries) {

@@ -133,6 +133,8 @@ impl Model {
             | CommandAction::ForgetDeletedConfig(_)
             | CommandAction::ImportStats(_)
             | CommandAction::WriteSiteCopies(_)
+            | CommandAction::NoteDeregistration(_)
+            | CommandAction::Checkpoint
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
             | CommandAction::RemoveDirectory(_) => {

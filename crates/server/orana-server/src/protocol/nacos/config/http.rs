@@ -111,14 +111,14 @@ async fn get_or_search(request: ConfigRequest) -> Response {
     } else if is_set("beta") {
         get_beta(&request)
     } else {
-        return get_text(&request);
+        return get_text(&request).await;
     };
     found.unwrap_or_else(|error| failure(ApiVersion::V1, &error))
 }
 
 /// The text that a client gets.
-fn get_text(request: &ConfigRequest) -> Response {
-    let config = match request.config() {
+async fn get_text(request: &ConfigRequest) -> Response {
+    let config = match request.current_config().await {
         Ok(config) => config,
         Err(error) => return failure(ApiVersion::V1, &error),
     };
@@ -167,7 +167,7 @@ fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
 }
 
 async fn get_v2(request: ConfigRequest) -> Response {
-    let config = match request.config() {
+    let config = match request.current_config().await {
         Ok(config) => config,
         Err(error) => return failure(ApiVersion::V2, &error),
     };
@@ -184,7 +184,7 @@ fn not_found() -> Response {
 }
 
 async fn get_v3(request: ConfigRequest) -> Response {
-    let config = match request.config() {
+    let config = match request.current_config().await {
         Ok(config) => config,
         Err(error) => return failure(ApiVersion::V2, &error),
     };

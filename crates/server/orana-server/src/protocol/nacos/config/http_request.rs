@@ -79,6 +79,12 @@ impl ConfigRequest {
         Ok(self.catalog().read_config(&self.caller, &self.config_id()?)?)
     }
 
+    /// As [`ConfigRequest::config`], for a client that may have seen a newer version at another member.
+    pub(super) async fn current_config(&self) -> Result<Config, ConfigError> {
+        self.catalog().prepare_config_read().await?;
+        self.config()
+    }
+
     /// SDKs identify themselves with one of these headers.
     pub(super) fn publisher(&self) -> Publisher {
         let agent = self.header("User-Agent").unwrap_or_default();

@@ -1,7 +1,7 @@
 //! One client: what it has told about itself, its subscriptions, and the lease of its instances.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -10,7 +10,11 @@ use ahash::RandomState;
 use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
 use orana_core::Address;
 use orana_member::panic_policy::Mutex;
-use orana_member::{ClientShare, LeaseHolder, MemberHandle, PendingWakeups, TrackedConnection};
+use orana_member::{
+    ClientShare, ConnectionLoss, LeaseHolder, LostLease, MemberHandle, PendingWakeups, TrackedConnection,
+};
+use orana_state::LeaseId;
+use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 
 use super::connection_lease::{ConnectionLease, LeaseError};
@@ -24,6 +28,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time in which a client that was asked to move closes its connection.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time after which a shed client is disconnected if it has ignored the request to move.
+const SHED_TIMEOUT: Duration = Duration::from_secs(3);
 /// The labels from the settings of an application start like this.
 const LABEL_PREFIX: &str = "app_";
 /// Of a key with its value.
@@ -31,7 +37,9 @@ const MAX_LABEL_BYTES: usize = 256;
 
 /// An open connection after its setup.
 pub(super) struct ClientConnection {
+    member: MemberHandle,
     pub(super) peer: SocketAddr,
+    proxy: Option<IpAddr>,
     /// The address that the client has named, or else that of the connection.
     pub(super) address: String,
     pub(super) setup: ConnectionSetup,
@@ -53,6 +61,11 @@ pub(super) struct ClientConnection {
     pub(super) connected_at: Instant,
     /// When the client was asked to move to another member.
     asked_to_move: Mutex<Option<Instant>>,
+    shed_at: Mutex<Option<Instant>>,
+    /// Set if the client was not told of a config that differs, because this member could not confirm its own version.
+    pub(super) has_withheld_changes: AtomicBool,
+    /// Set if the client has ended its stream, as it does when it shuts down.
+    has_said_goodbye: AtomicBool,
     lease: ConnectionLease,
     liveness: Mutex<Liveness>,
     /// The client registers its instances on another connection, which replaces them.
@@ -82,6 +95,7 @@ impl ClientConnection {
     pub(super) fn new(
         member: MemberHandle,
         peer: SocketAddr,
+        proxy: Option<IpAddr>,
         address: &str,
         setup: ConnectionSetup,
         pushes: Arc<PushQueue>,
@@ -89,11 +103,15 @@ impl ClientConnection {
         let label = |name| setup.labels.get(name).cloned();
         let client = ("nacos-grpc", peer.ip(), label("module"), label("AppName"));
         Arc::new_cyclic(|connection| ClientConnection {
-            tracked: track_connection(&member, client, connection.clone()),
+            tracked: track_connection(&member, client, proxy, connection.clone()),
             share: member.subscription_budget().share(peer.ip()),
             connected_at: Instant::now(),
             asked_to_move: Mutex::default(),
+            shed_at: Mutex::default(),
+            has_withheld_changes: AtomicBool::new(false),
+            has_said_goodbye: AtomicBool::new(false),
             peer,
+            proxy,
             address: match address {
                 "" => peer.ip().to_canonical().to_string(),
                 address => address.to_owned(),
@@ -106,7 +124,8 @@ impl ClientConnection {
             caller: Mutex::default(),
             services: Mutex::default(),
             fuzzy_watches: Mutex::default(),
-            lease: ConnectionLease::new(member),
+            lease: ConnectionLease::new(member.clone()),
+            member,
             liveness: Mutex::new(Liveness {
                 last_contact_at: Instant::now(),
                 detection_sent: false,
@@ -162,12 +181,12 @@ impl ClientConnection {
     }
 
     /// The lease for ephemeral instances.
-    pub(super) async fn get_or_grant_lease(self: &Arc<Self>) -> Result<orana_state::LeaseId, LeaseError> {
+    pub(super) async fn get_or_grant_lease(self: &Arc<Self>) -> Result<LeaseId, LeaseError> {
         self.lease.get_or_grant(self, self.fingerprint()).await
     }
 
     /// The lease, if the client has registered an instance.
-    pub(super) fn lease(&self) -> Option<orana_state::LeaseId> {
+    pub(super) fn lease(&self) -> Option<LeaseId> {
         self.lease.current()
     }
 
@@ -182,10 +201,38 @@ impl ClientConnection {
             }
             silence
         };
-        // The lease expires a moment later, unless many clients have fallen silent together.
-        if silence >= IDLE_TIMEOUT + DETECTION_TIMEOUT {
+        let is_overdue = self.shed_at.lock().is_some_and(|at| now >= at + SHED_TIMEOUT);
+        // The lease of a silent client expires a moment later, unless many clients have fallen silent together.
+        if is_overdue || silence >= IDLE_TIMEOUT + DETECTION_TIMEOUT {
             self.send_elsewhere();
         }
+        if self.has_withheld_changes.load(Ordering::Relaxed) && self.member.has_quorum() {
+            self.has_withheld_changes.store(false, Ordering::Relaxed);
+            self.notify_outdated_listeners();
+        }
+    }
+
+    /// The client responds to each notice by listening again, which makes this member catch up.
+    fn notify_outdated_listeners(&self) {
+        let client = self.config_client(self.config_tag.lock().clone());
+        let configs = self.configs.lock();
+        let outdated = configs.values().filter(|one| !one.is_current(&client));
+        outdated.for_each(ConfigSubscription::notify);
+    }
+
+    /// Tells the client that a config has changed, or does so once this member has quorum.
+    pub(super) fn notify_listener(&self, key: &NacosConfigKey) {
+        if self.member.has_other_members() && !self.member.has_quorum() {
+            self.has_withheld_changes.store(true, Ordering::Relaxed);
+        } else {
+            self.pushes.push(Push::Config(key.clone()));
+        }
+    }
+
+    /// A client that is asked to move connects first and disconnects afterward, so none of its requests fails.
+    fn shed(&self, now: Instant) {
+        self.ask_to_move(now);
+        *self.shed_at.lock() = Some(now);
     }
 
     /// Closes the connection. The client connects again, here or elsewhere, and registers its instances
@@ -203,17 +250,40 @@ impl ClientConnection {
             return false;
         }
         *asked = Some(now);
+        self.tracked.note_move(now);
         self.pushes.push(Push::Reset);
         true
     }
 
-    /// The connection has ended.
+    pub(super) fn note_goodbye(&self) {
+        self.has_said_goodbye.store(true, Ordering::Relaxed);
+    }
+
+    /// The connection has ended. If this server is the cause, its instances stay until the lease expires.
     pub(super) fn close(&self, server_stops: bool) {
         self.configs.lock().clear();
         self.services.lock().clear();
         let has_moved = self.asked_to_move.lock().is_some_and(|at| at.elapsed() < MOVE_TIMEOUT);
-        self.lease
-            .close(server_stops || has_moved || self.keeps_instances.load(Ordering::Acquire));
+        let mut lease = self.lease.close();
+        if server_stops || has_moved || self.keeps_instances.load(Ordering::Acquire) {
+            return;
+        }
+        let is_unused = |lease: &mut LeaseId| {
+            self.member
+                .read_instances(|state| state.lease(*lease).is_some_and(|lease| lease.owned == 0))
+        };
+        // The client has deregistered its instances.
+        let unused = lease.take_if(is_unused);
+        if let Some(unused) = unused {
+            self.member.revoke_instance_lease(unused);
+        }
+        let loss = ConnectionLoss {
+            host: self.peer.ip(),
+            proxy: self.proxy,
+            is_clean: unused.is_some() || self.has_said_goodbye.load(Ordering::Relaxed),
+            lease: lease.map(LostLease::Bound),
+        };
+        self.member.report_lost_connection(loss, Instant::now());
     }
 }
 
@@ -228,11 +298,12 @@ fn canary_labels(setup: &ConnectionSetup) -> Arc<[String]> {
 fn track_connection(
     member: &MemberHandle,
     client: impl std::hash::Hash,
+    proxy: Option<IpAddr>,
     connection: Weak<ClientConnection>,
 ) -> TrackedConnection {
-    member.track_connection(client, None, move || {
+    member.track_connection(client, None, proxy, move || {
         if let Some(connection) = connection.upgrade() {
-            connection.send_elsewhere();
+            connection.shed(Instant::now());
         }
     })
 }

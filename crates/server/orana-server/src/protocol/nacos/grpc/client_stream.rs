@@ -1,7 +1,7 @@
 //! The stream of one client. Sends the requests of the server, and receives setup and acknowledgments. The
 //! connection counts as open as long as this stream exists.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -24,6 +24,8 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) struct ClientStream {
     adapter: Arc<NacosGrpcAdapter>,
     peer: SocketAddr,
+    /// The trusted proxy through which the connection has come.
+    proxy: Option<IpAddr>,
     messages: MessageStream,
     pushes: Arc<PushQueue>,
     state: StreamState,
@@ -36,11 +38,17 @@ enum StreamState {
 }
 
 impl ClientStream {
-    pub(super) fn new(adapter: Arc<NacosGrpcAdapter>, peer: SocketAddr, messages: MessageStream) -> ClientStream {
+    pub(super) fn new(
+        adapter: Arc<NacosGrpcAdapter>,
+        peer: SocketAddr,
+        proxy: Option<IpAddr>,
+        messages: MessageStream,
+    ) -> ClientStream {
         ClientStream {
             pushes: Arc::new(PushQueue::new(adapter.traffic.clone())),
             adapter,
             peer,
+            proxy,
             messages,
             state: StreamState::New(Box::pin(tokio::time::sleep(SETUP_TIMEOUT))),
         }
@@ -66,7 +74,8 @@ impl ClientStream {
                 }
                 let address = payload.metadata.map(|metadata| metadata.client_ip).unwrap_or_default();
                 let member = self.adapter.member.clone();
-                let connection = ClientConnection::new(member, self.peer, &address, setup, self.pushes.clone());
+                let connection =
+                    ClientConnection::new(member, self.peer, self.proxy, &address, setup, self.pushes.clone());
                 tracing::debug!(peer = %self.peer, client = connection.setup.client_version, "a Nacos client has connected");
                 self.adapter.connections.insert(connection.clone());
                 self.state = StreamState::Open(connection);
@@ -91,8 +100,13 @@ impl Stream for ClientStream {
             match received {
                 Some(Ok(message)) if this.receive(&message) => {}
                 Some(Ok(_)) => return closed(),
-                // The client has ended the stream.
-                Some(Err(_)) | None => return Poll::Ready(None),
+                Some(Err(_)) => return Poll::Ready(None),
+                None => {
+                    if let StreamState::Open(connection) = &this.state {
+                        connection.note_goodbye();
+                    }
+                    return Poll::Ready(None);
+                }
             }
         }
         if let StreamState::New(timer) = &mut this.state

@@ -1,14 +1,14 @@
 //! Answers requests for the configuration service.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use orana_catalog::Audience;
+use orana_catalog::{Audience, ConfigId};
 use orana_member::simulation::{Bug, has_bug};
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
 use orana_wire::nacos::server_response::{ChangedConfigs, NoFields, QueriedConfig, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
 
-use super::push_queue::Push;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
 use crate::protocol::nacos::config::{self, ConfigError, Publisher, config_id_of_key, find_release, format_of};
 
@@ -26,7 +26,7 @@ pub(super) async fn respond(
     request: ClientRequest,
 ) -> Result<Payload, Box<ClientRequest>> {
     Ok(match request {
-        ClientRequest::QueryConfig { key, tag } => query(context, &key, &tag),
+        ClientRequest::QueryConfig { key, tag } => query(context, &key, &tag).await,
         ClientRequest::PublishConfig(publication) => {
             let published = publish(context, *publication).await;
             done("ConfigPublishResponse", published)
@@ -35,7 +35,7 @@ pub(super) async fn respond(
             let removed = remove(context, &key, tag).await;
             done("ConfigRemoveResponse", removed)
         }
-        ClientRequest::ListenToConfigs { listen: true, contexts } => listen(context, contexts),
+        ClientRequest::ListenToConfigs { listen: true, contexts } => listen(context, contexts).await,
         ClientRequest::ListenToConfigs { contexts, .. } => {
             let mut configs = context.connection.configs.lock();
             for listened in contexts {
@@ -61,7 +61,10 @@ fn failure(kind: &str, error: &ConfigError) -> Payload {
     encode_failure(kind, FAILURE, error.grpc_code(), &error.to_string())
 }
 
-fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
+async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
+    if let Err(error) = context.adapter.catalog.prepare_config_read().await {
+        return failure(QUERIED, &error.into());
+    }
     let read = |id| Ok(context.adapter.catalog.read_config(&context.caller, &id)?);
     let config = match config_id_of_key(key).and_then(read) {
         Ok(config) => config,
@@ -112,47 +115,52 @@ async fn remove(context: &RequestContext<'_>, key: &NacosConfigKey, tag: String)
 }
 
 /// The client hears of each change from now on. The response has the keys whose text it does not have yet.
-fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> Payload {
-    context.connection.config_tag.lock().clone_from(&context.client.tag);
+async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> Payload {
+    let connection = context.connection;
+    connection.config_tag.lock().clone_from(&context.client.tag);
     let mut changed = Vec::new();
     for ConfigListenContext { key, md5 } in contexts {
-        let id = match config_id_of_key(&key) {
-            Ok(id) => id,
-            Err(error) => return failure(LISTENED, &error),
-        };
-        let mut configs = context.connection.configs.lock();
-        if !configs.contains_key(&id) {
-            if configs.len() >= MAX_LISTENED {
-                let message = format!("one connection can listen to {MAX_LISTENED} configurations");
-                return encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message);
-            }
-            let pushes = Arc::downgrade(&context.connection.pushes);
-            let pushed = key.clone();
-            let on_change = move || {
-                if let Some(pushes) = pushes.upgrade() {
-                    pushes.push(Push::Config(pushed.clone()));
-                }
-            };
-            match context
-                .adapter
-                .catalog
-                .listen(&context.caller, &context.connection.share, &id, None, on_change)
-            {
-                Ok(subscription) => configs.insert(id.clone(), subscription),
-                Err(error) => return failure(LISTENED, &error.into()),
-            };
-        }
-        if let Some(subscription) = configs.get_mut(&id) {
-            subscription.note_md5(&md5);
-            if !subscription.is_current(&context.client) {
-                changed.push(key);
-            }
+        match subscribe(context, &key, &md5) {
+            Ok(id) => changed.push((id, key)),
+            Err(response) => return *response,
         }
     }
-    encode_success(
-        LISTENED,
-        ChangedConfigs {
-            changed_configs: &changed,
-        },
-    )
+    let differs = |(id, _): &(ConfigId, NacosConfigKey)| {
+        let configs = connection.configs.lock();
+        configs.get(id).is_some_and(|one| !one.is_current(&context.client))
+    };
+    changed.retain(differs);
+    // The client may have a newer version than this member.
+    if !changed.is_empty() && !context.adapter.catalog.confirm_configs().await {
+        connection.has_withheld_changes.store(true, Ordering::Relaxed);
+        changed.clear();
+    }
+    changed.retain(differs);
+    let changed_configs = &Vec::from_iter(changed.into_iter().map(|(_, key)| key));
+    encode_success(LISTENED, ChangedConfigs { changed_configs })
+}
+
+/// Records the checksum that the client has. The error is the response to the whole request.
+fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> Result<ConfigId, Box<Payload>> {
+    let id = config_id_of_key(key).map_err(|error| failure(LISTENED, &error))?;
+    let mut configs = context.connection.configs.lock();
+    if !configs.contains_key(&id) {
+        if configs.len() >= MAX_LISTENED {
+            let message = format!("one connection can listen to {MAX_LISTENED} configurations");
+            return Err(encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message).into());
+        }
+        let (connection, key) = (Arc::downgrade(context.connection), key.clone());
+        let on_change = move || {
+            if let Some(connection) = connection.upgrade() {
+                connection.notify_listener(&key);
+            }
+        };
+        let catalog = &context.adapter.catalog;
+        let listening = catalog.listen(&context.caller, &context.connection.share, &id, None, on_change);
+        configs.insert(id.clone(), listening.map_err(|error| failure(LISTENED, &error.into()))?);
+    }
+    if let Some(subscription) = configs.get_mut(&id) {
+        subscription.note_md5(md5);
+    }
+    Ok(id)
 }

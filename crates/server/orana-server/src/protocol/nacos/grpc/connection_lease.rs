@@ -99,17 +99,11 @@ impl ConnectionLease {
         }
     }
 
-    /// The connection has ended. Its instances are removed, unless the client is about to register them
-    /// again.
-    pub(super) fn close(&self, keeps_instances: bool) {
-        let lease = {
-            let mut state = self.state.lock();
-            state.is_closed = true;
-            state.granted.take()
-        };
-        if let Some(lease) = lease.filter(|_| !keeps_instances) {
-            self.member.revoke_instance_lease(lease.id);
-        }
+    /// The connection has ended. Returns its lease, which nothing renews any more.
+    pub(super) fn close(&self) -> Option<LeaseId> {
+        let mut state = self.state.lock();
+        state.is_closed = true;
+        state.granted.take().map(|lease| lease.id)
     }
 }
 
@@ -118,6 +112,6 @@ pub(super) fn was_granted_to(member: &MemberHandle, lease: LeaseId, client: Clie
     member.read_instances(|state| {
         state
             .lease(lease)
-            .is_some_and(|lease| lease.secret.starts_with(&client.0))
+            .is_some_and(|lease| lease.client_fingerprint() == client.0)
     })
 }

@@ -11,7 +11,7 @@
 //! that a connection registers gets a lease, which owns all of its ephemeral instances:
 //!
 //! ```text
-//!  the connection lives ─▶ the lease is renewed     it ends     ─▶ the lease is revoked, as with Nacos
+//!  the connection lives ─▶ the lease is renewed     it ends ─▶ the lease is revoked, unless a proxy may be the cause
 //!  the lease is lost    ─▶ the connection is closed, and the client registers everything on a new one
 //!  the server stops     ─▶ the lease stays until the client has registered again
 //! ```

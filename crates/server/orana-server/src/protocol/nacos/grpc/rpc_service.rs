@@ -104,7 +104,8 @@ impl Service for StreamService {
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
             RequestPermit::of_current_call(|permit| self.admit_stream(permit));
-            let stream = ClientStream::new(self.adapter.clone(), caller()?, request_stream(arguments)?);
+            let proxy = RequestPermit::of_current_call(|permit| permit.route.proxy).flatten();
+            let stream = ClientStream::new(self.adapter.clone(), caller()?, proxy, request_stream(arguments)?);
             Ok(RpcReply::stream(ValueEncoding::Protobuf, MessageStream::new(stream)))
         })
     }

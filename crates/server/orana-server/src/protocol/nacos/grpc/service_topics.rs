@@ -25,7 +25,9 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until};
 
 use super::push_queue::{Push, PushMessage, PushQueue};
-use crate::protocol::nacos::naming::{InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription};
+use crate::protocol::nacos::naming::{
+    InstanceFilter, NameStyle, NamingError, NamingService, NamingSubscription, with_time,
+};
 
 /// Minimum time between two messages about a service. Further changes are merged. The first one is sent at
 /// once.
@@ -205,21 +207,19 @@ async fn watch(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubs
             next_message = Instant::now() + MERGE_INTERVAL;
         }
         let Some(topics) = topics.upgrade() else { return };
-        let list = changes.current(&filter, NameStyle::Plain);
+        let (list, time) = changes.current_without_time(&filter, NameStyle::Plain);
         if has_bug(Bug::LostPush) && previous.as_ref().is_some_and(|previous| list.len() < previous.len()) {
             continue;
         }
         // The reading for a newcomer can contain a change that has not woken this task yet.
         let is_news = has_changed || previous.as_ref().is_some_and(|previous| *previous != list);
-        let is_encoded = previous.replace(list.clone()).is_some() && !is_news;
+        previous = Some(list.clone());
         has_waiting_newcomers = !is_news && Instant::now() < empty_list_from && has_no_hosts(&list);
-        if is_encoded {
-            if !has_waiting_newcomers {
-                topics.welcome(&id, topic.as_ref());
-            }
+        if has_waiting_newcomers {
             continue;
         }
-        let message = match encode_list(&id.service, &list) {
+        // A newcomer needs a new message, too, because its previous member may have sent a later time than the last one.
+        let message = match encode_list(&id.service, &with_time(&list, time)) {
             Ok(fields) => PushMessage::new("NotifySubscriberRequest", "naming", fields),
             Err(error) => {
                 tracing::error!("{error}; its subscribers keep their previous list");
@@ -236,7 +236,7 @@ async fn watch(topics: Weak<ServiceTopics>, id: TopicId, mut changes: NamingSubs
         *topic.latest.lock() = message;
         if is_news {
             topics.publish(topic, changed_at);
-        } else if !has_waiting_newcomers {
+        } else {
             topics.welcome(&id, Some(topic));
         }
     }

@@ -62,7 +62,7 @@ impl TestClient {
         let received = stream::unfold(received, async |mut received| {
             Some((Ok(received.recv().await?), received))
         });
-        let stream = ClientStream::new(adapter.clone(), peer, MessageStream::new(received));
+        let stream = ClientStream::new(adapter.clone(), peer, None, MessageStream::new(received));
         let adapter = adapter.clone();
         let mut client = TestClient {
             adapter,

@@ -27,8 +27,6 @@ const INSTANCE_NOT_FOUND: u32 = 21003;
 pub(super) async fn register(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    let subject = (&service, instance.address());
-    request.catalog().admit_registration(&request.caller, subject)?;
     request.naming().register(&request.caller, &service, instance).await?;
     Ok(Reply::Done)
 }

@@ -9,13 +9,15 @@ mod publication;
 mod registration;
 mod service_list;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
-use orana_core::Category;
+use orana_core::{Category, Timestamp};
+use orana_member::wall_time;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::{Instance, ServiceName};
 
@@ -27,13 +29,18 @@ pub(super) use error::NamingError;
 pub(super) use names::{check_group, namespace_id, service_id};
 pub(super) use publication::PublishedInstance;
 pub(crate) use registration::imported_registration;
-pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
+pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id, with_time};
 
 use names::group_or_default;
 use registration::InstanceLifetime;
 
 /// A list with fewer instances fits into one packet.
 const MIN_COMPRESSED_INSTANCES: usize = 5;
+
+/// How long a compressed list is reused, although its `lastRefTime` falls behind.
+const COMPRESSED_LIST_SECONDS: u64 = 10;
+/// Limits the retries for a list that keeps changing. Its next push corrects the order anyway.
+const MAX_READS: usize = 3;
 
 /// The service. One for all clients of this member.
 pub(super) struct NamingService {
@@ -158,8 +165,8 @@ impl NamingService {
         filter: &InstanceFilter,
         style: NameStyle,
     ) -> Result<Bytes, NamingError> {
-        let listing = self.catalog.listing(caller, service.directory())?;
-        Ok(self.encoded(service, &listing, filter, style))
+        let (listing, time) = read_with_time(|| self.catalog.listing(caller, service.directory()))?;
+        Ok(with_time(&self.encoded(service, &listing, filter, style), time))
     }
 
     /// The same in the format gzip, compressed once for all clients. `None` for a short list.
@@ -170,16 +177,16 @@ impl NamingService {
         filter: &InstanceFilter,
         style: NameStyle,
     ) -> Result<Option<Bytes>, NamingError> {
-        let listing = self.catalog.listing(caller, service.directory())?;
+        let (listing, time) = read_with_time(|| self.catalog.listing(caller, service.directory()))?;
         if listing.instances_of(service.key()).len() < MIN_COMPRESSED_INSTANCES {
             return Ok(None);
         }
-        let compress = || gzip::compress(&self.encode(service, &listing, filter, style));
-        Ok(Some(self.catalog.encoded(
-            &listing,
-            &filter.format_name(service, style, "gzip"),
-            compress,
-        )))
+        let compress = || gzip::compress(&with_time(&self.encode(service, &listing, filter, style), time));
+        let period = time.as_secs().unsigned_abs() / COMPRESSED_LIST_SECONDS;
+        let format = filter.format_name(service, style, "gzip");
+        Ok(Some(
+            self.catalog.encoded_for_period(&listing, &format, period, compress),
+        ))
     }
 
     fn encoded(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Bytes {
@@ -193,7 +200,6 @@ impl NamingService {
             service,
             instances: service_list::instances(service, listing),
             protect_threshold: self.catalog.protect_threshold(service),
-            read_at: listing.read_at,
         };
         list.encode(filter, style)
     }
@@ -286,6 +292,20 @@ impl NamingService {
     }
 }
 
+/// Returns a listing and a time at which it was current, so that a newer list never has an earlier time.
+fn read_with_time<E>(mut read: impl FnMut() -> Result<Arc<Listing>, E>) -> Result<(Arc<Listing>, Timestamp), E> {
+    let mut listing = read()?;
+    for _ in 1..MAX_READS {
+        let time = wall_time();
+        let again = read()?;
+        if again.revision == listing.revision {
+            return Ok((again, time));
+        }
+        listing = again;
+    }
+    Ok((listing, wall_time()))
+}
+
 fn is_of_nacos_client(instance: &orana_catalog::Instance) -> bool {
     let mut registrations = instance.registrations.iter();
     registrations.any(|registration| registration.protocol == Some(ClientProtocol::Nacos))
@@ -299,8 +319,14 @@ impl NamingSubscription {
 
     /// As [`NamingService::query`].
     pub(super) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
-        self.naming
-            .encoded(&self.service, &self.listings.listing(), filter, style)
+        let (list, time) = self.current_without_time(filter, style);
+        with_time(&list, time)
+    }
+
+    /// The arguments of [`with_time`]. Unlike its result, the list stays equal while the service does not change.
+    pub(super) fn current_without_time(&mut self, filter: &InstanceFilter, style: NameStyle) -> (Bytes, Timestamp) {
+        let Ok((listing, time)) = read_with_time(|| Ok::<_, Infallible>(self.listings.listing()));
+        (self.naming.encoded(&self.service, &listing, filter, style), time)
     }
 }
 

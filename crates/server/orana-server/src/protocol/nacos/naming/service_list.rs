@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use orana_catalog::{
     DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ProtectThreshold, ServiceId, listed,
 };
@@ -55,7 +56,6 @@ pub(super) struct ServiceList<'s> {
     pub(super) instances: Vec<NamedInstance>,
     /// `None` if the service has no settings.
     pub(super) protect_threshold: Option<ProtectThreshold>,
-    pub(super) read_at: Timestamp,
 }
 
 impl InstanceFilter {
@@ -120,7 +120,7 @@ impl NamedInstance {
 }
 
 impl ServiceList<'_> {
-    /// The object `ServiceInfo`.
+    /// The object `ServiceInfo`, still without its time; see [`with_time`].
     pub(super) fn encode(self, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
         let service = self.service;
         let grouped_name = service.grouped_name();
@@ -154,7 +154,7 @@ impl ServiceList<'_> {
                 NameStyle::GroupedWithPushes | NameStyle::Plain => REFRESH_MS,
             },
             hosts: hosts.collect(),
-            last_ref_time: self.read_at.as_millis(),
+            last_ref_time: 0,
             checksum: "",
             all_ips: false,
             reach_protection_threshold: is_protected,
@@ -162,6 +162,18 @@ impl ServiceList<'_> {
         };
         // All keys are texts, and writing to memory cannot fail.
         serde_json::to_vec(&message).unwrap_or_default()
+    }
+}
+
+/// Sets the `lastRefTime` of an encoded list. Clients ignore a list whose time is lower than that of their previous one,
+/// which another member may have sent, so this must be the time of sending and not that of the last change.
+pub(crate) fn with_time(list: &[u8], time: Timestamp) -> Bytes {
+    const FIELD: &[u8] = br#""lastRefTime":"#;
+    // From the end, because the metadata of an instance can have the same key.
+    let position = list.windows(FIELD.len()).rposition(|bytes| bytes == FIELD);
+    match position.map(|position| list.split_at(position + FIELD.len())) {
+        Some((head, [b'0', tail @ ..])) => [head, time.to_string().as_bytes(), tail].concat().into(),
+        _ => Bytes::copy_from_slice(list),
     }
 }
 
@@ -191,7 +203,6 @@ mod tests {
             service: &ServiceId::new(&NamespaceId::public(), "g", "shop"),
             instances: instances.collect(),
             protect_threshold: protect_threshold.map(ProtectThreshold),
-            read_at: Timestamp::UNIX_EPOCH,
         };
         serde_json::from_slice(&list.encode(filter, NameStyle::Grouped)).expect("json")
     }

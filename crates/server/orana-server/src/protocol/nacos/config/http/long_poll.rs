@@ -22,6 +22,7 @@ const MAX_CONFIGS: usize = 10_000;
 const MARGIN: Duration = Duration::from_millis(500);
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_TIMEOUT: Duration = Duration::from_secs(120);
+const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A configuration with the version of the client.
 struct PolledConfig {
@@ -44,18 +45,23 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
         Err(error) => return failure(ApiVersion::V1, &error),
     };
     let client = request.client();
+    // The client may have a newer version than this member. `None` if this member cannot tell.
+    let confirmed_changes = async || {
+        let is_certain = find_changed(&polled, &client).is_empty() || request.catalog().confirm_configs().await;
+        is_certain.then(|| find_changed(&polled, &client))
+    };
     let Some(timeout) = request.header("Long-Pulling-Timeout") else {
-        return handle_short_poll(&find_changed(&polled, &client));
+        return handle_short_poll(&confirmed_changes().await.unwrap_or_default());
     };
     let timeout = Duration::from_millis(timeout.parse().unwrap_or_default());
     let timeout = timeout.saturating_sub(MARGIN).clamp(MIN_TIMEOUT, MAX_TIMEOUT);
     let has_changed = async {
         loop {
-            let keys = find_changed(&polled, &client);
-            if !keys.is_empty() {
-                return keys;
+            match confirmed_changes().await {
+                Some(keys) if keys.is_empty() => changed.wakeup.notified().await,
+                Some(keys) => return keys,
+                None => tokio::time::sleep(QUORUM_CHECK_INTERVAL).await,
             }
-            changed.wakeup.notified().await;
         }
     };
     let mut stopping = request.adapter.stopping.clone();
@@ -65,7 +71,7 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
         .member()
         .shed((request.caller.origin().address, first_key.cloned()));
     let keys = match request.header("Long-Pulling-Timeout-No-Hangup") {
-        Some("true") => find_changed(&polled, &client),
+        Some("true") => confirmed_changes().await.unwrap_or_default(),
         _ => tokio::select! {
             keys = has_changed => keys,
             () = tokio::time::sleep(timeout) => Vec::new(),

@@ -1,0 +1,38 @@
+//! Keeps a lagging member from moving a config listener back. Nacos clients send only a checksum, which does not say
+//! whether their version is older or newer than this member's, so the member has to catch up before it speaks.
+
+use std::time::Duration;
+
+use orana_member::{LeaderError, MemberError};
+
+use crate::{Catalog, CatalogError};
+
+/// Nacos clients wait 3 seconds for a response.
+const MAX_CATCH_UP_TIME: Duration = Duration::from_secs(2);
+
+impl Catalog {
+    /// Waits until this member has all acknowledged writes. Returns false if it cannot tell, and must then report no
+    /// changes to listeners. Concurrent callers share one round trip to the leader.
+    pub async fn confirm_configs(&self) -> bool {
+        if !self.member.has_other_members() {
+            return true;
+        }
+        if !self.member.has_quorum() {
+            return false;
+        }
+        let caught_up = tokio::time::timeout(MAX_CATCH_UP_TIME, self.member.catch_up()).await;
+        matches!(caught_up, Ok(Ok(())))
+    }
+
+    /// Called before a client reads a config. Without quorum, the client gets what this member has, so that it can start.
+    ///
+    /// # Errors
+    /// If this member has quorum but cannot catch up in time.
+    pub async fn prepare_config_read(&self) -> Result<(), CatalogError> {
+        if self.confirm_configs().await || !self.member.has_quorum() {
+            Ok(())
+        } else {
+            Err(MemberError::NoLeader(LeaderError::NotResponding).into())
+        }
+    }
+}

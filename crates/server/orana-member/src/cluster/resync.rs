@@ -1,0 +1,46 @@
+//! Makes a member discard its state and fetch that of the cluster. The member marks its data directory and restarts. It
+//! then sets its data aside, and replaces its former self like any member with an empty disk.
+
+use futures_util::future::join_all;
+
+use super::ClusterMember;
+use crate::cluster::membership::{ChangeError, MemberRole};
+use crate::peer::{CallError, MemberId};
+use crate::raft::method;
+use crate::runtime::blocking::block_in_place;
+
+impl ClusterMember {
+    /// Returns when `member` has agreed to restart.
+    ///
+    /// # Errors
+    /// If the member does not respond, or the cluster would lose quorum without it.
+    pub(crate) async fn resync(&self, member: MemberId) -> Result<(), ChangeError> {
+        if member == self.member {
+            self.accept_resync().await
+        } else {
+            self.request_change(member, method::RESYNC, &()).await
+        }
+    }
+
+    pub(super) async fn accept_resync(&self) -> Result<(), ChangeError> {
+        let mut voters = self.raft.members();
+        voters.retain(|(one, _)| one.role != MemberRole::Learner);
+        let others = voters.iter().filter(|(one, _)| one.member != self.member);
+        let loads = join_all(others.map(|(one, _)| self.ask_load(one.member))).await;
+        let healthy = loads
+            .iter()
+            .flatten()
+            .filter(|load| load.has_quorum && load.can_write());
+        if healthy.count() <= voters.len() / 2 {
+            return Err(ChangeError::NeededForQuorum(self.member));
+        }
+        // With an empty disk, it would found a new cluster.
+        if !self.is_configured_to_join {
+            return Err(ChangeError::CannotRejoin(self.member));
+        }
+        block_in_place(|| self.raft.store()?.mark_for_resync()).map_err(CallError::storage)?;
+        tracing::warn!("an operator has requested a resync: this member restarts and fetches the state of the cluster");
+        self.resync_requested.notify_one();
+        Ok(())
+    }
+}
