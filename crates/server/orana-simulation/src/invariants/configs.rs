@@ -1,5 +1,5 @@
-//! A listener is not moved back to an older version, except by an undo, a stopped canary or a restore. No write changes
-//! attributes that it did not name, and a data key counts as content.
+//! A listener is not moved back to an older version, except by an undo, a stopped canary, a restore, or its own read at
+//! a member without quorum. No write changes attributes that it did not name, and a data key counts as content.
 
 use super::{Invariant, Violation};
 use crate::model::Time;
@@ -22,6 +22,7 @@ pub(super) fn check(history: &History, violations: &mut Vec<Violation>) {
             if let Some((from, to)) = previous.zip(view.content)
                 && to < from
                 && listener.protocol != Protocol::Console
+                && !listener.reads_without_quorum.contains(&contact.at)
                 && !history.disturbances.overlaps(Fault::Restore, window.horizon..window.at)
                 && !may_go_back(config, from, to, contact.at)
             {

@@ -119,6 +119,8 @@ pub(crate) struct Listener {
     pub(crate) protocol: Protocol,
     pub(crate) is_in_canary: bool,
     pub(crate) views: Vec<(Contact, ConfigView)>,
+    /// When it read an older version on its own initiative, at a member that admitted to having no quorum.
+    pub(crate) reads_without_quorum: Vec<Time>,
 }
 
 /// A config as one protocol shows it. A field is `None` if it is missing or has a value that nobody wrote.

@@ -8,14 +8,15 @@ use tokio::time::sleep;
 
 use super::{back_off, record_failure, record_reply, record_write};
 use crate::clients::api::ConsoleClient;
+use crate::clients::http::HttpClient;
 use crate::clients::nacos_grpc::NacosGrpcClient;
 use crate::clients::nacos_http::NacosHttpClient;
 use crate::clients::route::Route;
 use crate::clients::zookeeper::CuratorClient;
 use crate::clients::{ConfigListener, Reply, text};
-use crate::cluster::Site;
+use crate::cluster::{Port, Site};
 use crate::model::Time;
-use crate::model::history::{Config, Listener, Version, with_history};
+use crate::model::history::{Config, ConfigView, Listener, Version, with_history};
 use crate::model::names::{ConfigId, Protocol, Team, Topic};
 use crate::model::register::{ReadWindow, Register};
 use crate::os::clock::now;
@@ -91,6 +92,7 @@ pub(crate) fn start_listener(
         protocol,
         is_in_canary,
         views: Vec::new(),
+        reads_without_quorum: Vec::new(),
     };
     match protocol {
         Protocol::NacosGrpc => Process::start(host, listen(listener, NacosGrpcClient::new(route))),
@@ -108,16 +110,23 @@ async fn listen(listener: Listener, mut client: impl ConfigListener) {
         Topic::Config(listener.config),
         format!("{:?} listener", listener.protocol),
     );
+    // Curator reads again in each new session. The Nacos clients read only after a change notice.
+    let reads_unprompted = listener.protocol == Protocol::ZooKeeper;
     let index = with_history(|history| {
         history.listeners.push(listener);
         history.listeners.len() - 1
     });
-    let mut noted = None;
+    let mut noted: Option<ConfigView> = None;
     loop {
         match client.next_config().await {
             Ok((contact, view)) => {
-                if noted.replace(view) != Some(view) {
+                let previous = noted.replace(view);
+                if previous != Some(view) {
                     note(topic, format!("{name} at {} has {view:?}", contact.member));
+                }
+                let is_older = previous.is_some_and(|previous| view.content < previous.content);
+                if reads_unprompted && is_older && !is_writable(contact.member).await {
+                    with_history(|history| history.listeners[index].reads_without_quorum.push(contact.at));
                 }
                 with_history(|history| history.listeners[index].views.push((contact, view)));
             }
@@ -127,6 +136,16 @@ async fn listen(listener: Listener, mut client: impl ConfigListener) {
             }
         }
     }
+}
+
+async fn is_writable(member: Ipv4Addr) -> bool {
+    let route = Route {
+        servers: vec![member],
+        user: None,
+        team: Team::Production,
+    };
+    let mut http = HttpClient::new(route, Port::Api);
+    http.call("GET", "/health/writable").await.is_ok()
 }
 
 /// Often no time at all, so that the next request finds a follower that lacks the previous write.
