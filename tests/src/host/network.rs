@@ -4,6 +4,7 @@
 use std::{
     env,
     ffi::OsStr,
+    net::Ipv4Addr,
     path::Path,
     process::{Command, Stdio},
     time::Duration,
@@ -21,6 +22,16 @@ const INSIDE: &str = "INTEROP_INSIDE";
 /// Enables multicast on the loopback device and routes IPv4 groups to it. The loopback device never
 /// carries IPv6 groups.
 pub const MULTICAST_ON_LOOPBACK: &str = "ip link set lo multicast on; ip route add 224.0.0.0/4 dev lo";
+
+/// The bridge of [`create_switch`], and the prefix length of its network.
+const SWITCH: &str = "switch";
+const SWITCH_PREFIX: u8 = 16;
+
+/// A hardware address that no host has.
+const UNUSED_MAC: &str = "02:00:00:00:00:01";
+
+/// The end of the cable on another host.
+const HOST_DEVICE: &str = "eth0";
 
 /// Another host: a namespace that a virtual cable connects to ours.
 #[derive(Debug)]
@@ -73,10 +84,37 @@ pub fn command_inside(setup: &str) -> Result<Command> {
     Ok(command)
 }
 
+/// Creates a bridge for [`NetworkHost::join_switch`]. This process has `address` in its /16 network.
+pub fn create_switch(address: Ipv4Addr) -> Result<()> {
+    // Without an address of its own, a bridge borrows that of a port, and changes it when hosts come and go.
+    shell(&format!(
+        "ip link add {SWITCH} address 02:00:00:00:00:02 type bridge; \
+         ip addr add {address}/{SWITCH_PREFIX} dev {SWITCH}; ip link set {SWITCH} up"
+    ))
+}
+
 impl NetworkHost {
     /// Connects another host to the private network of this process. `ours` and `theirs` are the
     /// addresses of the two ends with their prefix lengths. Multicast is routed over the cable.
     pub fn connect(cable: &str, ours: &str, theirs: &str) -> Result<NetworkHost> {
+        let host = NetworkHost::start(cable, theirs)?;
+        shell(&format!(
+            "ip addr add {ours} dev {cable}; ip route add 224.0.0.0/4 dev {cable}"
+        ))?;
+        host.shell(&format!("ip route add 224.0.0.0/4 dev {HOST_DEVICE}"))?;
+        Ok(host)
+    }
+
+    /// Connects another host to the bridge of [`create_switch`].
+    pub fn join_switch(address: Ipv4Addr) -> Result<NetworkHost> {
+        let cable = format!("to-{:x}", address.to_bits());
+        let host = NetworkHost::start(&cable, &format!("{address}/{SWITCH_PREFIX}"))?;
+        shell(&format!("ip link set {cable} master {SWITCH}"))?;
+        Ok(host)
+    }
+
+    /// Creates a host with `address` at its end of the cable. Both ends are up.
+    fn start(cable: &str, address: &str) -> Result<NetworkHost> {
         let mut sleeps = Command::new("unshare");
         sleeps.args(["--net", "sleep", "infinity"]).stdin(Stdio::null());
         let lives = ChildProcess::start(&mut sleeps, "another host")?;
@@ -91,17 +129,13 @@ impl NetworkHost {
             ensure!(apart, "the namespace of the other host does not exist yet");
             Ok(())
         })?;
-        let (id, end) = (host.namespace_process.id(), format!("{cable}-far"));
+        let id = host.namespace_process.id();
         shell(&format!(
-            "ip link add {cable} type veth peer name {end}; ip link set {end} netns {id}; ip addr add {ours} dev {cable}; \
-             ip link set {cable} up; ip route add 224.0.0.0/4 dev {cable}"
+            "ip link add {cable} type veth peer name {HOST_DEVICE} netns {id}; ip link set {cable} up"
         ))?;
-        let actual = format!(
-            "ip link set lo up; ip addr add {theirs} dev {end}; ip link set {end} up; ip route add 224.0.0.0/4 dev {end}"
-        );
-        let mut command = host.command("sh");
-        command.args(["-e", "-c", &actual]);
-        ensure!(command.status()?.success(), "cannot configure the other host");
+        host.shell(&format!(
+            "ip link set lo up; ip addr add {address} dev {HOST_DEVICE}; ip link set {HOST_DEVICE} up"
+        ))?;
         Ok(host)
     }
 
@@ -126,6 +160,24 @@ impl NetworkHost {
         shell(&format!(
             "ip link set {cable} up; ip route replace 224.0.0.0/4 dev {cable}"
         ))
+    }
+
+    /// Silently drops what this host sends to `address`, by sending it to the wrong hardware address.
+    pub fn drop_packets_to(&self, address: Ipv4Addr) -> Result<()> {
+        self.shell(&format!(
+            "ip neighbor replace {address} lladdr {UNUSED_MAC} dev {HOST_DEVICE} nud permanent"
+        ))
+    }
+
+    /// Ends [`NetworkHost::drop_packets_to`].
+    pub fn deliver_packets_to(&self, address: Ipv4Addr) -> Result<()> {
+        self.shell(&format!("ip neighbor flush to {address} nud permanent"))
+    }
+
+    fn shell(&self, lines: &str) -> Result<()> {
+        let status = self.command("sh").args(["-e", "-c", lines]).status()?;
+        ensure!(status.success(), "`{lines}` on another host: {status}");
+        Ok(())
     }
 
     fn namespace(&self) -> String {

@@ -118,6 +118,15 @@ impl InteropProcess {
         }
     }
 
+    /// Returns the unread lines without waiting. Fails if there are none and the program has ended.
+    pub fn take_lines(&mut self) -> Result<Vec<String>> {
+        let mut unread = self.output.unread.lock().unwrap_or_else(PoisonError::into_inner);
+        if unread.ended && unread.lines.is_empty() {
+            bail!("{} has ended; its last lines:\n{}", self.name, self.log.tail(40));
+        }
+        Ok(unread.lines.drain(..).collect())
+    }
+
     /// Writes a line to its standard input.
     pub fn send_line(&mut self, line: &str) -> Result<()> {
         let input = self

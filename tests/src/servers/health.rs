@@ -33,6 +33,11 @@ pub fn descriptors(process: u32) -> Result<usize> {
     Ok(fs::read_dir(format!("/proc/{process}/fd"))?.count())
 }
 
+/// Number of threads of a process.
+pub fn threads(process: u32) -> Result<usize> {
+    Ok(fs::read_dir(format!("/proc/{process}/task"))?.count())
+}
+
 /// Checks that the server is running and that its log has no panic.
 pub fn ensure_healthy(server: &mut TestServer) -> Result<()> {
     if let Some(status) = server.exit_status()? {
