@@ -5,6 +5,7 @@ import java.util.TreeMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.apache.dubbo.config.ReferenceConfig;
 import org.apache.dubbo.config.bootstrap.DubboBootstrap;
 
@@ -12,24 +13,27 @@ import org.apache.dubbo.config.bootstrap.DubboBootstrap;
  * Calls {@link Greeter} at a constant rate without retries. Prints {@code READY} after the first
  * response, and counts all later calls. {@code COUNT} prints {@code CALLS ok=N failed=N PORT=N ...} since
  * the previous {@code COUNT}. {@code DELAY MILLIS} makes all later calls take that long. Failures are
- * printed as {@code ERROR ...}.
+ * printed as {@code ERROR ...}. With {@code trace=on}, a {@link CallTrace} prints each call.
  */
 final class Consumer implements DubboApplication.CommandHandler {
     private static final int CALLERS = 4;
     private static final int MAX_PRINTED_ERRORS = 20;
 
     private final Greeter greeter;
+    /** Null unless each call is to be printed. */
+    private final CallTrace trace;
     private final ScheduledExecutorService callers = Executors.newScheduledThreadPool(CALLERS);
     private final Map<String, Integer> answers = new TreeMap<>();
     private int ok;
     private int failed;
     private volatile int delay;
 
-    private Consumer(Greeter greeter) {
+    private Consumer(Greeter greeter, CallTrace trace) {
         this.greeter = greeter;
+        this.trace = trace;
     }
 
-    static Consumer start(DubboBootstrap bootstrap, Arguments arguments) throws InterruptedException {
+    static Consumer start(DubboBootstrap bootstrap, Arguments arguments) throws Exception {
         ReferenceConfig<Greeter> reference = new ReferenceConfig<>();
         reference.setInterface(Greeter.class);
         reference.setCheck(false);
@@ -39,12 +43,15 @@ final class Consumer implements DubboApplication.CommandHandler {
         // Providers of other protocols are ignored.
         reference.setProtocol(arguments.text("protocol", "dubbo"));
         bootstrap.reference(reference).start();
-        Consumer consumer = new Consumer(reference.get());
+        boolean isTraced = arguments.on("trace", false);
+        Consumer consumer = new Consumer(reference.get(), isTraced ? new CallTrace(reference) : null);
         consumer.waitForAnswer();
         DubboApplication.printLine("READY");
-        long micros = 1_000_000L * CALLERS / arguments.number("rate", 50);
-        for (int i = 0; i < CALLERS; i++) {
-            consumer.callers.scheduleAtFixedRate(consumer::call, i * micros / CALLERS, micros, TimeUnit.MICROSECONDS);
+        // A single caller keeps the lines of a trace in the order of the calls.
+        int callers = isTraced ? 1 : CALLERS;
+        long micros = 1_000_000L * callers / arguments.number("rate", 50);
+        for (int i = 0; i < callers; i++) {
+            consumer.callers.scheduleAtFixedRate(consumer::call, i * micros / callers, micros, TimeUnit.MICROSECONDS);
         }
         return consumer;
     }
@@ -82,9 +89,9 @@ final class Consumer implements DubboApplication.CommandHandler {
     }
 
     private void call() {
+        Supplier<String> request = () -> greeter.greet("again", delay).split(" ")[0];
         try {
-            String answer = greeter.greet("again", delay);
-            answered(answer.split(" ")[0]);
+            answered(trace == null ? request.get() : trace.print(request));
         } catch (Throwable e) {
             failed(e);
         }

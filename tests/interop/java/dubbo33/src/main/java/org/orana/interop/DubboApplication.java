@@ -23,7 +23,7 @@ import org.apache.dubbo.rpc.model.ProviderModel;
  * [centres=on|off]
  *       [retry=MILLIS] [host=ADDRESS] [metadata=local|remote] [ssl-ca=FILE]
  *   provider: port=PORT [region=NAME]
- *   consumer: [rate=CALLS_PER_SECOND] [timeout=MILLIS]
+ *   consumer: [rate=CALLS_PER_SECOND] [timeout=MILLIS] [trace=on]
  * </pre>
  */
 public final class DubboApplication {

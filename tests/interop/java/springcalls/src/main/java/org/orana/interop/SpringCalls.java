@@ -9,6 +9,7 @@ import java.util.Map;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.cloud.client.loadbalancer.LoadBalanced;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
@@ -18,26 +19,25 @@ import org.springframework.web.client.RestTemplate;
 
 /**
  * A provider or consumer of Spring Cloud with the command line and the commands of the Dubbo applications. A provider
- * answers with its port, and a consumer calls the application {@code shop}. A key with a dot is a property of Spring.
+ * answers with its port, and a consumer calls the application {@code shop} by default. A key with a dot is a property
+ * of Spring.
  *
  * <pre>
- *   provider|consumer registry=nacos|eureka|zookeeper://HOST:PORT name=APPLICATION
+ *   provider|consumer registry=nacos|eureka|zookeeper://HOST:PORT name=APPLICATION [host=ADDRESS]
  *   provider: port=PORT
- *   consumer: [rate=CALLS_PER_SECOND]
+ *   consumer: [rate=CALLS_PER_SECOND] [service=APPLICATION] [trace=on]
  * </pre>
  */
 @SpringBootApplication
 @RestController
 public class SpringCalls {
-    private static final String HOST = "127.0.0.1";
-
     @Value("${server.port:0}")
     private String port;
 
     @Bean
     @LoadBalanced
     RestTemplate restTemplate() {
-        return new RestTemplate();
+        return new RestTemplate(CallTrace.recordingTargets());
     }
 
     @GetMapping("/port")
@@ -66,7 +66,11 @@ public class SpringCalls {
         properties(isProvider, arguments).forEach(System::setProperty);
         ApplicationContext context = SpringApplication.run(SpringCalls.class);
 
-        SteadyCaller caller = new SteadyCaller(context.getBean(RestTemplate.class));
+        String service = arguments.getOrDefault("service", "shop");
+        CallTrace trace = arguments.containsKey("trace")
+                ? new CallTrace(context.getBean(DiscoveryClient.class), service)
+                : null;
+        SteadyCaller caller = new SteadyCaller(context.getBean(RestTemplate.class), service, trace);
         if (!isProvider) {
             caller.start(Integer.parseInt(arguments.getOrDefault("rate", "50")));
         }
@@ -82,6 +86,7 @@ public class SpringCalls {
 
     private static Map<String, String> properties(boolean isProvider, Map<String, String> arguments) {
         URI registry = URI.create(arguments.get("registry"));
+        String host = arguments.getOrDefault("host", "127.0.0.1");
         boolean isNacos = registry.getScheme().equals("nacos");
         boolean isEureka = registry.getScheme().equals("eureka");
         Map<String, String> properties = new HashMap<>();
@@ -89,16 +94,16 @@ public class SpringCalls {
         properties.put("spring.cloud.loadbalancer.retry.enabled", "false");
         properties.put("spring.cloud.nacos.discovery.enabled", String.valueOf(isNacos));
         properties.put("spring.cloud.nacos.server-addr", registry.getAuthority());
-        properties.put("spring.cloud.nacos.discovery.ip", HOST);
+        properties.put("spring.cloud.nacos.discovery.ip", host);
         properties.put("eureka.client.enabled", String.valueOf(isEureka));
         properties.put("eureka.client.service-url.defaultZone", "http://" + registry.getAuthority() + "/eureka/");
-        properties.put("eureka.instance.ip-address", HOST);
+        properties.put("eureka.instance.ip-address", host);
         properties.put("eureka.instance.prefer-ip-address", "true");
         properties.put("spring.cloud.zookeeper.enabled", String.valueOf(!isNacos && !isEureka));
         properties.put("spring.cloud.zookeeper.connect-string", registry.getAuthority());
-        properties.put("spring.cloud.zookeeper.discovery.instance-host", HOST);
+        properties.put("spring.cloud.zookeeper.discovery.instance-host", host);
         if (isProvider) {
-            properties.put("server.address", HOST);
+            properties.put("server.address", host);
             properties.put("server.port", arguments.get("port"));
         } else {
             properties.put("spring.main.web-application-type", "none");

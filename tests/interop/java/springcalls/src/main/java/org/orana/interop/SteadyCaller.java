@@ -4,27 +4,32 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.springframework.web.client.RestTemplate;
 
-/** Calls the application {@code shop} at a constant rate, and counts the answers by the port of their provider. */
+/** Calls an application at a constant rate, and counts the answers by the port of their provider. */
 final class SteadyCaller {
-    private static final String URL = "http://shop/port";
     private static final int MAX_PRINTED_ERRORS = 20;
 
     private final RestTemplate http;
+    private final String url;
+    /** Null unless each call is to be printed. */
+    private final CallTrace trace;
     private final Map<String, Integer> answers = new TreeMap<>();
     private int ok;
     private int failed;
 
-    SteadyCaller(RestTemplate http) {
+    SteadyCaller(RestTemplate http, String service, CallTrace trace) {
         this.http = http;
+        this.url = "http://" + service + "/port";
+        this.trace = trace;
     }
 
     /** Returns after the first answer. */
     void start(int callsPerSecond) throws InterruptedException {
         for (;;) {
             try {
-                http.getForObject(URL, String.class);
+                http.getForObject(url, String.class);
                 break;
             } catch (RuntimeException e) {
                 System.err.println("not yet: " + e.getMessage());
@@ -46,8 +51,9 @@ final class SteadyCaller {
     }
 
     private void call() {
+        Supplier<String> request = () -> http.getForObject(url, String.class);
         try {
-            answered(http.getForObject(URL, String.class));
+            answered(trace == null ? request.get() : trace.print(request));
         } catch (RuntimeException e) {
             failed(e);
         }
