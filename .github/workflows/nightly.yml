@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [disks, namespaces, releases, upstream, kills, endurance, packages, simulation, fuzz]
+        part: [disks, namespaces, releases, upstream, kills, endurance, packages, simulation, chaos, fuzz]
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/interop

@@ -2,6 +2,7 @@
 //! peer programs in Java, Go, Python and JavaScript, and keeps their output for failure messages. The scenarios
 //! themselves are in `scenarios/`.
 
+pub mod chaos;
 pub mod clients;
 pub mod differential;
 pub mod durability;

@@ -72,6 +72,7 @@ const REQUIREMENTS: &[Requirement] = &[
     quick("iproute2", Evidence::Command(&["ip", "-V"])),
     interop("postgresql", Evidence::File("/usr/lib/postgresql")),
     interop("mdbook", Evidence::Tool),
+    interop("mount", Evidence::Command(&["mount", "-V"])),
     interop("lsof", Evidence::File("/usr/bin/lsof")),
     interop("wget", Evidence::File("/usr/bin/wget")),
     interop("clickhouse-server", Evidence::File("/usr/sbin/clickhouse-server")),
@@ -106,7 +107,6 @@ const REQUIREMENTS: &[Requirement] = &[
     nightly("systemd-container", Evidence::Command(&["systemd-nspawn", "--version"])),
     nightly("actionlint", Evidence::Conda { program: "actionlint" }),
     nightly("e2fsprogs", Evidence::Command(&["mkfs.ext4", "-V"])),
-    nightly("mount", Evidence::Command(&["mount", "-V"])),
 ];
 
 const fn quick(package: &'static str, evidence: Evidence) -> Requirement {

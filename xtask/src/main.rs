@@ -51,6 +51,13 @@ enum Task {
         #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
         arguments: Vec<String>,
     },
+    /// Inject faults into real members and applications, for example `--for 20m` or `--seed 7`; needs root
+    #[command(disable_help_flag = true)]
+    Chaos {
+        /// The options of the chaos test
+        #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+        arguments: Vec<String>,
+    },
     /// List the programs that tiers 2 and 3 need and this host lacks
     Doctor {
         /// Install them; needs root and apt
@@ -108,6 +115,7 @@ fn run(task: Task) -> Result<ExitCode> {
             }
         }
         Task::Simulate { arguments } => tiers::run_simulation(&arguments)?,
+        Task::Chaos { arguments } => tiers::run_chaos(&arguments)?,
         Task::Layers => layers::check()?,
         Task::Api => sdk_api::write_snapshot()?,
         Task::Manual => manual::build()?,

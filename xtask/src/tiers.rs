@@ -34,6 +34,8 @@ pub(crate) enum NightlyPart {
     Crates,
     /// Simulated clusters with new seeds, for an hour
     Simulation,
+    /// Real members and applications under the faults of a new seed, for 20 minutes
+    Chaos,
     /// All fuzz targets; FUZZ_SECONDS sets the time for each
     Fuzz,
 }
@@ -75,6 +77,7 @@ pub(crate) fn run_nightly(part: Option<NightlyPart>, topic: Option<&str>) -> Res
 fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
     match part {
         NightlyPart::Simulation => return run_simulation(&["--release", "--for", "1h"].map(str::to_owned)),
+        NightlyPart::Chaos => return run_chaos(&["--for", "20m"].map(str::to_owned)),
         NightlyPart::Packages => return run_packages(topic),
         NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
@@ -95,15 +98,21 @@ fn run_packages(topic: Option<&str>) -> Result<()> {
 
 fn run_scenarios(tiers: &[&str], topic: Option<&str>) -> Result<()> {
     let mut nextest = nextest_command(tiers, topic);
-    if std::env::var_os("ORANA_BIN").is_none() {
-        run(cargo_command::command().args(["build", "--locked", "--release", "-p", "orana-cli"]))?;
-        nextest.env("ORANA_BIN", paths::built("release/orana"));
-    }
+    use_release_binary(&mut nextest)?;
     if tiers == ["endurance"] {
         // For the contract suite of the registries and for the browser, which do not know the tier.
         nextest.env("SUITE", "long");
     }
     run(&mut nextest)
+}
+
+/// Builds the release binary for `tests`, unless `ORANA_BIN` names another one.
+fn use_release_binary(tests: &mut Command) -> Result<()> {
+    if std::env::var_os("ORANA_BIN").is_none() {
+        run(cargo_command::command().args(["build", "--locked", "--release", "-p", "orana-cli"]))?;
+        tests.env("ORANA_BIN", paths::built("release/orana"));
+    }
+    Ok(())
 }
 
 fn nextest_command(tiers: &[&str], topic: Option<&str>) -> Command {
@@ -126,6 +135,15 @@ pub(crate) fn run_simulation(arguments: &[String]) -> Result<()> {
         .args(["run", "--locked", "--bin", "orana-simulation"])
         .args(profile);
     run(simulator.arg("--").args(options))
+}
+
+pub(crate) fn run_chaos(arguments: &[String]) -> Result<()> {
+    // The JDK, Maven, HAProxy and iproute2 are all among these.
+    doctor::require(RequiredBy::Quick)?;
+    let mut chaos = cargo_command::command();
+    chaos.args(["run", "--locked", "--bin", "orana-chaos", "--"]);
+    use_release_binary(&mut chaos)?;
+    run(chaos.args(arguments))
 }
 
 impl NightlyPart {

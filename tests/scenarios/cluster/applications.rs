@@ -2,7 +2,8 @@
 //! registry are killed, frozen, restarted and wiped. No call fails, no registration vanishes, and consumers
 //! learn of providers that start and stop in the meantime.
 //!
-//! In the part `releases`, Dubbo 2.7.23 and dubbo-go take part beside 3.3.6, and all failures happen.
+//! In the part `releases`, Dubbo 2.7.23 and dubbo-go take part beside 3.3.6, and all failures happen. Tier 2
+//! has the chaos test instead.
 
 use std::{
     sync::{
@@ -28,7 +29,7 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longer than a client waits for a silent server: two thirds of its session.
 const FREEZE: Duration = Duration::from_secs(10);
 
-#[tier(interop, upstream, releases)]
+#[tier(upstream, releases)]
 fn applications_notice_nothing_when_members_are_lost() {
     let is_long = Tier::current() == Tier::Releases;
     let releases = match is_long {

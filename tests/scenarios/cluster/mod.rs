@@ -3,6 +3,7 @@
 mod applications;
 mod applications_in_outage;
 mod backup;
+mod chaos;
 mod clients;
 mod drills;
 mod load_balancer;

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use crate::host::paths;
 
 /// Number of permits, unless `INTEROP_JVMS` is set.
-const DEFAULT_PERMITS: usize = 6;
+pub(crate) const DEFAULT_PERMITS: usize = 6;
 
 /// Permits that are held until this value is dropped.
 #[derive(Debug)]

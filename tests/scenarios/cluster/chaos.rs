@@ -1,0 +1,32 @@
+//! Short runs of the chaos test: real applications use three members behind HAProxy. `cargo xtask chaos` runs longer.
+
+use anyhow::Result;
+use orana_tests::chaos::{
+    self,
+    plan::{Episode, RandomEpisodes},
+};
+use orana_tests::host::network;
+use orana_tests::{run_scenario, tier};
+
+/// Starts with a partition, a paused leader, a proxy restart during a rolling restart, and a killed provider.
+const SEED: u64 = 9;
+
+fn run_episodes(name: &str, episodes: impl Iterator<Item = Episode>) -> Result<()> {
+    if !network::is_isolated() {
+        chaos::build_programs()?;
+        return network::run_test_inside("");
+    }
+    run_scenario(name, chaos::JVM_PERMITS, |scenario| chaos::run(scenario, episodes));
+    Ok(())
+}
+
+/// No provider exits without a drain here, so the checks allow no failed call at all.
+#[tier(interop)]
+fn a_rolling_deployment_during_a_rolling_restart_fails_no_call() -> Result<()> {
+    run_episodes("chaos-deployment", [Episode::DEPLOYMENT_DURING_RESTART].into_iter())
+}
+
+#[tier(interop)]
+fn the_guarantees_hold_under_the_first_faults_of_a_fixed_seed() -> Result<()> {
+    run_episodes("chaos-seed", RandomEpisodes::new(SEED).take(4))
+}

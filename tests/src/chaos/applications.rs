@@ -1,0 +1,180 @@
+//! Starts the Java applications. Each one gets a host with a new address, like a pod, and knows only the proxy.
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::checks::CALL_TIMEOUT;
+use super::cluster::{OperatorCli, PROXY};
+use super::history::ProviderId;
+use super::plan::Stack;
+use crate::clients::admin_client::PASSWORD;
+use crate::host::network::{NetworkHost, ProgramOnHost};
+use crate::host::paths;
+use crate::interop::{dubbo::DubboRelease, nacos_config_client};
+use crate::{InteropProcess, InteropProgram, JavaProgram, TestScenario};
+
+/// The config that the listener watches. Its content is a version number.
+pub(super) const CONFIG_ID: &str = "chaos-version";
+/// The account of the Curator application and the config listener. Each stack has an account with its own name.
+pub(super) const WORKER_USER: &str = "worker";
+
+/// Limit for the start of an application while others start as well.
+const START_TIMEOUT: Duration = Duration::from_secs(180);
+const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 2, 1);
+const FIRST_PORT: u16 = 20_001;
+
+const SPRING: JavaProgram = JavaProgram {
+    project: "springcalls",
+    main: "org.orana.interop.SpringCalls",
+    with_sources_of: &[],
+};
+const CURATOR: JavaProgram = JavaProgram {
+    project: "curator5",
+    main: "orana.curator5.SteadyWorker",
+    with_sources_of: &["stage"],
+};
+const CONFIG_LISTENER: JavaProgram = nacos_config_client::JAVA_2;
+
+/// Starts applications.
+pub(super) struct Launcher<'s> {
+    scenario: &'s TestScenario,
+    started: AtomicU16,
+}
+
+/// A running application. Dropping it kills it and removes its host.
+pub(super) struct Application {
+    pub(super) process: InteropProcess,
+    /// Only a provider listens on the port.
+    pub(super) address: SocketAddrV4,
+    _host: NetworkHost,
+}
+
+/// Builds the applications, which needs the network of the host.
+///
+/// # Errors
+/// If Maven fails.
+pub fn build_programs() -> Result<()> {
+    for program in [&SPRING, DubboRelease::Java33.program(), &CURATOR, &CONFIG_LISTENER] {
+        program.command(&paths::target())?;
+    }
+    Ok(())
+}
+
+impl<'s> Launcher<'s> {
+    /// Creates the accounts of the applications.
+    pub(super) fn new(scenario: &'s TestScenario, cli: &OperatorCli) -> Result<Launcher<'s>> {
+        let stacks = Stack::ALL.map(|stack| stack.to_string());
+        for user in stacks.iter().map(String::as_str).chain([WORKER_USER]) {
+            cli.run(PROXY, &["user", "create", user, "--role", "client"], PASSWORD)?;
+        }
+        Ok(Launcher {
+            scenario,
+            started: AtomicU16::new(0),
+        })
+    }
+
+    pub(super) fn start_provider(&self, stack: Stack) -> Result<Application> {
+        self.start(program_of(stack), &format!("{stack}-provider"), |address| {
+            let role = [
+                "provider".to_owned(),
+                format!("name={stack}"),
+                format!("port={}", address.port()),
+            ];
+            [role.into(), settings_of(stack, *address.ip())].concat()
+        })
+    }
+
+    /// Returns after the first successful call. The consumer then reports each call.
+    pub(super) fn start_consumer(&self, stack: Stack) -> Result<Application> {
+        let name = format!("{stack}-consumer");
+        self.start(program_of(stack), &name, |address| {
+            let role = ["consumer", &format!("name={name}"), "rate=10", "trace=on"].map(str::to_owned);
+            [role.into(), settings_of(stack, *address.ip())].concat()
+        })
+    }
+
+    /// The Curator application, which competes for a lock and creates znodes.
+    pub(super) fn start_worker(&self) -> Result<Application> {
+        self.start(&CURATOR, "curator", |_| {
+            vec![format!("{PROXY}:2181"), format!("{WORKER_USER}:{PASSWORD}")]
+        })
+    }
+
+    pub(super) fn start_config_listener(&self) -> Result<Application> {
+        let mut listener = self.start(&CONFIG_LISTENER, "config-listener", |_| {
+            vec![
+                format!("{PROXY}:8848"),
+                format!("username={WORKER_USER}"),
+                format!("password={PASSWORD}"),
+            ]
+        })?;
+        let listen = format!("LISTEN {CONFIG_ID} DEFAULT_GROUP");
+        listener.process.request(&listen, "LISTENING", START_TIMEOUT)?;
+        Ok(listener)
+    }
+
+    fn start(
+        &self,
+        program: &dyn InteropProgram,
+        role: &str,
+        arguments: impl FnOnce(SocketAddrV4) -> Vec<String>,
+    ) -> Result<Application> {
+        let number = self.started.fetch_add(1, Ordering::Relaxed);
+        let ip = Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + u32::from(number));
+        let address = SocketAddrV4::new(ip, FIRST_PORT + number);
+        let host = NetworkHost::join_switch(ip)?;
+        let on_host = ProgramOnHost { host: &host, program };
+        let name = format!("{role}-{}", address.port());
+        let mut process = self.scenario.start_program(&on_host, &name, &arguments(address))?;
+        process.wait_for("READY", START_TIMEOUT)?;
+        Ok(Application {
+            process,
+            address,
+            _host: host,
+        })
+    }
+}
+
+impl Application {
+    pub(super) fn provider_id(&self) -> ProviderId {
+        self.address.port()
+    }
+}
+
+fn program_of(stack: Stack) -> &'static dyn InteropProgram {
+    match stack {
+        Stack::Alibaba | Stack::Netflix => &SPRING,
+        Stack::Dubbo => DubboRelease::Java33.program(),
+    }
+}
+
+/// The settings that providers and consumers share. `removal_time` in `checks.rs` depends on the intervals.
+fn settings_of(stack: Stack, ip: Ipv4Addr) -> Vec<String> {
+    let mut settings = match stack {
+        Stack::Alibaba => vec![
+            format!("registry=nacos://{PROXY}:8848"),
+            format!("spring.cloud.nacos.username={stack}"),
+            format!("spring.cloud.nacos.password={PASSWORD}"),
+        ],
+        // With Eureka's default intervals, each episode would take minutes.
+        Stack::Netflix => vec![
+            format!("registry=eureka://{stack}:{PASSWORD}@{PROXY}:8761"),
+            "eureka.client.registry-fetch-interval-seconds=5".to_owned(),
+            "eureka.instance.lease-renewal-interval-in-seconds=5".to_owned(),
+            "eureka.instance.lease-expiration-duration-in-seconds=30".to_owned(),
+        ],
+        Stack::Dubbo => vec![
+            format!("registry=zookeeper://{stack}:{PASSWORD}@{PROXY}:2181"),
+            format!("timeout={}", CALL_TIMEOUT.as_millis()),
+        ],
+    };
+    settings.push(format!("host={ip}"));
+    if stack != Stack::Dubbo {
+        settings.push(format!("service={stack}"));
+        settings.push("spring.cloud.loadbalancer.cache.ttl=3s".to_owned());
+    }
+    settings
+}
