@@ -164,7 +164,7 @@ fn settings_of(stack: Stack, ip: Ipv4Addr) -> Vec<String> {
             format!("registry=eureka://{stack}:{PASSWORD}@{PROXY}:8761"),
             "eureka.client.registry-fetch-interval-seconds=5".to_owned(),
             "eureka.instance.lease-renewal-interval-in-seconds=5".to_owned(),
-            "eureka.instance.lease-expiration-duration-in-seconds=30".to_owned(),
+            "eureka.instance.lease-expiration-duration-in-seconds=20".to_owned(),
         ],
         Stack::Dubbo => vec![
             format!("registry=zookeeper://{stack}:{PASSWORD}@{PROXY}:2181"),

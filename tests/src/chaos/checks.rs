@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::history::{Call, ExitKind, History, ProviderExit, ProviderLife, ResourceUsage, Survey, Time, WriteOutcome};
 use super::plan::Stack;
 
-/// How long members and applications may disagree after a fault. A ZooKeeper session of 40 s takes the longest.
+/// How long members and applications may disagree after a fault. A new leader restarts leases of up to 40 s.
 pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(60);
 /// How long a consumer may take to use a list that it has received. The members have the same setting for drains.
 pub(super) const APPLY_TIME: Duration = Duration::from_secs(5);
@@ -266,7 +266,8 @@ fn removal_time(stack: Stack, kind: ExitKind) -> Duration {
         // Eureka clients poll every 5 s, and Dubbo delays a list by up to 5 s.
         (_, ExitKind::Stopped) => (0, 5),
         (Stack::Alibaba, ExitKind::Killed) => (5, 0),
-        (Stack::Netflix, ExitKind::Killed) => (30 + expiry_tick, 5),
+        // As in Eureka, an instance expires after twice its lease duration.
+        (Stack::Netflix, ExitKind::Killed) => (2 * 20 + expiry_tick, 5),
         // Behind a trusted proxy, a closed ZooKeeper connection proves nothing, so the session has to expire.
         (Stack::Dubbo, ExitKind::Killed) => (40 + expiry_tick, 5),
     };
