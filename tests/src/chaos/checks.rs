@@ -268,8 +268,8 @@ fn removal_time(stack: Stack, kind: ExitKind) -> Duration {
         (Stack::Alibaba, ExitKind::Killed) => (5, 0),
         // As in Eureka, an instance expires after twice its lease duration.
         (Stack::Netflix, ExitKind::Killed) => (2 * 20 + expiry_tick, 5),
-        // Behind a trusted proxy, a closed ZooKeeper connection proves nothing, so the session has to expire.
-        (Stack::Dubbo, ExitKind::Killed) => (40 + expiry_tick, 5),
+        // A member that has no other connection from the proxy waits 8 s before it hides the provider.
+        (Stack::Dubbo, ExitKind::Killed) => (8, 5),
     };
     Duration::from_secs(detection + delivery)
 }
