@@ -11,13 +11,14 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::{
-    admin_client::{register_all, registration_path},
+    admin_client::{AdminClient, register_all, registration_path},
     node_writer::{NodeWriter, WriterGroup},
     raw_client::{ConnectOptions, RawClient, RawError},
     requests,
 };
 use orana_tests::faults::cluster_drill::{SESSION_MS, WRITE_TIME, finish, run_cluster, wait_for_new_voters, writers};
 use orana_tests::host::paths;
+use orana_tests::scenario::eventually;
 use orana_tests::servers::health;
 use orana_tests::{ServerProduct, TestCluster, tier};
 use orana_wire::zookeeper::{ClientRequest, OpCode, ServerReply};
@@ -128,6 +129,31 @@ fn sessions_expire_in_a_cluster_that_was_restored_from_a_backup() {
             client.close()?;
         }
         Ok(())
+    });
+}
+
+#[tier(quick)]
+fn a_member_that_was_left_out_of_a_restore_is_not_ready() {
+    run_cluster("cluster-half-restored", ServerProduct::Orana, |scenario, cluster| {
+        let file = scenario.dir().join("backup");
+        let address = cluster.server(0).admin().to_string();
+        orana(&["backup", "create", "--server", &address], &file)?;
+        cluster.kill(&[0, 1, 2])?;
+        let data = cluster.server(0).data();
+        fs::remove_dir_all(&data)?;
+        orana(
+            &["backup", "restore", file.to_str().context("a path")?, "--data"],
+            &data,
+        )?;
+        cluster.restart(&[0, 2])?;
+
+        let forgotten = AdminClient::new(cluster.server(2).admin().port());
+        eventually(Duration::from_secs(30), || {
+            let outcome = forgotten.command("status --check ready");
+            let is_explained = |error: &anyhow::Error| error.to_string().contains("another cluster");
+            ensure!(outcome.as_ref().is_err_and(is_explained), "{outcome:?}");
+            Ok(())
+        })
     });
 }
 

@@ -1,7 +1,8 @@
-//! Members that restart with other settings, or are told to resync.
+//! Members that restart with other settings or an older disk, or are told to resync.
 
-use std::fs;
+use std::process::Command;
 use std::time::Duration;
+use std::{fs, thread};
 
 use anyhow::{Context, ensure};
 use orana_tests::clients::admin_client::AdminClient;
@@ -69,6 +70,47 @@ fn a_resync_replaces_a_member_and_keeps_its_data() {
         let own = api.get("cluster")?;
         let rejected = api.command(&format!("cluster resync {}", own["member"].as_str().context("an ID")?));
         ensure!(rejected.is_err_and(|error| error.to_string().contains("no healthy quorum")));
+        Ok(())
+    });
+}
+
+#[tier(quick)]
+fn at_most_one_of_two_simultaneous_resyncs_is_accepted() {
+    run_cluster("two-resyncs", ServerProduct::Orana, |_, cluster| {
+        let (followers, _) = cluster.roles()?;
+        let mut requests = Vec::new();
+        for follower in followers {
+            let api = AdminClient::new(cluster.server(follower).admin().port());
+            let id = api.get("cluster")?["member"].as_str().context("an ID")?.to_owned();
+            requests.push(move || api.command(&format!("cluster resync {id}")).is_ok());
+        }
+        let accepted = thread::scope(|scope| {
+            let threads = Vec::from_iter(requests.into_iter().map(|request| scope.spawn(request)));
+            let outcomes = threads.into_iter().flat_map(|thread| thread.join());
+            outcomes.filter(|is_accepted| *is_accepted).count()
+        });
+        ensure!(accepted < 2, "both members have discarded their data");
+        Ok(())
+    });
+}
+
+#[tier(quick)]
+fn a_follower_with_an_older_copy_of_its_disk_is_reported_and_catches_up() {
+    run_cluster("older-disk", ServerProduct::Orana, |scenario, cluster| {
+        let (followers, leader) = cluster.roles()?;
+        let (data, copy) = (cluster.server(followers[0]).data(), scenario.dir().join("older-disk"));
+        cluster.terminate(followers[0])?;
+        ensure!(Command::new("cp").arg("-a").args([&data, &copy]).status()?.success());
+        cluster.restart(&followers[..1])?;
+        finish(cluster, writers(cluster, "newer", &followers[..1], 1)?)?;
+
+        cluster.terminate(followers[0])?;
+        fs::remove_dir_all(&data)?;
+        fs::rename(&copy, &data)?;
+        cluster.restart(&followers[..1])?;
+        finish(cluster, writers(cluster, "caught-up", &followers[..1], 1)?)?;
+        let warnings = health::lines(cluster.server(leader).log(), 0, &["follower log is reverted"]);
+        ensure!(!warnings.is_empty(), "the leader has not warned");
         Ok(())
     });
 }

@@ -224,7 +224,7 @@ fn warnings(member: &ClusterMember) -> Vec<String> {
             member.id
         )),
         Some(StateCheck::Disputed) => warnings.push(format!(
-            "the state of {name} differs from that of another member, which is expected only during a rolling upgrade"
+            "the state of {name} differs from that of another member, and no quorum with one build can say which is right"
         )),
         _ => {}
     }

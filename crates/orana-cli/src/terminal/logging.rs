@@ -16,6 +16,8 @@ const NOISY_TARGETS: &[&str] = &["fjall", "lsm_tree"];
 const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_routing", "orana_discovery"];
 /// Warns ten times per second about each member that is not reachable. `orana_member` logs the same once.
 const NOISIEST_TARGET: &str = "openraft";
+/// Its only warning says that a follower has lost log entries, as after a restore of its disk.
+const LOG_REVERSION_TARGET: &str = "openraft::progress::entry::update";
 /// At `debug`, it logs the query of a malformed request, where Nacos clients put their password.
 const HTTP2_TARGET: &str = "h2";
 
@@ -63,6 +65,7 @@ fn targets(ours: LevelFilter) -> Targets {
         .with_targets(SDK_TARGETS.map(|target| (target, limited(LevelFilter::OFF))))
         .with_target(HTTP2_TARGET, ours.min(LevelFilter::INFO))
         .with_target(NOISIEST_TARGET, limited(LevelFilter::ERROR))
+        .with_target(LOG_REVERSION_TARGET, limited(LevelFilter::WARN))
 }
 
 /// Starts logging for the process. Further calls have no effect.

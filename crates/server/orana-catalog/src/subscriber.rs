@@ -441,6 +441,9 @@ impl Catalog {
                 None => silent.push(response.address),
             }
         }
+        // The responses come in the order of their arrival.
+        rows.sort_by(|(one, _), (other, _)| one.cmp(other));
+        silent.sort();
         (rows, silent)
     }
 

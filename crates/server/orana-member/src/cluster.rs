@@ -123,6 +123,7 @@ pub(crate) struct ClusterMember {
     fingerprint: MemberFingerprint,
     /// Whether the settings name another member, through which this one could join again.
     is_configured_to_join: bool,
+    resync_claims: resync::ResyncClaims,
     pub(crate) resync_requested: Notify,
 }
 
@@ -212,6 +213,7 @@ impl ClusterMember {
             proposer,
             replica,
             links,
+            resync_claims: resync::ResyncClaims::default(),
             formation: Mutex::default(),
             is_leader_isolated: AtomicBool::new(false),
             rejects_writes: AtomicBool::new(false),

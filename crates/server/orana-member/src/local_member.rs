@@ -217,7 +217,9 @@ impl LocalMember {
     }
 
     pub(crate) fn loss_context(&self) -> LossContext<'_> {
+        let proxy_uptime = self.cluster.health.lock().proxy_uptime;
         LossContext {
+            proxy_uptime: proxy_uptime.map(|(since, seen_at)| since..seen_at),
             deadlines: &self.replica.lease_deadlines,
             connections: &self.cluster.connections,
             grace: self.lost_connection_grace,

@@ -260,7 +260,7 @@ fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
             ),
             message!(
                 HintStateDisputed,
-                "This is expected only during a rolling upgrade. Otherwise, take a backup of each member and report the bug."
+                "Finish any rolling upgrade and start all members. If the difference stays, take a backup of each member and report the bug."
             ),
         ),
         OpenProblemKind::TaskFailed => (

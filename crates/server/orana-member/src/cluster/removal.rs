@@ -93,16 +93,21 @@ impl ClusterMember {
         if self.raft.members().len() > 1 {
             return Ok(());
         }
+        self.find_other_cluster().await.map_or(Ok(()), Err)
+    }
+
+    /// Looks for another cluster with quorum at the configured addresses.
+    pub(crate) async fn find_other_cluster(&self) -> Option<HandshakeRejection> {
         for connection in self.links.open_configured().await {
             // The members that a recovery has left behind have no quorum.
             if let Err(rejection @ HandshakeRejection::Cluster { .. }) = connection.peer().check(&self.hello())
                 && let Ok(response) = connection.call(method::HAS_QUORUM, Vec::new(), RESPONSE_TIMEOUT).await
                 && decode(&response) == Ok(true)
             {
-                return Err(rejection);
+                return Some(rejection);
             }
         }
-        Ok(())
+        None
     }
 
     /// Stops serving clients.

@@ -66,6 +66,10 @@ pub struct MemberLoad {
     pub is_serving: bool,
     /// Whether it is in contact with a quorum.
     pub has_quorum: bool,
+    /// Whether it is about to discard its data.
+    pub is_resyncing: bool,
+    /// The age of its oldest client connection through a trusted proxy.
+    pub oldest_proxied_connection: Option<std::time::Duration>,
     /// The reading of its system clock.
     pub system_time: Timestamp,
     /// How far that clock is ahead of the time of the cluster, in milliseconds.
@@ -199,6 +203,8 @@ impl ClusterMember {
         MemberLoad {
             is_serving: self.connection_counter.get().is_some(),
             has_quorum: self.has_quorum(),
+            is_resyncing: self.resync_claims.any(),
+            oldest_proxied_connection: self.connections.oldest_proxied().map(|arrived| arrived.elapsed()),
             system_time: system_time(),
             clock_skew_ms: health.clock_skew_ms,
             build: self.fingerprint.build,

@@ -1,6 +1,8 @@
 //! Makes a member discard its state and fetch that of the cluster. The member marks its data directory and restarts. It
 //! then sets its data aside, and replaces its former self like any member with an empty disk.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use futures_util::future::join_all;
 
 use super::ClusterMember;
@@ -8,6 +10,30 @@ use crate::cluster::membership::{ChangeError, MemberRole};
 use crate::peer::{CallError, MemberId};
 use crate::raft::method;
 use crate::runtime::blocking::block_in_place;
+
+/// Counts the resyncs of this member that are being checked or were accepted.
+#[derive(Default)]
+pub(super) struct ResyncClaims(AtomicUsize);
+
+/// Withdraws its claim when it is dropped.
+struct ResyncClaim<'c>(&'c ResyncClaims);
+
+impl ResyncClaims {
+    fn claim(&self) -> ResyncClaim<'_> {
+        self.0.fetch_add(1, Ordering::SeqCst);
+        ResyncClaim(self)
+    }
+
+    pub(super) fn any(&self) -> bool {
+        self.0.load(Ordering::SeqCst) > 0
+    }
+}
+
+impl Drop for ResyncClaim<'_> {
+    fn drop(&mut self) {
+        self.0.0.fetch_sub(1, Ordering::SeqCst);
+    }
+}
 
 impl ClusterMember {
     /// Returns when `member` has agreed to restart.
@@ -23,6 +49,8 @@ impl ClusterMember {
     }
 
     pub(super) async fn accept_resync(&self) -> Result<(), ChangeError> {
+        // The claim comes before the questions, so that of two members that ask at once, at least one sees the other's.
+        let claim = self.resync_claims.claim();
         let mut voters = self.raft.members();
         voters.retain(|(one, _)| one.role != MemberRole::Learner);
         let others = voters.iter().filter(|(one, _)| one.member != self.member);
@@ -30,7 +58,7 @@ impl ClusterMember {
         let healthy = loads
             .iter()
             .flatten()
-            .filter(|load| load.has_quorum && load.can_write());
+            .filter(|load| load.is_serving && load.has_quorum && load.can_write() && !load.is_resyncing);
         if healthy.count() <= voters.len() / 2 {
             return Err(ChangeError::NeededForQuorum(self.member));
         }
@@ -40,6 +68,8 @@ impl ClusterMember {
         }
         block_in_place(|| self.raft.store()?.mark_for_resync()).map_err(CallError::storage)?;
         tracing::warn!("an operator has requested a resync: this member restarts and fetches the state of the cluster");
+        // It lasts until the process restarts.
+        std::mem::forget(claim);
         self.resync_requested.notify_one();
         Ok(())
     }

@@ -163,6 +163,13 @@ impl ConnectionTracker {
             .count()
     }
 
+    /// When the oldest open connection through a trusted proxy arrived.
+    pub(crate) fn oldest_proxied(&self) -> Option<Instant> {
+        let table = self.table.lock();
+        let oldest = table.connections.values().find(|tracked| tracked.proxy.is_some());
+        oldest.map(|tracked| tracked.arrived)
+    }
+
     /// When a client was last told to connect again.
     pub(crate) fn moved_at(&self) -> Option<Instant> {
         self.table.lock().moved_at

@@ -66,13 +66,15 @@ impl ClockTracker {
     /// Returns the number of milliseconds by which the wall time must move.
     pub(super) fn observe(&mut self, readings: &ClockReadings, wall_time: Timestamp, now: Instant) -> Option<i64> {
         let was_trusted = self.is_trusted;
-        self.is_trusted |= now - self.started >= PROBATION;
+        let is_plausible = |offset: i64| self.is_plausible(Timestamp::from_millis(wall_time.as_millis() + offset), now);
         let Some(offset) = readings.agreed() else {
+            // The log breaks the tie between two clocks, although neither is trusted until a quorum agrees.
+            let better = readings.others.iter().copied().find(|offset| is_plausible(*offset));
+            let step = better.filter(|_| !was_trusted && !is_plausible(0));
             self.deviates_since = None;
-            return None;
+            return step;
         };
-        let agreed_time = Timestamp::from_millis(wall_time.as_millis() + offset);
-        self.is_trusted |= readings.voters > 1 || self.is_plausible(agreed_time);
+        self.is_trusted = was_trusted || readings.voters > 1 || is_plausible(offset) || now - self.started >= PROBATION;
         if offset.abs() < MIN_STEP_MS {
             self.deviates_since = None;
             return None;
@@ -89,8 +91,9 @@ impl ClockTracker {
         (!self.is_trusted).then(|| self.last_entry_at + (now - self.started))
     }
 
-    fn is_plausible(&self, time: Timestamp) -> bool {
-        let gap = Duration::from_millis(time.as_millis().abs_diff(self.last_entry_at.as_millis()));
+    fn is_plausible(&self, time: Timestamp, now: Instant) -> bool {
+        let expected = self.last_entry_at + (now - self.started);
+        let gap = Duration::from_millis(time.as_millis().abs_diff(expected.as_millis()));
         self.last_entry_at == Timestamp::UNIX_EPOCH || gap <= MAX_PLAUSIBLE_GAP
     }
 }
@@ -154,6 +157,20 @@ mod tests {
             Some(-HOURS_8)
         );
         assert_eq!(tracker.certain_time(start), None);
+    }
+
+    #[test]
+    fn two_clocks_that_disagree_are_never_trusted_and_the_log_breaks_the_tie() {
+        let start = Instant::now();
+        let mut tracker = ClockTracker::new(LAST_ENTRY, start);
+        let wrong = LAST_ENTRY + Duration::from_hours(8);
+        let step = tracker.observe(&readings(0, &[-HOURS_8], 3), wrong, start);
+        assert_eq!(step, Some(-HOURS_8));
+
+        let uptime = Duration::from_hours(8);
+        let step = tracker.observe(&readings(HOURS_8, &[0], 3), LAST_ENTRY + uptime, start + uptime);
+        assert_eq!(step, None);
+        assert_eq!(tracker.certain_time(start + uptime), Some(LAST_ENTRY + uptime));
     }
 
     #[test]

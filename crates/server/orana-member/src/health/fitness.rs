@@ -12,6 +12,12 @@ pub enum UnfitReason {
     /// The disk is full or failing.
     #[error("the disk of this member accepts no writes")]
     Disk,
+    /// The member has no quorum, and a configured peer belongs to another cluster that has one.
+    #[error(
+        "a peer of this member belongs to another cluster; check `--peers`, or after a restore, move this member's data \
+         directory away"
+    )]
+    Superseded,
 }
 
 /// A member keeps its clients unless another one can do better.

@@ -42,6 +42,8 @@ pub(crate) struct HealthStatus {
     pub(crate) certain_time: Option<Timestamp>,
     pub(crate) state_check: StateCheck,
     pub(crate) unfit: Option<UnfitReason>,
+    /// The start and the end of a period throughout which another member has had a connection through a trusted proxy.
+    pub(crate) proxy_uptime: Option<(Instant, Instant)>,
 }
 
 /// The response of one member.
@@ -88,6 +90,7 @@ impl HealthMonitor {
         let own_id = self.raft.status().member;
         let own = others.extract_if(.., |(one, _)| one.member == own_id).next();
         let is_voter = own.is_some_and(|(own, _)| own.role != MemberRole::Learner);
+        let asked_at = Instant::now();
         let asked = others.iter().map(|(one, _)| self.sample(one.member, one.role));
         let others: Vec<MemberSample> = join_all(asked).await.into_iter().flatten().collect();
         let own = MemberSample {
@@ -95,6 +98,8 @@ impl HealthMonitor {
             load: self.cluster.load(),
             clock_offset_ms: system_time().as_millis() - wall_time().as_millis(),
         };
+
+        let is_superseded = self.cluster.has_lost_quorum() && self.cluster.find_other_cluster().await.is_some();
 
         let previous = *self.cluster.health.lock();
         let clock_skew_ms = self.compare_clocks(&own, &others, voters);
@@ -106,11 +111,16 @@ impl HealthMonitor {
             ..own.load
         };
         let other_loads = Vec::from_iter(others.iter().map(|other| other.load));
+        let proxied_ages = other_loads.iter().filter_map(|load| load.oldest_proxied_connection);
+        let proxied_since = proxied_ages.max().and_then(|age| Instant::now().checked_sub(age));
         let status = HealthStatus {
+            proxy_uptime: proxied_since.map(|since| (since, asked_at)),
             clock_skew_ms,
             certain_time: self.clock.certain_time(Instant::now()),
             state_check,
-            unfit: fitness::unfit_reason(&own_load, &other_loads),
+            unfit: is_superseded
+                .then_some(UnfitReason::Superseded)
+                .or(fitness::unfit_reason(&own_load, &other_loads)),
         };
         *self.cluster.health.lock() = status;
         log_changes(previous, status);
@@ -187,7 +197,7 @@ fn log_changes(previous: HealthStatus, current: HealthStatus) {
              bug"
         ),
         StateCheck::Disputed => tracing::warn!(
-            "the state of this member differs from that of another member; this is expected only during a rolling upgrade"
+            "the state of this member differs from that of another member, and no quorum with one build can say which is right"
         ),
         StateCheck::Unchecked | StateCheck::Matches => {}
     }

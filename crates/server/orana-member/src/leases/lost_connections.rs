@@ -4,11 +4,12 @@
 //! | verdict | a lease that its client can resume | the lease of a Nacos connection |
 //! |---|---|---|
 //! | the client has exited | its providers may be hidden | revoked |
-//! | unclear | the same, a few seconds later | the same, a few seconds later |
+//! | unclear | one of the others, a few seconds later: the client has exited if the proxy still works at another member | the same |
 //! | the client will reconnect | ends with its period | revoked after the reconnect window |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 
@@ -24,8 +25,10 @@ const MIN_MASS_LOSS: usize = 10;
 const AFTERMATH: Duration = Duration::from_secs(1);
 /// A proxy that exits closes all of its connections within this time.
 const BURST_TIME: Duration = Duration::from_millis(500);
-/// A client whose proxy has restarted at once is back within this time, and has registered and subscribed again.
-const RECONNECT_TIME: Duration = Duration::from_secs(8);
+/// Long enough to hear from the other members whether their connections through a proxy are still open.
+const INQUIRY_TIME: Duration = Duration::from_secs(8);
+/// A client that was told to move has subscribed again within this time. It does not back off as it does after an error.
+const MOVE_TIME: Duration = Duration::from_secs(8);
 /// Just below the period of a connection's lease, whose expiry could start self-preservation.
 const RECONNECT_WINDOW: Duration = Duration::from_secs(28);
 /// Caps the losses without a lease, which serve only as evidence. The others are bounded by the number of leases.
@@ -75,6 +78,8 @@ pub(crate) struct LossContext<'c> {
     pub(crate) grace: Duration,
     /// In a long outage, Nacos clients are served provisionally and have no reason to reconnect.
     pub(crate) has_lost_quorum: bool,
+    /// A period throughout which another member has had an open connection through a trusted proxy.
+    pub(crate) proxy_uptime: Option<Range<Instant>>,
 }
 
 #[derive(Default)]
@@ -95,6 +100,8 @@ struct RecordedLoss {
 #[derive(Clone, Copy, PartialEq)]
 enum Stage {
     Unjudged,
+    /// Waits for evidence from the other members.
+    Unclear,
     AbandonedAt(Instant),
     /// It only counts as evidence for the others.
     Settled,
@@ -151,11 +158,19 @@ impl RecordedLoss {
         !self.loss.is_clean && self.loss.lease.as_ref().is_none_or(has_lease)
     }
 
+    fn verdict_after_inquiry(&self, proxy_uptime: Option<&Range<Instant>>) -> Verdict {
+        if proxy_uptime.is_some_and(|uptime| uptime.start < self.at && self.at + BURST_TIME < uptime.end) {
+            Verdict::Exited
+        } else {
+            Verdict::WillReconnect
+        }
+    }
+
     fn next_stage(&self, verdict: Verdict) -> Stage {
         match (verdict, &self.loss.lease) {
             (_, None) | (Verdict::WillReconnect, Some(LostLease::Resumable { .. })) => Stage::Settled,
             (Verdict::Exited, _) => Stage::AbandonedAt(self.at),
-            (Verdict::Unclear, _) => Stage::AbandonedAt(self.at + RECONNECT_TIME),
+            (Verdict::Unclear, _) => Stage::Unclear,
             (Verdict::WillReconnect, Some(LostLease::Bound(_))) => Stage::AbandonedAt(self.at + RECONNECT_WINDOW),
         }
     }
@@ -249,6 +264,9 @@ impl LostConnections {
 
         let mut abandoned = AbandonedLeases::default();
         for recorded in &mut table.losses {
+            if recorded.stage == Stage::Unclear && now >= recorded.at + INQUIRY_TIME {
+                recorded.stage = recorded.next_stage(recorded.verdict_after_inquiry(context.proxy_uptime.as_ref()));
+            }
             if !matches!(recorded.stage, Stage::AbandonedAt(due) if now >= due) {
                 continue;
             }
@@ -286,10 +304,12 @@ impl LostConnections {
         let interruptions = [
             table.interrupted_at,
             expected_back.map(|(position, _)| table.losses[position].at).max(),
-            context.connections.moved_at(),
-            disturbed_at.filter(|at| closed_at.is_some_and(|closed_at| *at < closed_at + RECONNECT_TIME)),
+            disturbed_at.filter(|at| closed_at.is_some_and(|closed_at| *at < closed_at + MOVE_TIME)),
         ];
-        Some(interruptions.into_iter().flatten().max()? + RECONNECT_TIME)
+        let interrupted_at = interruptions.into_iter().flatten().max();
+        let moved_at = context.connections.moved_at();
+        let reconnected_by = interrupted_at.map(|at| at + RECONNECT_WINDOW);
+        reconnected_by.max(moved_at.map(|at| at + MOVE_TIME))
     }
 }
 
@@ -319,6 +339,7 @@ mod tests {
         holder: Arc<dyn LeaseHolder>,
         survivors: Vec<TrackedConnection>,
         lost_at: Instant,
+        proxy_uptime: Option<Range<Instant>>,
     }
 
     impl Member {
@@ -333,6 +354,7 @@ mod tests {
                 losses: LostConnections::default(),
                 holder: Arc::new(Holder),
                 lost_at: start + Duration::from_secs(1),
+                proxy_uptime: None,
             }
         }
 
@@ -359,6 +381,7 @@ mod tests {
                 connections: &self.connections,
                 grace: GRACE,
                 has_lost_quorum: false,
+                proxy_uptime: self.proxy_uptime.clone(),
             }
         }
 
@@ -381,7 +404,7 @@ mod tests {
             (10, 10, None, 1, Some(3)),
             (11, 9, None, 28, None),
             (1, 1, PROXY, 1, Some(3)),
-            (1, 0, PROXY, 8, Some(8)),
+            (1, 0, PROXY, 28, None),
             (2, 0, PROXY, 28, None),
         ] {
             for (is_resumable, after) in [(false, Some(bound_after)), (true, resumable_after)] {
@@ -393,6 +416,19 @@ mod tests {
                 assert_eq!(is_reconnecting, bound_after > 1);
                 assert_eq!(member.survivors.len(), survivors);
             }
+        }
+    }
+
+    #[test]
+    fn a_lone_client_has_crashed_if_its_proxy_has_stayed_up_at_another_member() {
+        for (opened_ms, seen_ms, after) in [(0, 7_000, 8), (2_000, 7_000, 28), (0, 900, 28)] {
+            let mut member = Member::new(0, PROXY);
+            let at = |ms| member.lost_at - Duration::from_secs(1) + Duration::from_millis(ms);
+            member.proxy_uptime = Some(at(opened_ms)..at(seen_ms));
+            member.lose(0, PROXY, false, false);
+            assert_eq!(member.abandoned(), [(after, 1)], "{opened_ms} to {seen_ms}");
+            let awaited_until = member.losses.reconnecting_until(&member.context(), None);
+            assert_eq!(awaited_until, Some(member.lost_at + RECONNECT_WINDOW));
         }
     }
 

@@ -18,10 +18,12 @@ const STORE_FILES: [&str; 5] = ["identity", "marker", "log", "keep", "snapshots"
 
 /// Makes the next start set the store aside. Durable on return.
 pub(super) fn mark(directory: &Path) -> Result<(), StoreError> {
-    let path = directory.join(MARKER);
+    // A request that fails here, for example on a full disk, must not leave a marker.
+    let path = directory.join(MARKER).with_extension("new");
     let mut file = File::create(&path).context("create", &path)?;
     write!(file, "{}", wall_time().as_secs()).context("write", &path)?;
     file.sync_all().context("flush", &path)?;
+    fs::rename(&path, directory.join(MARKER)).context("rename", &path)?;
     sync_directory(directory)
 }
 

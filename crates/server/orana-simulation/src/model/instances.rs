@@ -17,7 +17,7 @@ pub(crate) const LEASE: Duration = Duration::from_secs(10);
 pub(crate) const SELF_PRESERVATION: Duration = Duration::from_secs(10);
 /// The lease of a Nacos gRPC connection, which the server chooses.
 const CONNECTION_LEASE: Duration = Duration::from_secs(30);
-/// How long a member waits if the only connection that it had from the load balancer has closed.
+/// How long a member asks the others if the only connection that it had from the load balancer has closed.
 const LONE_CONNECTION_GRACE: Duration = Duration::from_secs(8);
 /// For an election, and for the next check of the deadlines.
 const EXPIRY_DELAY: Duration = Duration::from_secs(5);
@@ -86,15 +86,18 @@ impl History {
     /// A member can tell a crash from a restart of the load balancer only if another connection stays open.
     fn doubt_about_balancer(&self, provider: &Provider, exited: Time) -> Duration {
         let member = provider.heartbeats.last().map(|contact| contact.member);
-        let has_witness = self.consumers.iter().any(|consumer| {
-            let latest = consumer.views.iter().rfind(|view| view.contact.at < exited);
-            matches!(consumer.protocol, Protocol::NacosGrpc | Protocol::ZooKeeper)
-                && latest.is_some_and(|view| Some(view.contact.member) == member)
+        let connected = self.consumers.iter().filter(|consumer| {
+            consumer.site == provider.instance.site
+                && matches!(consumer.protocol, Protocol::NacosGrpc | Protocol::ZooKeeper)
         });
+        let latest_views =
+            connected.filter_map(|consumer| consumer.views.iter().rfind(|view| view.contact.at < exited));
+        let witnesses = Vec::from_iter(latest_views.map(|view| view.contact.member));
+        let has_witness = member.is_some_and(|member| witnesses.contains(&member));
         let exits = self.providers.iter().filter_map(|other| other.exited);
         match exits.filter(|at| at.abs_diff(exited) <= HEARTBEAT_INTERVAL).count() {
             _ if has_witness || !self.has_balancer => Duration::ZERO,
-            ..=1 => LONE_CONNECTION_GRACE,
+            ..=1 if !witnesses.is_empty() => LONE_CONNECTION_GRACE,
             _ => CONNECTION_LEASE,
         }
     }

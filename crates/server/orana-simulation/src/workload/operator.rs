@@ -25,7 +25,8 @@ use crate::timeline::note;
 
 const NOT_FOUND: i64 = 404;
 const LAST_INSTANCE: i64 = 409;
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
+/// A member that has lost connections waits up to 28 seconds for their clients.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(40);
 /// After a restart, a member waits this long for its polling clients.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 
