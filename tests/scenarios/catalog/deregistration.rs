@@ -131,8 +131,6 @@ fn a_repeated_deregistration_succeeds_at_any_member_while_another_client_holds_t
 
         let closing = connect(first, "10.0.0.2")?;
         send_batch(&closing, &[1, 2])?;
-        // In the first seconds of a quorum, a closed connection would get the reconnect window.
-        std::thread::sleep(Duration::from_secs(4));
         drop(closing);
         wait_for_ports(first, &[1])?;
 

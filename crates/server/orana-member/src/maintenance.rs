@@ -33,6 +33,7 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
     let mut last_leader = Leadership::Unknown;
     // False after a start of all members, when no client can have renewed its lease elsewhere.
     let mut has_followed = false;
+    let mut has_had_stable_quorum = false;
     loop {
         timer.tick().await;
         let Some(member) = member.upgrade() else { return };
@@ -60,6 +61,10 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
                 // Other members cannot report renewals now.
                 member.replica.lease_deadlines.extend_all(interval, now);
             }
+        }
+        has_had_stable_quorum |= member.cluster.has_stable_quorum();
+        if is_disturbed(&member, has_had_stable_quorum) {
+            member.lost_connections.note_disturbance(now);
         }
         report_disconnections(&member, now);
         fail_late_commands(&member, config.write_timeout, now);
@@ -120,12 +125,15 @@ fn measure_disk(member: &LocalMember, store: &MemberStore) {
     }
 }
 
+/// Without a stable quorum, other members cannot record that a client has moved to them. The first seconds of a new
+/// cluster do not count, because it has not failed any client yet.
+fn is_disturbed(member: &LocalMember, has_had_stable_quorum: bool) -> bool {
+    let is_new = !has_had_stable_quorum && !member.may_have_had_clients && member.cluster.has_quorum();
+    member.raft.has_other_members() && !member.cluster.has_stable_quorum() && !is_new
+}
+
 /// Tells the leader about providers that have lost their connection to this member, and have not returned.
 fn report_disconnections(member: &Arc<LocalMember>, now: Instant) {
-    // Without quorum, other members cannot record that a client has moved to them.
-    if member.raft.has_other_members() && !member.cluster.has_stable_quorum() {
-        member.lost_connections.note_disturbance(now);
-    }
     let abandoned = member.lost_connections.take_abandoned(&member.loss_context(), now);
     for lease in abandoned.bound {
         member.revoke_instance_lease(lease);

@@ -35,6 +35,7 @@ const SETUP_DELAY: Duration = Duration::from_millis(100);
 const PREFIX_BYTES: usize = 5;
 const MAX_WAITING_PUSHES: usize = 64;
 const CONFIG_NOT_FOUND: i64 = 300;
+const UNREGISTERED: i64 = 301;
 const FORBIDDEN: i64 = 403;
 
 pub(crate) struct NacosGrpcClient {
@@ -111,10 +112,22 @@ impl NacosGrpcClient {
     pub(crate) async fn call(&mut self, kind: &str, body: Value) -> Reply<Value> {
         let mut reply = self.try_call(kind, body.clone()).await;
         // The Java client opens its next connection before it closes the old one, and repeats the requests in flight.
-        // A health check is not repeated, so that its caller notices the new connection.
-        if matches!(reply, Err(Failure::NoResponse)) && kind != "HealthCheckRequest" && self.was_reset() {
+        if self.is_lost_to_reset(&reply) {
             reply = self.try_call(kind, body).await;
         }
+        self.disconnect_on_failure(reply)
+    }
+
+    /// Returns false if the server has asked the client to move, so that it has to register and subscribe again.
+    async fn check_health(&mut self) -> Reply<bool> {
+        let reply = self.try_call("HealthCheckRequest", json!({})).await;
+        if self.is_lost_to_reset(&reply) {
+            return Ok(false);
+        }
+        self.disconnect_on_failure(reply).map(|_| true)
+    }
+
+    fn disconnect_on_failure(&mut self, reply: Reply<Value>) -> Reply<Value> {
         if let Err(failure) = &reply
             && !failure.has_code(CONFIG_NOT_FOUND)
         {
@@ -125,9 +138,10 @@ impl NacosGrpcClient {
         reply
     }
 
-    fn was_reset(&self) -> bool {
-        let connection = self.connection.as_ref();
-        connection.is_some_and(|connection| connection.is_reset.load(Ordering::Relaxed))
+    fn is_lost_to_reset(&self, reply: &Reply<Value>) -> bool {
+        let is_lost = |failure: &Failure| matches!(failure, Failure::NoResponse) || failure.has_code(UNREGISTERED);
+        let was_reset = |connection: &Connection| connection.is_reset.load(Ordering::Relaxed);
+        reply.as_ref().is_err_and(is_lost) && self.connection.as_ref().is_some_and(was_reset)
     }
 
     async fn try_call(&mut self, kind: &str, body: Value) -> Reply<Value> {
@@ -166,10 +180,8 @@ impl NacosGrpcClient {
         };
         match timeout(HEARTBEAT_INTERVAL, connection.pushes.recv()).await {
             Ok(push) => Ok(push.map_or(Event::Disconnected, Event::Push)),
-            Err(_) => self
-                .call("HealthCheckRequest", json!({}))
-                .await
-                .map(|_| Event::Keepalive),
+            Err(_) if self.check_health().await? => Ok(Event::Keepalive),
+            Err(_) => Ok(Event::Disconnected),
         }
     }
 
@@ -204,8 +216,7 @@ impl Registrar for NacosGrpcClient {
         if !self.is_connected() {
             return Ok(None);
         }
-        self.call("HealthCheckRequest", json!({})).await?;
-        Ok(Some(self.contact()))
+        Ok(self.check_health().await?.then(|| self.contact()))
     }
 
     async fn deregister(&mut self, registration: &Registration) -> Reply<Contact> {

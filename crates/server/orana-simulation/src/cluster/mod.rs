@@ -70,6 +70,10 @@ impl Site {
         self.members.iter().map(|member| member.host.ip).collect()
     }
 
+    pub(crate) fn has_balancer(&self) -> bool {
+        self.balancer.is_some()
+    }
+
     /// The addresses that clients are configured with, in random order.
     pub(crate) fn entry_points(&self) -> Vec<Ipv4Addr> {
         match self.balancer {

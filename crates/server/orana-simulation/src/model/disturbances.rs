@@ -96,6 +96,10 @@ impl Disturbances {
         self.in_progress(at).is_empty()
     }
 
+    pub(crate) fn stays_calm(&self, during: Range<Time>) -> bool {
+        self.is_calm(during.start) && !self.0.iter().any(|period| during.contains(&period.start))
+    }
+
     /// Whether the fault was active at some time in `during`.
     pub(crate) fn overlaps(&self, fault: Fault, during: Range<Time>) -> bool {
         let mut periods = self.0.iter();

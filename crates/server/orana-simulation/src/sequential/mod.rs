@@ -32,7 +32,7 @@ use crate::clients::route::Route;
 use crate::cluster::Site;
 use crate::cluster::setup::set_up;
 use crate::model::disturbances::{PROPAGATION, RECOVERY};
-use crate::model::instances::SELF_PRESERVATION;
+use crate::model::instances::{CONNECTION_LEASE, SELF_PRESERVATION};
 use crate::model::names::{SiteId, Team, Topic};
 use crate::os::clock::now;
 use crate::os::random::{millis, pick, sample};
@@ -93,7 +93,7 @@ async fn operate(site: Rc<Site>, restarts: Restarts) -> Result<()> {
         // Reading all views is most of the cost of this world.
         let checks_all = step == STEPS || matches!(operation, Operation::Restart);
         for member in sample(&site.member_hosts(), if checks_all { u64::MAX } else { 1 }) {
-            wait_for_agreement(&site, member, &model, time_limit(operation))
+            wait_for_agreement(&site, member, &model, time_limit(operation, &site))
                 .await
                 .with_context(|| format!("at member {member}"))
                 .with_context(place)?;
@@ -104,8 +104,10 @@ async fn operate(site: Rc<Site>, restarts: Restarts) -> Result<()> {
 }
 
 /// How long a member may take to show the result of an operation.
-fn time_limit(operation: Operation) -> Duration {
+fn time_limit(operation: Operation, site: &Site) -> Duration {
     match operation {
+        // It may have been the last connection through the balancer, which then seems to have restarted.
+        Operation::EndClient(_) if site.has_balancer() => PROPAGATION + CONNECTION_LEASE,
         Operation::Expire { .. } | Operation::EndClient(_) => PROPAGATION + SELF_PRESERVATION,
         Operation::Restart => RECOVERY,
         _ => PROPAGATION,

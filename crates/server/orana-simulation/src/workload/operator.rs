@@ -183,7 +183,7 @@ impl Operator {
                 return Some(now());
             }
         }
-        if with_history(|history| history.disturbances.is_calm(start)) {
+        if with_history(|history| history.disturbances.stays_calm(start..now())) {
             record_false_report(
                 self.topic(),
                 format!("every consumer is responsive, but the drain keeps waiting: {status}"),
