@@ -2,12 +2,14 @@
 //!
 //! [`benchmark`] lists the benchmarks and runs their rounds. A [`workload`] starts one [`product`] and sends it
 //! the requests of a round, through [`load`]. All rounds end in one [`result`], which [`report`] turns into a
-//! table, a chart and `docs/reference/performance.md`. [`fleet`] and [`sites`] stand apart: they measure only Orana.
+//! table, a chart and `docs/reference/performance.md`. [`applications`], [`fleet`] and [`sites`] stand apart: they
+//! have no peer.
 //!
 //! A benchmark fails on a wrong or missing answer, on lost data, and if its peer is missing. It never fails
 //! because of a figure.
 #![allow(clippy::print_stdout, reason = "the program prints its results")]
 
+mod applications;
 mod benchmark;
 mod fleet;
 mod host;
@@ -59,6 +61,8 @@ struct RunArguments {
 
 #[derive(Subcommand)]
 enum BenchCommand {
+    /// Simulate thousands of Spring Cloud Alibaba processes: cold start, deployment, restart, failover and overload
+    Applications(applications::ApplicationArguments),
     /// Measure the server's memory per provider through each protocol, and write docs/reference/performance/fleet.md
     Fleet {
         /// Register only a few providers, to check that the benchmark works
@@ -82,6 +86,7 @@ async fn main() -> Result<()> {
     let arguments = BenchArguments::parse();
     match arguments.command {
         None => run(arguments.run).await,
+        Some(BenchCommand::Applications(arguments)) => applications::run(&arguments).await.map(drop),
         Some(BenchCommand::Fleet { tiny }) => run_fleet(if tiny { RunSize::Tiny } else { RunSize::Full }).await,
         Some(BenchCommand::Sites(arguments)) => {
             println!("{}", sites::run(&arguments).await?);
@@ -103,12 +108,17 @@ async fn run(arguments: RunArguments) -> Result<()> {
         rounds: size.rounds(),
         is_full_size: size == RunSize::Full && !cfg!(debug_assertions),
         benchmarks: Vec::new(),
+        applications: Vec::new(),
     };
     for benchmark in benchmarks {
         let measured = benchmark.run(size).await;
         let measured = measured.with_context(|| format!("benchmark `{}` failed", benchmark.name))?;
         result.benchmarks.push(measured);
         // A later failure leaves the figures so far.
+        write_file(&output, &result.to_json()?)?;
+    }
+    if arguments.name.is_none() {
+        result.applications = applications::run_for_report(size).await?;
         write_file(&output, &result.to_json()?)?;
     }
     println!("{}", report::table(&result)?);

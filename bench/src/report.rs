@@ -114,7 +114,8 @@ pub(crate) fn grouped_digits(number: usize) -> String {
     format!("{},{:03}", grouped_digits(number / 1_000), number % 1_000)
 }
 
-fn median_and_spread(summary: RoundSummary) -> String {
+/// The median, with the lowest and the highest value in parentheses.
+pub(crate) fn median_and_spread(summary: RoundSummary) -> String {
     format!(
         "{} ({}–{})",
         three_digits(summary.median),
@@ -131,7 +132,7 @@ fn ratio(orana: f64, peer: f64) -> String {
 }
 
 /// Rounds to three significant digits, and to at most three decimals.
-fn three_digits(value: f64) -> String {
+pub(crate) fn three_digits(value: f64) -> String {
     match value {
         ..1.0 => format!("{value:.3}"),
         ..10.0 => format!("{value:.2}"),
@@ -171,6 +172,7 @@ mod tests {
                 peer: "One".to_owned(),
                 figures: vec![throughput, latency],
             }],
+            applications: Vec::new(),
         }
     }
 
@@ -211,6 +213,19 @@ mod tests {
         assert!(chart.contains(r#"class="orana" x="270" y="0" width="360""#), "{chart}");
         assert!(chart.contains(r#"class="peer" x="270" y="15" width="90""#), "{chart}");
         assert!(chart.contains("reads &#38; lists"), "{chart}");
+    }
+
+    #[test]
+    fn the_page_has_a_section_for_applications_only_if_they_were_measured() {
+        let mut result = example_result();
+        assert!(!page(&result).unwrap().contains("## Thousands of applications"));
+        let run = r#"{"title":"Few","phases":[{"name":"restart","figures":[{"name":"timeouts","value":"7"}]}]}"#;
+        result.applications.push(serde_json::from_str(run).unwrap());
+        let page = page(&result).unwrap();
+        assert!(
+            page.contains("|---|---|--:|\n| **restart** | timeouts | 7 |\n\n## Method"),
+            "{page}"
+        );
     }
 
     #[test]

@@ -7,6 +7,8 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
+use crate::applications::ApplicationsResult;
+
 /// Everything that a run has measured.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RunResult {
@@ -21,6 +23,9 @@ pub(crate) struct RunResult {
     /// False after `--tiny`, and for a load generator that is not optimized.
     pub(crate) is_full_size: bool,
     pub(crate) benchmarks: Vec<BenchmarkResult>,
+    /// Empty in a run of selected benchmarks.
+    #[serde(default)]
+    pub(crate) applications: Vec<ApplicationsResult>,
 }
 
 /// The figures of one benchmark.

@@ -6,6 +6,7 @@
 pub(crate) mod all_protocols;
 pub(crate) mod echo_provider;
 pub(crate) mod nacos_server;
+pub(crate) mod orana_cluster;
 mod ports;
 mod process;
 pub(crate) mod zookeeper_servers;
@@ -15,6 +16,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
+pub(crate) use self::ports::grpc_address;
 use crate::paths;
 
 /// One of the two sides of a benchmark.

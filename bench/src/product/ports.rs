@@ -28,6 +28,6 @@ pub(crate) fn free_address() -> Result<SocketAddr> {
 }
 
 /// The address for gRPC that belongs to the HTTP address of a Nacos server.
-pub(super) fn grpc_address(http: SocketAddr) -> SocketAddr {
+pub(crate) fn grpc_address(http: SocketAddr) -> SocketAddr {
     SocketAddr::new(http.ip(), http.port() + GRPC_PORT_OFFSET)
 }

@@ -75,12 +75,26 @@ impl ProductProcess {
         Ok(())
     }
 
-    /// Fails if it is useless to wait for the start any longer.
-    pub(super) fn check_starting(&mut self) -> Result<()> {
+    /// Sends SIGKILL and waits for the end. The data stays.
+    pub(super) fn kill(&mut self) -> Result<()> {
+        let mut child = self.child.take().context("the process is not running")?;
+        child.kill()?;
+        child.wait()?;
+        Ok(())
+    }
+
+    /// Fails if the process has exited.
+    pub(super) fn check_running(&mut self) -> Result<()> {
         let child = self.child.as_mut().context("the process is not running")?;
         if let Some(status) = child.try_wait()? {
             bail!("the process ended with {status}:\n{}", self.log_tail()?);
         }
+        Ok(())
+    }
+
+    /// Fails if it is useless to wait for the start any longer.
+    pub(super) fn check_starting(&mut self) -> Result<()> {
+        self.check_running()?;
         if self.started_at.elapsed() > START_TIMEOUT {
             bail!(
                 "the process is not ready after {START_TIMEOUT:?}:\n{}",

@@ -1,0 +1,71 @@
+//! The phases of a run. Each starts when all processes have settled, and ends within a limit.
+
+mod change;
+mod cold_start;
+mod failover;
+mod memory;
+mod overload;
+mod restart;
+mod rolling;
+
+use anyhow::Result;
+use clap::ValueEnum;
+
+use super::result::{Figures, PhaseResult};
+use super::testbed::Testbed;
+
+/// The reason why some phases skip an external server.
+const NEEDS_OWN_SERVER: &str = "needs a server that the benchmark has started";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Phase {
+    /// All processes start at once. Without this phase they start gradually
+    ColdStart,
+    /// The server's resident memory per process
+    Memory,
+    /// One change of the large service reaches all subscribers
+    Change,
+    /// A rolling deployment replaces a fifth of the large service
+    Rolling,
+    /// All members stop and start again
+    Restart,
+    /// The leader is killed
+    Failover,
+    /// Requests arrive at up to twice the rate that the server can handle
+    Overload,
+}
+
+impl Phase {
+    pub(super) async fn run(self, testbed: &mut Testbed<'_>) -> Result<PhaseResult> {
+        let figures = self.measure(testbed).await;
+        // The exit of a member explains other errors.
+        testbed.check()?;
+        Ok(PhaseResult {
+            name: self.name(),
+            figures: figures?,
+        })
+    }
+
+    pub(super) fn name(self) -> String {
+        let value = self.to_possible_value().expect("no phase is skipped");
+        value.get_name().to_owned()
+    }
+
+    async fn measure(self, testbed: &mut Testbed<'_>) -> Result<Figures> {
+        let settled = testbed.wait_until_settled().await;
+        if !settled.is_reached() {
+            return Ok(Figures::not_measured(format!("processes settled: {settled}")));
+        }
+        testbed.population.context.take_counters();
+        testbed.population.expected.take_disappeared();
+        match self {
+            Phase::ColdStart => cold_start::run(testbed).await,
+            Phase::Memory => memory::run(testbed).await,
+            Phase::Change => change::run(testbed).await,
+            Phase::Rolling => rolling::run(testbed).await,
+            Phase::Restart => restart::run(testbed).await,
+            Phase::Failover => failover::run(testbed).await,
+            Phase::Overload => overload::run(testbed).await,
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The server under test: an Orana cluster that the benchmark starts, or any Nacos server that is already running.
+
+use std::net::SocketAddr;
+
+use anyhow::Result;
+
+use super::arguments::ApplicationArguments;
+use super::client::Credentials;
+use super::plan::ServiceId;
+use crate::paths;
+use crate::product::orana_cluster::{OranaCluster, PASSWORD};
+
+pub(super) enum Target {
+    Started(OranaCluster),
+    /// The HTTP addresses of its members. The benchmark can neither restart it nor see its CPU and memory.
+    External(Vec<SocketAddr>),
+}
+
+/// The accounts that the applications share; none for a server without authentication.
+#[derive(Clone)]
+pub(super) struct Accounts(Vec<Credentials>);
+
+impl Target {
+    /// Starts the server and creates its accounts, unless the arguments name a running one.
+    pub(super) async fn prepare(arguments: &ApplicationArguments) -> Result<(Target, Accounts)> {
+        if !arguments.nacos.is_empty() {
+            let login = arguments.user.clone().zip(arguments.password.clone());
+            let accounts = login.map(|(user, password)| Credentials { user, password });
+            let addresses = arguments.nacos.iter().copied().map(SocketAddr::V4).collect();
+            return Ok((Target::External(addresses), Accounts(Vec::from_iter(accounts))));
+        }
+        let binary = match &arguments.orana {
+            Some(named) => std::path::absolute(named)?,
+            None => paths::orana_binary()?,
+        };
+        let cluster = OranaCluster::start(&binary, arguments.members.get(), &arguments.server_options).await?;
+        let numbers = 0..arguments.accounts.get();
+        let users: Vec<_> = numbers.map(|number| format!("application-{number}")).collect();
+        cluster.add_client_accounts(&users).await?;
+        let accounts = users.into_iter().map(|user| Credentials {
+            user,
+            password: PASSWORD.to_owned(),
+        });
+        Ok((Target::Started(cluster), Accounts(accounts.collect())))
+    }
+
+    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
+        match self {
+            Target::Started(cluster) => cluster.nacos_addresses(),
+            Target::External(addresses) => addresses.clone(),
+        }
+    }
+
+    /// The running members; empty for an external server.
+    pub(super) fn process_ids(&self) -> Vec<u32> {
+        match self {
+            Target::Started(cluster) => cluster.process_ids(),
+            Target::External(_) => Vec::new(),
+        }
+    }
+}
+
+impl Accounts {
+    /// All processes of an application use the same account.
+    pub(super) fn of(&self, service: ServiceId) -> Option<Credentials> {
+        let index = service.0.checked_rem(self.0.len())?;
+        Some(self.0[index].clone())
+    }
+}
