@@ -15,6 +15,7 @@ mod dubbo_rule_templates;
 mod governance_explain;
 mod import;
 mod instances;
+mod large_registry;
 mod migrations;
 mod one_truth;
 mod openapi;

@@ -120,7 +120,9 @@ async fn set_up(port: u16, address: &str, labels: &[(&str, &str)], pushed: Pushe
     let (response, mut stream) = requests.send_request(head("/BiRequestStream/requestBiStream")?, false)?;
     let mut setup = ConnectionSetupRequest::new(ConnectionPurpose::Naming, "");
     for (key, value) in labels {
-        setup.labels.insert(format!("app_{key}"), (*value).to_owned());
+        // The name of the application is the one label that a client sends without the prefix.
+        let prefix = if *key == "AppName" { "" } else { "app_" };
+        setup.labels.insert(format!("{prefix}{key}"), (*value).to_owned());
     }
     let mut payload = Payload::new(
         ConnectionSetupRequest::KIND,

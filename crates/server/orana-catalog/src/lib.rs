@@ -34,7 +34,7 @@ pub use config::{
     Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,
     ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, NewContent, Publication,
     REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version, canary_history, check_permissions,
-    has_document, history, latest_change, offered_document, recorded_writes,
+    has_document, history, latest_attributes, latest_change, offered_document, recorded_writes, recorded_writes_at,
 };
 pub use deregistration::{
     ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester,
@@ -59,6 +59,6 @@ pub use subscriber::clients::{
     SubscriptionTarget,
 };
 pub use subscriber::{
-    ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberReport,
-    SubscriberSource,
+    ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberIndex,
+    SubscriberReport, SubscriberSource,
 };

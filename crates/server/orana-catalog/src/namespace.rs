@@ -80,9 +80,9 @@ impl Namespace {
         };
         let of_configs = state.record_names(Area::Configs, &[]).filter(has_configs);
         let used = snapshot
-            .services
-            .iter()
-            .map(|service| &*service.id.namespace)
+            .service_counts()
+            .keys()
+            .map(|namespace| &**namespace)
             .chain(of_configs)
             .chain(released.iter().map(|config| &*config.namespace));
         let used: std::collections::BTreeSet<&str> = used.chain([PUBLIC_NAMESPACE]).collect();

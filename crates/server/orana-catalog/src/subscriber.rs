@@ -1,32 +1,32 @@
 //! The clients that follow a list or a configuration, whichever protocol and member they use.
 
 pub(crate) mod clients;
+mod index;
+mod list_reads;
 mod selector_encoding;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use ahash::RandomState;
-use orana_access::{Caller, ProtocolKind};
+use orana_access::ProtocolKind;
 use orana_core::ServiceSelector;
 use orana_core::registry::tree;
 use orana_member::MemberQueryHandler;
-use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use self::clients::{ClientCollector, ClientScope};
+pub use self::index::SubscriberIndex;
+pub use self::list_reads::{ListRead, ListReads};
 use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
 
 /// Of the questions between members.
 pub(crate) const TOPIC: &str = "catalog";
 
-/// For the clients that poll. The reads of streams end with their subscriptions.
-const MAX_READS: usize = 500_000;
 const MAX_LABEL_BYTES: usize = 100;
 /// Eureka clients poll every 30 s and Nacos clients every 10 s. A client that misses a round has left.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
@@ -105,7 +105,8 @@ pub struct ConfigListener {
 
 /// A protocol adapter whose clients keep a connection. Its functions may block.
 pub trait SubscriberSource: Send + Sync {
-    /// Adds all its clients, with what they follow.
+    /// Adds all its clients, with what they follow. A client must be described before its subscriptions are added,
+    /// because the scope can select clients by their application.
     fn collect_clients(&self, collector: &mut ClientCollector<'_>);
 
     /// Its clients that follow any of these directories.
@@ -127,7 +128,7 @@ enum Query {
         /// A member that has not applied this revision does not answer.
         revision: i64,
     },
-    Listeners(ConfigId),
+    Listeners(Vec<ConfigId>),
     Clients(ClientScope),
 }
 
@@ -220,161 +221,6 @@ fn protocols_of(protocol: Option<ClientProtocol>) -> &'static [ProtocolKind] {
     }
 }
 
-/// The last list that each HTTP client has received.
-#[derive(Default)]
-pub struct ListReads {
-    clients: Mutex<ReadTable>,
-    hasher: RandomState,
-}
-
-#[derive(Default)]
-struct ReadTable {
-    by_client: HashMap<(ProtocolKind, SocketAddr), ClientReads, RandomState>,
-    reads: usize,
-    /// The part of `reads` of each address.
-    by_address: HashMap<IpAddr, usize, RandomState>,
-}
-
-struct ClientReads {
-    caller: Caller,
-    label: ClientLabel,
-    lease: Option<LeaseId>,
-    polls: bool,
-    /// By the hash of directory and service.
-    lists: HashMap<u64, LastRead, RandomState>,
-}
-
-struct LastRead {
-    directory: Option<ServiceDirectory>,
-    directory_hash: u64,
-    service: Option<Arc<str>>,
-    revision: i64,
-    at: Instant,
-}
-
-/// A client has received a list.
-pub struct ListRead<'r> {
-    /// The client.
-    pub caller: &'r Caller,
-    /// Tells the clients of one host apart; 0 if nothing does.
-    pub port: u16,
-    /// Whether the client is a subscriber while it polls. Otherwise it is one until [`ListReads::forget`].
-    pub polls: bool,
-    /// As in [`Subscriber::service`].
-    pub service: Option<&'r Arc<str>>,
-    /// `None` for all applications at once, as Eureka clients read them.
-    pub directory: Option<&'r ServiceDirectory>,
-    /// The list contains all changes up to this revision.
-    pub revision: i64,
-    /// The lease that owns the registrations of the client.
-    pub lease: Option<LeaseId>,
-}
-
-impl ListReads {
-    /// Notes a read. `label` is called for a new client.
-    pub fn record(&self, read: &ListRead<'_>, now: Instant, label: impl FnOnce() -> ClientLabel) {
-        let origin = read.caller.origin();
-        let hash = self.hasher.hash_one((read.directory, read.service));
-        let mut table = self.clients.lock();
-        // An address gets half of what the others leave.
-        let of_address = table.by_address.get(&origin.address).copied().unwrap_or(0);
-        let has_room = !read.polls || table.reads + of_address < MAX_READS;
-        let key = (origin.protocol, (origin.address, read.port).into());
-        if !has_room && !table.by_client.contains_key(&key) {
-            return;
-        }
-        let client = table.by_client.entry(key).or_insert_with(|| ClientReads {
-            caller: read.caller.clone(),
-            label: label(),
-            lease: read.lease,
-            polls: read.polls,
-            lists: HashMap::default(),
-        });
-        let is_new = !client.lists.contains_key(&hash);
-        if has_room || !is_new {
-            let last = LastRead {
-                directory: read.directory.cloned(),
-                directory_hash: self.hasher.hash_one(read.directory),
-                service: read.service.cloned(),
-                revision: read.revision,
-                at: now,
-            };
-            client.lists.insert(hash, last);
-            if is_new && read.polls {
-                table.reads += 1;
-                *table.by_address.entry(origin.address).or_default() += 1;
-            }
-        }
-    }
-
-    /// The stream of a client has ended.
-    pub fn forget(&self, caller: &Caller, port: u16) {
-        let origin = caller.origin();
-        let key = (origin.protocol, (origin.address, port).into());
-        self.clients.lock().by_client.remove(&key);
-    }
-
-    pub(crate) fn prune(&self, now: Instant) {
-        let mut table = self.clients.lock();
-        table.by_client.retain(|_, client| {
-            if client.polls {
-                client.lists.retain(|_, last| now < last.at + POLL_TIMEOUT);
-            }
-            !client.lists.is_empty()
-        });
-        let mut by_address: HashMap<IpAddr, usize, RandomState> = HashMap::default();
-        for ((_, address), client) in table.by_client.iter().filter(|(_, client)| client.polls) {
-            *by_address.entry(address.ip()).or_default() += client.lists.len();
-        }
-        table.reads = by_address.values().sum();
-        table.by_address = by_address;
-    }
-
-    /// `applications` are the positions of the directories that are in the list of all applications.
-    fn subscribers(&self, directories: &[ServiceDirectory], applications: &[usize]) -> Vec<ClientSubscriptions> {
-        let hashes = directories
-            .iter()
-            .map(|directory| self.hasher.hash_one(Some(directory)));
-        let mut positions: HashMap<u64, Vec<usize>, RandomState> = HashMap::default();
-        for (position, hash) in hashes.enumerate() {
-            positions.entry(hash).or_default().push(position);
-        }
-        positions.insert(self.hasher.hash_one(None::<&ServiceDirectory>), applications.to_vec());
-        let mut found = Vec::new();
-        for ((protocol, address), client) in &self.clients.lock().by_client {
-            let mut by_revision: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-            for last in client.lists.values() {
-                for position in positions.get(&last.directory_hash).into_iter().flatten() {
-                    let directory = &directories[*position];
-                    if client.caller.sees(&directory.namespace, &directory.path) {
-                        by_revision
-                            .entry((last.revision, &last.service))
-                            .or_default()
-                            .push(*position);
-                    }
-                }
-            }
-            found.extend(
-                by_revision
-                    .into_iter()
-                    .map(|((revision, service), directories)| ClientSubscriptions {
-                        subscriber: Subscriber {
-                            protocol: *protocol,
-                            address: *address,
-                            label: client.label.clone(),
-                            revision,
-                            lease: client.lease,
-                            service: service.clone(),
-                            selector: None,
-                        },
-                        directories,
-                    }),
-            );
-        }
-        found
-    }
-}
-
 impl Catalog {
     /// Lets a protocol adapter name its subscribers and listeners, as long as it exists.
     pub fn add_source(&self, source: Weak<dyn SubscriberSource>) {
@@ -412,17 +258,24 @@ impl Catalog {
 
     /// [`Catalog::config_listeners`], and the addresses of the members that did not answer.
     pub async fn ask_for_listeners(&self, config: &ConfigId) -> (Vec<ConfigListener>, Vec<String>) {
-        let (mut listeners, silent) = self
-            .ask_members::<ConfigListener>(&Query::Listeners(config.clone()))
-            .await;
-        listeners.sort_by_key(|listener| (listener.protocol, listener.address));
-        (listeners, silent)
+        let (mut by_config, silent) = self.ask_for_listeners_of(std::slice::from_ref(config)).await;
+        (by_config.pop().unwrap_or_default(), silent)
     }
 
-    /// The rows of all members, and the addresses of the members that did not answer.
-    async fn ask_members<T: DeserializeOwned>(&self, query: &Query) -> (Vec<T>, Vec<String>) {
-        let (responses, silent) = self.query_members::<Vec<T>>(query).await;
-        (responses.into_iter().flat_map(|(_, rows)| rows).collect(), silent)
+    /// [`Catalog::ask_for_listeners`] for each of several configurations, with one request to each member.
+    pub async fn ask_for_listeners_of(&self, configs: &[ConfigId]) -> (Vec<Vec<ConfigListener>>, Vec<String>) {
+        let query = Query::Listeners(configs.to_vec());
+        let (responses, silent) = self.query_members::<Vec<Vec<ConfigListener>>>(&query).await;
+        let mut by_config = vec![Vec::new(); configs.len()];
+        for (_, response) in responses {
+            for (listeners, of_member) in by_config.iter_mut().zip(response) {
+                listeners.extend(of_member);
+            }
+        }
+        for listeners in &mut by_config {
+            listeners.sort_by_key(|listener| (listener.protocol, listener.address));
+        }
+        (by_config, silent)
     }
 
     /// The response of each member with its address, and the addresses of the members that did not answer.
@@ -460,41 +313,46 @@ impl Catalog {
                 listing.instances().any(is_plain) || !listing.listed(ListReader::Eureka).is_empty()
             }
         };
-        let applications = (0..directories.len()).filter(|position| is_in_eureka_list(&directories[*position]));
-        self.list_reads.prune(Instant::now());
-        let mut found = self
-            .list_reads
-            .subscribers(directories, &applications.collect::<Vec<_>>());
+        let mut applications = Vec::new();
+        if self.list_reads.has_readers_of_all_applications() {
+            applications.extend((0..directories.len()).filter(|position| is_in_eureka_list(&directories[*position])));
+        }
+        let mut found = self.list_reads.subscribers(directories, &applications, Instant::now());
         for source in self.sources() {
             found.extend(source.subscribers(directories));
         }
         found
     }
+
+    fn own_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
+        let mut listeners = self.feed.configs.listeners(config);
+        for source in self.sources() {
+            listeners.extend(source.listeners(config));
+        }
+        listeners
+    }
 }
 
 /// A client that polls may have asked several members. Its newest list counts.
-fn by_directory(responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
+fn by_directory(mut responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
+    fn identity(one: &Subscriber) -> impl Ord {
+        (one.client(), &one.service, &one.selector)
+    }
+    responses.sort_unstable_by(|one, other| {
+        let (one, other) = (&one.subscriber, &other.subscriber);
+        let newest_first = other.revision.cmp(&one.revision);
+        identity(one).cmp(&identity(other)).then(newest_first)
+    });
     let mut lists: Vec<Vec<Arc<Subscriber>>> = vec![Vec::new(); directories];
-    for following in responses {
-        let subscriber = Arc::new(following.subscriber);
-        for position in following.directories {
-            if let Some(list) = lists.get_mut(position) {
+    for response in responses {
+        let subscriber = Arc::new(response.subscriber);
+        for position in response.directories {
+            if let Some(list) = lists.get_mut(position)
+                && list.last().is_none_or(|last| identity(last) != identity(&subscriber))
+            {
                 list.push(subscriber.clone());
             }
         }
-    }
-    for list in &mut lists {
-        list.sort_by_cached_key(|one| {
-            (
-                one.client(),
-                one.service.clone(),
-                one.selector.clone(),
-                std::cmp::Reverse(one.revision),
-            )
-        });
-        list.dedup_by(|one, other| {
-            one.client() == other.client() && one.service == other.service && one.selector == other.selector
-        });
     }
     lists
 }
@@ -511,11 +369,9 @@ impl MemberQueryHandler for Catalog {
                 // Second, so that a client that has just left the subscriptions is counted here.
                 missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
             }),
-            Query::Listeners(config) => {
-                let sources = self.sources();
-                let listeners = sources.iter().flat_map(|source| source.listeners(&config));
-                let listeners: Vec<_> = listeners.chain(self.feed.configs.listeners(&config)).collect();
-                postcard::to_allocvec(&listeners)
+            Query::Listeners(configs) => {
+                let by_config = configs.iter().map(|config| self.own_listeners(config));
+                postcard::to_allocvec(&Vec::from_iter(by_config))
             }
         };
         response.map_err(CallError::invalid_message)

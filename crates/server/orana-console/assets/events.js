@@ -1,4 +1,5 @@
-// Keeps a page up to date: after an event it loads the page again and replaces the parts marked `data-live`.
+// Keeps a page up to date: after a write to what it shows, it loads the page again and replaces the parts marked
+// `data-live`.
 // Rows never move under the pointer. If a table has other rows, a button offers them.
 
 import { countSelection } from './controls.js';
@@ -8,6 +9,9 @@ import { PREFIX } from './prefix.js';
 const MIN_INTERVAL = 1000;
 // Statistics change without an event.
 const MAX_INTERVAL = 20000;
+// After a load, the page waits this many times as long as the load took, so a tab cannot keep a slow server busy.
+const REST_FACTOR = 10;
+const MAX_REST = 60000;
 
 const rowsOf = part => [...part.querySelectorAll('tr[data-row]')];
 const kindOf = page => page.querySelector('[data-kind]')?.dataset.kind;
@@ -49,14 +53,16 @@ export function renew(page, movesRows) {
 export function followChanges() {
   const button = document.getElementById('changed');
   const offline = document.getElementById('offline');
-  let revision = document.body.dataset.revision;
-  let stream, latest, isStale = false, loadedAt = new Date();
+  let revision = Number(document.body.dataset.revision);
+  let stream, latest, isStale = false, loadedAt = new Date(), rest = 0;
 
   async function load() {
     isStale = false;
     try {
       const url = location.href;
+      const startedAt = performance.now();
       const response = await fetch(url);
+      rest = Math.min(REST_FACTOR * (performance.now() - startedAt), MAX_REST);
       if (!response.ok || response.redirected) throw new Error(response.statusText);
       const page = await parse(response);
       // A filter may have changed the URL in the meantime.
@@ -64,6 +70,7 @@ export function followChanges() {
       // A page that has become another kind of page, such as the first run, is loaded anew.
       if (kindOf(page) !== kindOf(document)) return location.reload();
       latest = page;
+      revision = Number(page.body.dataset.revision);
       button.hidden = !renew(latest, false);
       offline.hidden = true;
       loadedAt = new Date();
@@ -79,14 +86,13 @@ export function followChanges() {
   function connect() {
     stream?.close();
     if (document.hidden) return;
-    stream = new EventSource(`${PREFIX}/v1/events?topics=revision`);
+    stream = new EventSource(`${PREFIX}/v1/events?topics=${encodeURIComponent(document.body.dataset.topic)}`);
     let isFirst = true;
     stream.onerror = () => { isStale = true; };
-    stream.onmessage = ({ lastEventId }) => {
-      // A provisional change repeats the revision.
-      isStale ||= lastEventId !== revision || !isFirst;
+    stream.onmessage = ({ data }) => {
+      // The first event names the last change, which the page may already show. A provisional change repeats it.
+      isStale ||= !isFirst || JSON.parse(data).revision > revision;
       isFirst = false;
-      revision = lastEventId;
     };
   }
 
@@ -94,7 +100,8 @@ export function followChanges() {
     const isDue = isStale || document.querySelector('[data-poll]') || new Date() - loadedAt > MAX_INTERVAL;
     if (isDue && !document.hidden && document.querySelector('main > :not([data-live=read-only])[data-live], main > * [data-live]')) await load();
     if (stream?.readyState === EventSource.CLOSED && offline.hidden) connect();
-    setTimeout(check, MIN_INTERVAL);
+    setTimeout(check, Math.max(MIN_INTERVAL, rest));
+    rest = 0;
   }
 
   button.addEventListener('click', () => {

@@ -15,7 +15,7 @@ pub struct ConsoleContext {
     pub prefix: std::sync::Arc<str>,
     /// The name of this site.
     pub site: Option<String>,
-    /// The number of the latest applied command. The browser loads the page again when there is a later one.
+    /// The number of the latest applied command. The browser loads the page again when a later one concerns it.
     pub revision: i64,
     /// When the request was received.
     pub now: Timestamp,

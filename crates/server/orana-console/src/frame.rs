@@ -6,7 +6,7 @@ use orana_api::Problem;
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::Page;
-use crate::pages::{Section, changes};
+use crate::pages::{Section, changes, shown_subject};
 use crate::request::PageRequest;
 use crate::words::Language;
 use crate::{assets, ui};
@@ -23,6 +23,8 @@ struct FrameTemplate<'a> {
     change_notice: Html,
     /// The revision of the data; `None` if the page cannot be loaded again.
     revision: Option<i64>,
+    /// The topic of `/v1/events` that reports changes of the data.
+    topic: String,
     commands: Vec<String>,
 }
 
@@ -61,6 +63,7 @@ pub(crate) async fn surround(request: &PageRequest, page: &Page, theme: &str) ->
         theme,
         change_notice,
         revision: can_reload.then_some(request.context.revision),
+        topic: shown_subject(request).to_string(),
         commands,
     })
 }

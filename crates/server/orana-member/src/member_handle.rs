@@ -104,6 +104,11 @@ impl MemberHandle {
         self.local.replica.watches.register(observer)
     }
 
+    /// The observers of type `T` whose watch of this kind, or whose persistent watch, covers `path`.
+    pub fn observers_of<T: WatchObserver>(&self, path: &str, kind: crate::WatchKind) -> Vec<Arc<T>> {
+        self.local.replica.watches.observers_of(path, kind)
+    }
+
     /// The memory for the watches and subscriptions of clients.
     pub fn subscription_budget(&self) -> &Arc<SubscriptionBudget> {
         &self.local.subscriptions

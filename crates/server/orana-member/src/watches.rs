@@ -10,6 +10,7 @@ mod table;
 mod tests;
 pub(crate) mod wakeup;
 
+use std::any::Any;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -67,7 +68,7 @@ pub struct WatchEvent<'a> {
 }
 
 /// Receives events. Called while the state is locked: implementations must only queue them.
-pub trait WatchObserver: Send + Sync + 'static {
+pub trait WatchObserver: Any + Send + Sync {
     /// Queues the event.
     fn notify(&self, event: &WatchEvent<'_>, wakeups: &mut PendingWakeups);
 }
@@ -148,6 +149,16 @@ impl WatchRegistry {
         while self.table.lock().sweep() && Instant::now() < deadline {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
+    }
+
+    /// The observers of type `T` whose watch of this kind, or whose persistent watch, covers `path`.
+    pub(crate) fn observers_of<T: WatchObserver>(&self, path: &str, kind: WatchKind) -> Vec<Arc<T>> {
+        let observers = self.table.lock().observers_of(path, kind);
+        let downcast = |observer: Arc<dyn Any + Send + Sync>| observer.downcast().ok();
+        observers
+            .into_iter()
+            .filter_map(|observer| downcast(observer))
+            .collect()
     }
 
     /// Counts watches, watched paths and observers.

@@ -20,6 +20,9 @@ use crate::{OperationResult, Operations};
 /// After this time, a search no longer looks at the changed lines.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_secs(3);
 
+/// A row of a list names at most this many of the configurations of its change.
+const MAX_ROW_CONFIGS: usize = 50;
+
 /// The number of entries that a reader of the stream gets at once.
 const STREAM_PAGE_SIZE: usize = 1000;
 
@@ -36,6 +39,8 @@ pub struct AuditStreamPage {
 pub(crate) struct AuditQuery {
     /// Hyphens are ignored, so that a hyphenated spelling also finds `timeout`.
     pub(crate) words: String,
+    /// Whether the words are not searched in the changed lines.
+    pub(crate) skips_lines: bool,
     pub(crate) namespace: Option<String>,
     /// Leaves out the mappings and metadata that Dubbo applications write by themselves.
     pub(crate) hides_routine: bool,
@@ -60,14 +65,25 @@ fn is_routine(entry: &AuditEntry) -> bool {
     entry.protocol != "http" && !entry.configs.is_empty() && configs_of(entry).all(|id| id.is_generated())
 }
 
-fn namespaces_of(entry: &AuditEntry) -> BTreeSet<String> {
-    let mut namespaces: BTreeSet<String> = configs_of(entry).map(|id| id.namespace.to_string()).collect();
-    namespaces.extend(entry.note.event.namespace().map(str::to_owned));
+fn namespaces_of(entry: &AuditEntry) -> BTreeSet<&str> {
+    let mut namespaces = BTreeSet::from_iter(entry.note.event.namespace());
+    for path in &entry.configs {
+        namespaces.insert(ConfigId::namespace_of_path(path));
+    }
     namespaces
 }
 
 /// An entry with its old and new values. It must be visible to the caller.
 pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> api::AuditEntry {
+    describe_up_to(state, entry, caller, usize::MAX)
+}
+
+/// Like [`describe`], with only the first configurations of a large import.
+pub(crate) fn describe_row(state: &State, entry: &AuditEntry, caller: &Caller) -> api::AuditEntry {
+    describe_up_to(state, entry, caller, MAX_ROW_CONFIGS)
+}
+
+fn describe_up_to(state: &State, entry: &AuditEntry, caller: &Caller, max_configs: usize) -> api::AuditEntry {
     let lines = ChangedLines::read(state, entry, caller);
     api::AuditEntry {
         id: entry.zxid.0.to_string(),
@@ -80,14 +96,15 @@ pub(crate) fn describe(state: &State, entry: &AuditEntry, caller: &Caller) -> ap
         event: Some(entry.note.event.clone()),
         action: entry.note.event.action().to_owned(),
         subject: entry.note.event.subject(),
-        namespaces: Vec::from_iter(namespaces_of(entry)),
+        namespaces: namespaces_of(entry).into_iter().map(str::to_owned).collect(),
         reason: unless_empty(&entry.note.reason),
         result: if entry.note.event.is_rejection() {
             AuditResult::Rejected
         } else {
             AuditResult::Done
         },
-        configs: configs_of(entry).map(|id| id.to_name()).collect(),
+        configs: configs_of(entry).take(max_configs).map(|id| id.to_name()).collect(),
+        config_count: entry.configs.len(),
         clauses: lines.as_ref().ok().and_then(|lines| lines.clauses.clone()),
         created: lines.as_ref().is_ok_and(|lines| lines.creates),
         changed_values: lines.as_ref().map(ChangedLines::values).unwrap_or_default(),
@@ -129,6 +146,9 @@ impl AuditQuery {
         let words = SearchWords::new(Some(&self.words.replace('-', "")));
         let deadline = Instant::now() + CONTENT_SEARCH_TIME;
         let has_words = |entry: &AuditEntry| {
+            if words.is_empty() {
+                return true;
+            }
             let note = &entry.note;
             let parts = [
                 &*entry.user,
@@ -142,7 +162,7 @@ impl AuditQuery {
             if words.occur_in(&text.replace('-', "")) {
                 return true;
             }
-            if entry.configs.is_empty() || Instant::now() > deadline {
+            if self.skips_lines || entry.configs.is_empty() || Instant::now() > deadline {
                 return false;
             }
             let lines = ChangedLines::read(state, entry, caller);
@@ -152,7 +172,7 @@ impl AuditQuery {
         let is_in_namespace = |entry: &AuditEntry| {
             self.namespace.as_ref().is_none_or(|name| {
                 let drain = entry.note.event.drain();
-                drain.is_some_and(|drain| drain.namespace.is_none()) || namespaces_of(entry).contains(name)
+                drain.is_some_and(|drain| drain.namespace.is_none()) || namespaces_of(entry).contains(name.as_str())
             })
         };
         let matches = |entry: &AuditEntry| {
@@ -195,6 +215,7 @@ impl Operations {
     pub async fn list_changes(self: &Arc<Self>, caller: &Caller, request: ListChanges) -> OperationResult<ChangeList> {
         let ListChanges {
             q,
+            lines,
             namespace,
             routine,
             from,
@@ -205,6 +226,7 @@ impl Operations {
         } = request;
         let request = ListAudit {
             q,
+            lines,
             namespace,
             routine,
             from,
@@ -234,12 +256,19 @@ impl Operations {
         let now = wall_time();
         let query = AuditQuery {
             words: request.q.unwrap_or_default(),
+            skips_lines: request.lines == Some(false),
             namespace: request.namespace,
             hides_routine: request.routine == Some(false),
             from: request.from.map(|time| time.resolve(now)),
             to: request.to.map(|time| time.resolve(now)),
             before: request.before,
             limit: if request.format.is_some() { usize::MAX } else { size },
+        };
+        // An export is complete.
+        let describe = if request.format.is_some() {
+            describe
+        } else {
+            describe_row
         };
         let caller = caller.clone();
         self.blocking(move |operations| {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, ProtocolKind, Role};
 use orana_api::{ListRequest, ProblemCode};
@@ -17,11 +17,14 @@ use tokio::sync::watch;
 
 use crate::drains::{Deregistrations, DrainObservations, FollowerContacts, ShownCopies};
 use crate::events::EventLog;
-use crate::inventory::EvaluationCache;
+use crate::governance::{ConfigTableCache, RuleCache};
+use crate::inventory::{EvaluationCache, HealthCache};
+use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
-use crate::monitor::SeriesStore;
+use crate::monitor::{RateCache, SeriesStore};
 use crate::paging::PageSelector;
+use crate::reuse::MAX_REUSE_TIME;
 use crate::server_problems::ProblemStarts;
 use crate::sites::SiteLinks;
 use crate::{OperationError, OperationResult, members};
@@ -80,6 +83,11 @@ pub struct Operations {
     pub(crate) followers: FollowerContacts,
     pub(crate) shown_copies: Arc<ShownCopies>,
     pub(crate) evaluations: EvaluationCache,
+    pub(crate) health: HealthCache,
+    pub(crate) rules: RuleCache,
+    pub(crate) config_tables: ConfigTableCache,
+    pub(crate) rates: RateCache,
+    pub(crate) last_changes: Arc<LastChanges>,
     pub(crate) limits: OperationLimits,
     pub(crate) stopping: watch::Receiver<bool>,
 }
@@ -106,6 +114,11 @@ impl Operations {
             followers: FollowerContacts::default(),
             shown_copies: Arc::new(ShownCopies::new(wall_time())),
             evaluations: EvaluationCache::default(),
+            health: HealthCache::default(),
+            rules: RuleCache::default(),
+            config_tables: ConfigTableCache::default(),
+            rates: RateCache::default(),
+            last_changes: Arc::default(),
             limits: OperationLimits::default(),
             catalog,
             access,
@@ -120,6 +133,7 @@ impl Operations {
         operations
             .member
             .add_instance_observer(operations.deregistrations.clone());
+        operations.member.add_instance_observer(operations.last_changes.clone());
         operations.offer_setup();
         operations
     }
@@ -143,6 +157,12 @@ impl Operations {
         });
         tasks.spawn_restarting("member-problems", self, |operations| async move {
             operations.watch_members().await;
+        });
+        tasks.spawn_restarting("health-cache", self, |operations| async move {
+            loop {
+                tokio::time::sleep(MAX_REUSE_TIME).await;
+                operations.health.prune(Instant::now());
+            }
         });
         tasks.spawn_graceful("shutdown-flush", self.clone().flush_at_shutdown());
     }

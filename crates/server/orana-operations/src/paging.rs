@@ -26,10 +26,16 @@ pub(crate) struct SelectedPage<T> {
 
 /// The value of one field of a row. Lists count by their length, and absent values come first.
 #[derive(PartialEq, PartialOrd)]
-enum SortKey {
+pub(crate) enum SortKey {
     Absent,
     Number(f64),
     Text(String),
+}
+
+impl From<Option<f64>> for SortKey {
+    fn from(number: Option<f64>) -> SortKey {
+        number.map_or(SortKey::Absent, SortKey::Number)
+    }
 }
 
 impl PageSelector {
@@ -67,9 +73,21 @@ impl PageSelector {
         items: &[I],
         describe: impl Fn(&I) -> T,
     ) -> OperationResult<SelectedPage<T>> {
+        self.describing_with_keys(items, |_, _| None, describe)
+    }
+
+    /// For long lists whose rows are expensive. `key_of` returns the value that a field has in the row of an item;
+    /// the items are only described for sorting if it returns `None`.
+    pub(crate) fn describing_with_keys<I, T: Serialize>(
+        &self,
+        items: &[I],
+        key_of: impl Fn(&I, &str) -> Option<SortKey>,
+        describe: impl Fn(&I) -> T,
+    ) -> OperationResult<SelectedPage<T>> {
         let order = match &self.options.sort {
-            Some(sort) => sorted_indexes(items.len(), sort, &|index| {
-                serde_json::to_value(describe(&items[index]))
+            Some(sort) => sorted_indexes(items.len(), sort, &|index, field| match key_of(&items[index], field) {
+                Some(key) => Ok(key),
+                None => sort_key(serde_json::to_value(describe(&items[index])), field),
             })?,
             None => Vec::from_iter(0..items.len()),
         };
@@ -118,13 +136,12 @@ fn within(field: &str, number: u32, max: u32) -> OperationResult<usize> {
 fn sorted_indexes(
     count: usize,
     sort: &str,
-    row_at: &dyn Fn(usize) -> serde_json::Result<Value>,
+    key_at: &dyn Fn(usize, &str) -> OperationResult<SortKey>,
 ) -> OperationResult<Vec<usize>> {
     let field = sort.trim_start_matches('-');
     let mut keyed = Vec::with_capacity(count);
     for index in 0..count {
-        let row = row_at(index).map_err(OperationError::internal)?;
-        keyed.push((sort_key(row, field)?, index));
+        keyed.push((key_at(index, field)?, index));
     }
     keyed.sort_by(|(one, _), (other, _)| {
         let order = one.partial_cmp(other).unwrap_or(Ordering::Equal);
@@ -134,7 +151,8 @@ fn sorted_indexes(
 }
 
 /// Clients name a field as they see it, so the key comes from the serialized row.
-fn sort_key(mut row: Value, field: &str) -> OperationResult<SortKey> {
+fn sort_key(row: serde_json::Result<Value>, field: &str) -> OperationResult<SortKey> {
+    let mut row = row.map_err(OperationError::internal)?;
     match row.get_mut(field).map(Value::take) {
         None => Err(OperationError::field(
             "sort",
@@ -142,7 +160,7 @@ fn sort_key(mut row: Value, field: &str) -> OperationResult<SortKey> {
         )),
         Some(Value::Null | Value::Object(_)) => Ok(SortKey::Absent),
         Some(Value::Bool(flag)) => Ok(SortKey::Number(f64::from(u8::from(flag)))),
-        Some(Value::Number(number)) => Ok(number.as_f64().map_or(SortKey::Absent, SortKey::Number)),
+        Some(Value::Number(number)) => Ok(number.as_f64().into()),
         Some(Value::Array(items)) => Ok(SortKey::Number(items.len() as f64)),
         Some(Value::String(text)) => Ok(SortKey::Text(text)),
     }
@@ -169,6 +187,22 @@ mod tests {
         let selected = PageSelector::new(options, 0).of(&rows).map_err(|error| error.code())?;
         assert_eq!(selected.page.total, 3);
         Ok(selected.rows.iter().map(|row| row.name).collect())
+    }
+
+    #[test]
+    fn a_list_with_keys_describes_only_the_rows_of_the_page() {
+        let options = ListOptions {
+            sort: Some("-calls".to_owned()),
+            page: None,
+            size: Some(2),
+            wants_all_rows: false,
+        };
+        let described = std::cell::RefCell::new(Vec::new());
+        let key_of = |calls: &u32, _: &str| Some(SortKey::Number(f64::from(*calls)));
+        let describe = |calls: &u32| described.borrow_mut().push(*calls);
+        let selected = PageSelector::new(options, 0).describing_with_keys(&[3, 9, 1, 5], key_of, describe);
+        assert!(selected.is_ok());
+        assert_eq!(described.into_inner(), [9, 5]);
     }
 
     #[test]

@@ -290,9 +290,12 @@ pub struct AuditEntry {
     pub reason: Option<String>,
     /// Whether it had an effect.
     pub result: AuditResult,
-    /// The configurations that it has written.
+    /// The configurations that it has written. A page of a list names only the first 50; the change itself, an export
+    /// and the stream name all of them.
     pub configs: Vec<ConfigName>,
-    /// Whether one of them was new.
+    /// The number of configurations that it has written.
+    pub config_count: usize,
+    /// Whether one of the first 50 was new.
     #[serde(default)]
     pub created: bool,
     /// The changed values, as `OLD -> NEW`. Secrets are masked for all users.
@@ -359,6 +362,8 @@ macro_rules! audit_request {
         pub struct $name {
             /// Words that must all occur in the entry or in its changed lines.
             pub q: Option<String>,
+            /// With `false`, `q` is not searched in the changed lines, which is much faster.
+            pub lines: Option<bool>,
             /// Only entries that concern this namespace.
             pub namespace: Option<String>,
             /// `false` leaves out the mappings and metadata that Dubbo applications write automatically.

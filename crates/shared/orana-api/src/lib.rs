@@ -17,6 +17,7 @@ mod list;
 
 pub mod accounts;
 pub mod applications;
+pub mod change_subject;
 pub mod changes;
 #[cfg(feature = "client")]
 pub mod client;

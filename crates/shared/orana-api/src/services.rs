@@ -255,7 +255,8 @@ pub struct ServiceList {
     pub without_filters: Option<usize>,
     /// If a search finds nothing: the id of a service with a similar name.
     pub nearest: Option<String>,
-    /// In a sorted or filtered list: the numbers before `app`, `state`, `kind` and `through` are applied.
+    /// In a sorted or filtered list: the numbers before `app`, `state`, `kind` and `through` are applied. With
+    /// `app`, only if the list is also sorted or searched.
     pub totals: Option<ServiceTotals>,
 }
 

@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::configs::CanaryEventKind;
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_state::audit::AuditEntry;
+use orana_state::audit::AuditHeader;
 use orana_state::{Record, State, Zxid};
 
 use super::history::decode;
@@ -29,7 +29,7 @@ pub struct CanaryChange {
     /// Likewise, its content. It has only the attributes that the release named.
     pub version: Version,
     /// Who made the change, and why; `None` if that is no longer known.
-    pub audit: Option<AuditEntry>,
+    pub audit: Option<AuditHeader>,
 }
 
 /// The retained changes of a config's canary releases, newest first. No permissions are checked.
@@ -61,7 +61,7 @@ fn release_history(state: &State, id: &ConfigId, name: &str) -> Result<Vec<Canar
             // The previous entry has expired, so the kind of this change is unknown.
             None => break,
         };
-        let audit = state.audit_entry(after.zxid);
+        let audit = state.audit_header(after.zxid);
         let is_promotion = audit
             .as_ref()
             .is_some_and(|audit| matches!(audit.note.event, AuditEvent::CanaryPromoted(_)));

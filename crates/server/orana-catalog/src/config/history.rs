@@ -1,14 +1,16 @@
 //! The one history of configurations. The state records it; this file decodes it.
 
+use std::sync::Arc;
+
 use orana_core::Timestamp;
-use orana_state::audit::AuditEntry;
+use orana_state::audit::{AuditEntry, AuditHeader};
 use orana_state::config_attributes::AttributeRecord;
 use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{Record, State, Zxid};
 
 use super::stored::VersionRecord;
-use super::{ConfigId, Version};
+use super::{ConfigAttributes, ConfigId, Version};
 use crate::CorruptRecord;
 
 /// One change of a configuration.
@@ -23,7 +25,7 @@ pub struct HistoryEntry {
     /// `None` if the change has deleted the configuration.
     pub version: Option<Version>,
     /// Which client has made it, and why; `None` if that is no longer known.
-    pub audit: Option<AuditEntry>,
+    pub audit: Option<AuditHeader>,
 }
 
 /// What one command has done to one configuration.
@@ -59,13 +61,25 @@ pub fn latest_change(state: &State, id: &ConfigId) -> Result<Option<HistoryEntry
     newest.map(|stored| read_entry(state, &path, &stored)).transpose()
 }
 
+/// The time and the attributes of the newest version, without the cost of its content. `None` if the history has no
+/// such version, or if it cannot be read.
+pub fn latest_attributes(state: &State, id: &ConfigId) -> Option<(Timestamp, ConfigAttributes)> {
+    let path = id.history_path(state);
+    let newest = state.versions(&path).next().filter(|newest| !newest.data.is_empty())?;
+    let record = match newest.attributes {
+        [] => AttributeRecord::default(),
+        bytes => AttributeRecord::from_bytes(&[path.as_str()], bytes).ok()?,
+    };
+    Some((newest.at, record.attributes))
+}
+
 fn read_entry(state: &State, path: &str, stored: &ConfigVersion<'_>) -> Result<HistoryEntry, CorruptRecord> {
     Ok(HistoryEntry {
         number: stored.number,
         zxid: stored.zxid,
         at: stored.at,
         version: decode(path, stored)?,
-        audit: state.audit_entry(stored.zxid).filter(|_| stored.number > 0),
+        audit: state.audit_header(stored.zxid).filter(|_| stored.number > 0),
     })
 }
 
@@ -74,9 +88,17 @@ fn read_entry(state: &State, path: &str, stored: &ConfigVersion<'_>) -> Result<H
 /// # Errors
 /// If a version cannot be read.
 pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<RecordedWrite>, CorruptRecord> {
+    recorded_writes_at(state, entry.zxid, &entry.configs)
+}
+
+/// Like [`recorded_writes`], for some of the [`AuditEntry::configs`] of the command `zxid`.
+///
+/// # Errors
+/// If a version cannot be read.
+pub fn recorded_writes_at(state: &State, zxid: Zxid, paths: &[Arc<str>]) -> Result<Vec<RecordedWrite>, CorruptRecord> {
     let mut writes = Vec::new();
-    for path in &entry.configs {
-        let mut versions = state.versions(path).skip_while(|version| version.zxid != entry.zxid);
+    for path in paths {
+        let mut versions = state.versions(path).skip_while(|version| version.zxid != zxid);
         let (Some(id), Some(after)) = (ConfigId::of_path(path), versions.next()) else {
             continue;
         };

@@ -259,23 +259,67 @@ impl ConfigId {
         Some(ConfigId::of_names(&NamespaceId::public(), group, data_id))
     }
 
+    /// The configuration whose content, attributes or canary release is at a changed path.
+    pub fn of_change(changed: &str) -> Option<ConfigId> {
+        if !ConfigId::may_be_at(changed) {
+            return None;
+        }
+        let path = changed.strip_prefix(ATTRIBUTE_AREA_PATH).unwrap_or(changed);
+        let Some(release) = path.strip_prefix(CANARY_AREA_PATH) else {
+            return ConfigId::of_path(path);
+        };
+        let mut names = release.split('/');
+        Some(ConfigId::from_stored(names.next()?, names.next()?, names.next()?))
+    }
+
+    /// The namespace of the configuration at a path that the audit log names.
+    pub fn namespace_of_path(path: &str) -> &str {
+        let names = path.strip_prefix(CONFIG_AREA_PATH);
+        names
+            .and_then(|names| names.split('/').next())
+            .unwrap_or(PUBLIC_NAMESPACE)
+    }
+
     /// The configurations that people write, in one namespace or in all, sorted. Their texts are not read.
     pub fn all(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+        ConfigId::select(state, namespace, &|_| true, &|_| true)
+    }
+
+    /// The rules of all namespaces, sorted. Only the groups that can contain rules are searched.
+    pub fn rules(state: &State) -> Vec<ConfigId> {
+        let is_rule_group = |group: &str| [DUBBO_GROUP, MIGRATION_GROUP].contains(&group);
+        let is_rule_key = |key: &str| subject_of_key(key) != key;
+        let mut ids = ConfigId::select(state, None, &is_rule_group, &is_rule_key);
+        ids.retain(ConfigId::is_rule);
+        ids
+    }
+
+    fn select(
+        state: &State,
+        namespace: Option<&str>,
+        wants_group: &dyn Fn(&str) -> bool,
+        wants_data_id: &dyn Fn(&str) -> bool,
+    ) -> Vec<ConfigId> {
         let mut ids = BTreeSet::new();
         let is_wanted = |name: &str| namespace.is_none_or(|wanted| wanted == name);
         for namespace in state.record_names(Area::Configs, &[]).filter(|name| is_wanted(name)) {
-            for group in state.record_names(Area::Configs, &[namespace]) {
+            let groups = state.record_names(Area::Configs, &[namespace]);
+            for group in groups.filter(|group| wants_group(group)) {
                 let records = state.records(Area::Configs, &[namespace, group]);
-                let found = records.map(|record| ConfigId::from_stored(namespace, group, record.name));
+                let found = records
+                    .filter(|record| wants_data_id(record.name))
+                    .map(|record| ConfigId::from_stored(namespace, group, record.name));
                 ids.extend(found.filter(|id| id.location() == ConfigLocation::Record));
             }
         }
         if is_wanted(PUBLIC_NAMESPACE) {
-            for group in child_names(state, CONFIG_ROOT) {
+            let groups = child_names(state, CONFIG_ROOT);
+            for group in groups.iter().filter(|group| wants_group(group)) {
                 let keys = names_with_content(state, &format!("{CONFIG_ROOT}/{group}"));
                 let found = keys
                     .iter()
-                    .map(|data_id| ConfigId::of_names(&NamespaceId::public(), &group, data_id));
+                    .filter(|data_id| wants_data_id(data_id))
+                    .map(|data_id| ConfigId::of_names(&NamespaceId::public(), group, data_id));
                 ids.extend(found.filter(|id| id.location() == ConfigLocation::Node));
             }
         }

@@ -30,7 +30,9 @@ use serde::{Deserialize, Serialize};
 
 pub use canary_history::{CanaryChange, canary_history};
 pub(crate) use dubbo::{mapped_applications, provided_services};
-pub use history::{HistoryEntry, RecordedWrite, history, latest_change, recorded_writes};
+pub use history::{
+    HistoryEntry, RecordedWrite, history, latest_attributes, latest_change, recorded_writes, recorded_writes_at,
+};
 pub use id::ConfigId;
 pub use orana_state::config_attributes::{AttributePatch, ConfigAttributes};
 pub use patch::{ConfigPatch, NewContent};

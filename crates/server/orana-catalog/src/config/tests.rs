@@ -72,7 +72,8 @@ fn a_version_is_the_text_with_its_attributes_in_every_namespace() {
         let kept = history(&fixture.state, &id).expect("a history");
         let oldest_first: Vec<_> = kept.iter().rev().map(|entry| entry.version.clone()).collect();
         assert_eq!(oldest_first, versions, "{namespace}");
-        let deletion = kept[0].audit.as_ref().expect("an entry");
+        assert!(kept[0].audit.is_some());
+        let deletion = &fixture.state.audit_entry(kept[0].zxid).expect("an entry");
         let writes = recorded_writes(&fixture.state, deletion).expect("writes");
         assert_eq!((&writes[0].before, &writes[0].after), (&versions[3], &None));
         fixture.write(&id, None, version("new", ""));
@@ -255,7 +256,9 @@ fn canary_changes_have_their_own_history() {
         [(Started, "3"), (Stopped, "2"), (Updated, "2"), (Started, "1")]
     );
     assert_eq!(history(&fixture.state, &id).expect("a history").len(), 1);
-    assert!(changes[0].audit.as_ref().expect("an entry").configs.is_empty());
+    let entry = fixture.state.audit_entry(changes[0].zxid).expect("an entry");
+    assert!(entry.configs.is_empty());
+    assert_eq!(changes[0].audit.as_ref().map(|header| &header.note), Some(&entry.note));
 }
 
 #[test]

@@ -167,6 +167,13 @@ impl Catalog {
         self.feed.configs.change_count.load(Ordering::Acquire)
     }
 
+    /// A copy of the state, with the value of [`Catalog::config_change_count`] that belongs to it. Two copies with the
+    /// same count have the same configurations.
+    pub fn state_with_config_count(&self) -> (orana_state::State, u64) {
+        // The count grows while the state is locked.
+        self.member.read(|state| (state.clone(), self.config_change_count()))
+    }
+
     /// The number of configurations with listeners at this member.
     pub fn listened_config_count(&self) -> usize {
         self.feed.configs.table.lock().by_id.len()

@@ -5,7 +5,7 @@
 mod list_cache;
 mod listing;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -29,6 +29,8 @@ pub use listing::{IgnoredEntry, InstanceGroup, Listing};
 
 /// A larger directory is read from a copy of the state, so that writes do not wait.
 const MAX_LOCKED_ENTRIES: usize = 500;
+/// If more directories change between two snapshots, the next snapshot compares all of them.
+const MAX_CHANGED_DIRECTORIES: usize = 10_000;
 
 pub(crate) struct DirectoryIndex {
     member: MemberHandle,
@@ -49,6 +51,8 @@ struct IndexTable {
     by_capitals: HashMap<String, BTreeSet<Arc<str>>, RandomState>,
     /// The entries that the background task must look at.
     due: Vec<Arc<IndexEntry>>,
+    /// The directories that have changed since the last snapshot; `None` stands for all.
+    changed: Option<HashSet<ServiceDirectory, RandomState>>,
     /// Counts the changes.
     generation: u64,
     /// Counts the replacements of the whole state.
@@ -201,6 +205,17 @@ impl DirectoryIndex {
         wanted.map(|entry| entry.read(&self.member)).collect()
     }
 
+    /// The directories that have changed since the previous call, or `None` if any of them may have changed.
+    pub(crate) fn take_changed(&self) -> Option<HashSet<ServiceDirectory, RandomState>> {
+        self.complete().changed.replace(HashSet::default())
+    }
+
+    /// The present listing of a directory, if the index has it.
+    pub(crate) fn known_listing(&self, directory: &ServiceDirectory) -> Option<Arc<Listing>> {
+        let entry = self.table.lock().get(&directory.namespace, &directory.path)?;
+        Some(entry.read(&self.member))
+    }
+
     /// The listings as they were last read. Blocks.
     pub(crate) fn recent_listings(&self) -> Vec<Arc<Listing>> {
         let entries = self.complete().all();
@@ -312,6 +327,7 @@ impl IndexTable {
     }
 
     fn add(&mut self, directory: ServiceDirectory) -> Arc<IndexEntry> {
+        self.note_change(&directory);
         if let Some(name) = name_in_capitals(&directory) {
             self.by_capitals.entry(name).or_default().insert(directory.path.clone());
         }
@@ -345,6 +361,7 @@ impl IndexTable {
         {
             return;
         }
+        self.note_change(directory);
         if let Some(of_namespace) = self.entries.get_mut(&directory.namespace) {
             of_namespace.remove(&directory.path);
             if of_namespace.is_empty() {
@@ -363,10 +380,18 @@ impl IndexTable {
 
     fn make_stale(&mut self, entry: &Arc<IndexEntry>) {
         self.generation += 1;
+        self.note_change(&entry.directory);
         self.make_due(entry);
         entry.is_stale.store(true, Ordering::Release);
         if let Some(changes) = entry.changes.get() {
             changes.send_replace(());
+        }
+    }
+
+    fn note_change(&mut self, directory: &ServiceDirectory) {
+        match &mut self.changed {
+            Some(changed) if changed.len() < MAX_CHANGED_DIRECTORIES => _ = changed.insert(directory.clone()),
+            _ => self.changed = None,
         }
     }
 

@@ -125,6 +125,16 @@ impl ServiceId {
         self.key.as_ref()
     }
 
+    /// The Dubbo interface, or else the name.
+    pub fn interface(&self) -> &str {
+        self.key.as_ref().map_or(&self.name, ServiceKey::interface)
+    }
+
+    /// Orders services as [`Snapshot::services`](super::Snapshot::services) does.
+    pub fn sort_key(&self) -> (&str, &str, &str, &ServiceId) {
+        (self.interface(), &self.group, &self.namespace, self)
+    }
+
     /// Identifies its instance at `address`.
     pub fn instance_key(&self, address: &Address<'_>) -> InstanceKey {
         match &self.key {

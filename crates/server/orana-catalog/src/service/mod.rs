@@ -6,6 +6,8 @@ mod permissions;
 mod removal;
 mod settings;
 mod snapshot;
+mod sources;
+mod table;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,8 +23,9 @@ pub use consumers::ConsumerGroup;
 pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
 pub(crate) use removal::EmptyServices;
 pub use settings::{ClusterSettings, DEFAULT_CLUSTER, HealthChecker, Selector, ServiceMetadata, ServiceSettings};
+pub(crate) use snapshot::ServiceCache;
 pub use snapshot::Snapshot;
-pub(crate) use snapshot::{ApplicationProvider, ServiceCache};
+pub(crate) use sources::ApplicationProvider;
 
 /// How the instances of a service are registered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,7 +136,9 @@ impl Service {
         let subscribers = subscribers.filter(|subscriber| subscriber.subscribes_to(&self.id));
         let has_providers = self.provider_count() > 0;
         let subscribers = subscribers.filter(|subscriber| has_providers || !subscriber.selects_any_interface());
-        let by_client = crate::subscriber::ByClient::new(subscribers.clone());
+        // Only registered consumers are looked up, and most plain services have thousands of subscribers but none of those.
+        let has_registered = !self.neighbors.is_empty();
+        let by_client = crate::subscriber::ByClient::new(subscribers.clone().take_while(|_| has_registered));
         let mut consumers: Vec<Consumer<'s>> = Vec::new();
         for instance in self.registered_consumers.iter() {
             consumers.push(Consumer {

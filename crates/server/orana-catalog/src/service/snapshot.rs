@@ -1,23 +1,18 @@
-//! All services at one moment. A service is built again only if one of its listings has changed.
+//! All services at one moment. A service is built again only if one of its listings has changed, so the cost of a
+//! snapshot follows the changes since the previous one.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use ahash::RandomState;
-use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, ServiceSelector};
+use orana_core::{Category, NamespaceId, ServiceSelector};
 use orana_state::{Address, ServiceDirectory, State};
 
-use super::consumers::{ConsumerGroup, any_interface_directory, distinct_processes, is_redundant};
-use super::{
-    MappedProvider, Service, ServiceId, ServiceKind, ServiceSettings, application_directory, interface_of, sibling,
-};
-use crate::config::provided_services;
-use crate::instance::to_service_instance;
-use crate::{Catalog, CatalogError, EntryRole, Instance, InstanceGroup, Listing};
-
-static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
+use super::consumers::{any_interface_directory, is_redundant};
+use super::sources::{ListingsByDirectory, ServiceSources, mapped_directories};
+use super::table::ServiceTable;
+use super::{Service, ServiceId, interface_of, sibling};
+use crate::{Catalog, CatalogError, ConfigId, Instance, Listing};
 
 /// What the decisions of operators depend on. It keeps a copy of the state, so drop it after the request.
 #[derive(Clone)]
@@ -28,61 +23,26 @@ pub struct Snapshot {
     pub services: Arc<[Arc<Service>]>,
     /// The services contain all changes up to this command.
     pub revision: i64,
+    /// The [`Catalog::config_change_count`] of `state`.
+    pub config_changes: u64,
+    table: Arc<ServiceTable>,
 }
 
-/// The services of the previous snapshot.
+/// The services of the previous snapshot, and what they were built from.
 #[derive(Default)]
 pub(crate) struct ServiceCache {
-    generation: Option<u64>,
-    services: Arc<[Arc<Service>]>,
-    by_directory: HashMap<ServiceDirectory, BuiltServices, RandomState>,
+    /// The listings that belong to services.
+    listings: ListingsByDirectory,
+    /// For the directory of an application: those of the interfaces that Dubbo 3 maps to it.
+    mapped_interfaces: HashMap<ServiceDirectory, BTreeSet<ServiceDirectory>, RandomState>,
+    by_directory: HashMap<ServiceDirectory, Vec<Arc<Service>>, RandomState>,
+    /// The services with the interface `*`, including the redundant ones that `table` leaves out.
+    any_interface: Vec<Arc<Service>>,
+    table: Arc<ServiceTable>,
 }
 
-struct BuiltServices {
-    /// The serials of the listings that they were built from.
-    sources: Vec<u64>,
-    services: Vec<Arc<Service>>,
-}
-
-/// An instance of a Dubbo 3 application, as far as the interfaces of the application need it.
-#[derive(Debug)]
-pub(crate) struct ApplicationProvider {
-    position: usize,
-    /// The ports of all its protocols.
-    ports: Vec<u16>,
-    /// `None` if the metadata document of its revision is not in the registry.
-    services: Option<Arc<BTreeSet<ServiceKey>>>,
-}
-
-/// The listings that the services of one directory are made of.
-struct ServiceSources<'l> {
-    directory: &'l ServiceDirectory,
-    own: Option<&'l Listing>,
-    consumers: Option<&'l Listing>,
-    /// The consumers with `interface=*`.
-    any_interface_consumers: Option<&'l Listing>,
-    applications: Vec<&'l Listing>,
-}
-
-/// What the applications that Dubbo 3 maps to an interface provide.
-#[derive(Default)]
-struct MappedKeys {
-    /// The groups and versions of the interface in their metadata documents.
-    known: BTreeSet<ServiceKey>,
-    /// Whether an instance has no metadata document, so that it may provide any group and version.
-    has_unknown: bool,
-}
-
-/// Why a service is listed, which decides the consumers that it gets.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum KeyOrigin {
-    /// A provider, a consumer or a setting names exactly this service.
-    Named,
-    /// Only the directory or the mapping exists. The service stands for all versions and groups.
-    Placeholder,
-    /// The key is a selector that matches no service. It is listed to show that its consumers have no provider.
-    UnmatchedSelector,
-}
+/// The present listing of a directory; `None` if the directory is gone.
+type ListingChange = (ServiceDirectory, Option<Arc<Listing>>);
 
 impl Catalog {
     /// All services, with all changes up to this call. The caller of this function checks the patterns of its
@@ -98,17 +58,19 @@ impl Catalog {
     pub fn snapshot_blocking(&self) -> Snapshot {
         let mut cache = self.services.lock();
         let revision = self.revision();
-        let generation = Some(self.generation());
-        if cache.generation != generation {
-            let listings = self.index.listings(|_| true);
-            cache.rebuild(&self.member.clone_state(), &listings);
-            cache.generation = generation;
-        }
-        Snapshot {
-            state: self.member.clone_state(),
-            services: cache.services.clone(),
-            revision,
-        }
+        let changes = match self.index.take_changed() {
+            Some(directories) => {
+                let read = |directory: ServiceDirectory| {
+                    let listing = self.index.known_listing(&directory);
+                    (directory, listing)
+                };
+                directories.into_iter().map(read).collect()
+            }
+            None => cache.changes_to(self.index.listings(|_| true)),
+        };
+        let (state, config_changes) = self.state_with_config_count();
+        cache.apply(&state, changes);
+        cache.snapshot(state, revision, config_changes)
     }
 }
 
@@ -125,12 +87,40 @@ impl Snapshot {
         let read = |directory| Arc::new(Listing::read(&state, directory, None));
         let listings: Vec<_> = directories.iter().map(read).collect();
         let mut cache = ServiceCache::default();
-        cache.rebuild(&state, &listings);
-        Snapshot {
-            revision: state.zxid().0,
-            services: cache.services,
-            state,
-        }
+        cache.apply(&state, cache.changes_to(listings));
+        let revision = state.zxid().0;
+        cache.snapshot(state, revision, 0)
+    }
+
+    /// The services of all namespaces and groups with this name or, for Dubbo, with this interface.
+    pub fn named(&self, name: &str) -> &[Arc<Service>] {
+        self.table.named(name)
+    }
+
+    /// The services whose instances are in this directory.
+    pub fn in_directory<'s>(&'s self, directory: &'s ServiceDirectory) -> impl Iterator<Item = &'s Arc<Service>> {
+        let id = ServiceId::of_directory(directory, interface_of(directory).as_ref());
+        let named = self.named(id.interface()).iter();
+        named.filter(move |service| service.id.directory() == directory)
+    }
+
+    /// The services for which [`Service::involves`] this application holds, in no order.
+    pub fn involving<'s>(&'s self, application: &str) -> impl Iterator<Item = &'s Arc<Service>> + use<'s> {
+        self.table.involving(application)
+    }
+
+    /// The services that the key of a rule can name. They are enough for [`ConfigId::is_visible`].
+    pub fn named_by_rule(&self, rule: &ConfigId) -> Vec<Arc<Service>> {
+        let key = rule.dubbo_key();
+        let (subject, _) = key.rsplit_once('.').unwrap_or_default();
+        let interface = subject.split_once(':').map(|(interface, _)| interface);
+        let names = std::iter::once(subject).chain(interface);
+        names.flat_map(|name| self.named(name)).cloned().collect()
+    }
+
+    /// The number of services in each namespace that has some.
+    pub fn service_counts(&self) -> &BTreeMap<NamespaceId, usize> {
+        &self.table.counts
     }
 
     /// The providers in their own directories that a drain of `address` covers, in the order of the services.
@@ -149,290 +139,109 @@ impl Snapshot {
 }
 
 impl ServiceCache {
-    fn rebuild(&mut self, state: &State, listings: &[Arc<Listing>]) {
-        let listings = listings.iter().filter(|listing| listing.is_indexed);
-        let listings: HashMap<&ServiceDirectory, &Listing, RandomState> =
-            listings.map(|listing| (&listing.directory, &**listing)).collect();
-        let mut previous = std::mem::take(&mut self.by_directory);
-        for listing in listings.values() {
-            let directory =
-                sibling(&listing.directory, Category::Providers).unwrap_or_else(|| listing.directory.clone());
-            if self.by_directory.contains_key(&directory) {
-                continue;
-            }
-            let sources = ServiceSources::find(&directory, &listings);
-            let serials = sources.serials();
-            let built = match previous.remove(&directory) {
-                Some(built) if built.sources == serials => built,
-                _ => BuiltServices {
-                    services: sources.build(state),
-                    sources: serials,
-                },
-            };
-            self.by_directory.insert(directory, built);
-        }
-        let built = self.by_directory.values().flat_map(|built| &built.services);
-        let listed = built.clone().filter(|service| !is_redundant(service, built.clone()));
-        let mut services: Vec<Arc<Service>> = listed.cloned().collect();
-        services.sort_unstable_by(|one, other| sort_key(&one.id).cmp(&sort_key(&other.id)));
-        self.services = services.into();
-    }
-}
-
-fn sort_key(id: &ServiceId) -> (&str, &str, &str, &ServiceId) {
-    let name = id.key().map_or(&*id.name, ServiceKey::interface);
-    (name, &id.group, &id.namespace, id)
-}
-
-impl<'l> ServiceSources<'l> {
-    fn find(
-        directory: &'l ServiceDirectory,
-        listings: &HashMap<&ServiceDirectory, &'l Listing, RandomState>,
-    ) -> ServiceSources<'l> {
-        let own = listings.get(directory).copied();
-        let applications = own.iter().flat_map(|own| &own.mapped_applications).filter_map(|name| {
-            let application = ServiceDirectory::new(&directory.namespace, &application_directory(name).path);
-            listings.get(&application).copied()
-        });
-        ServiceSources {
-            directory,
-            own,
-            consumers: sibling(directory, Category::Consumers).and_then(|consumers| listings.get(&consumers).copied()),
-            any_interface_consumers: any_interface_directory(directory).and_then(|any| listings.get(&any).copied()),
-            applications: applications.collect(),
+    fn snapshot(&self, state: State, revision: i64, config_changes: u64) -> Snapshot {
+        Snapshot {
+            state,
+            services: self.table.sorted.clone(),
+            revision,
+            config_changes,
+            table: self.table.clone(),
         }
     }
 
-    fn serials(&self) -> Vec<u64> {
-        let listings = self.own.iter().chain(&self.consumers).chain(&self.applications);
-        listings
-            .chain(&self.any_interface_consumers)
-            .map(|listing| listing.serial)
-            .collect()
+    /// The changes after which the cache has exactly these listings.
+    fn changes_to(&self, listings: Vec<Arc<Listing>>) -> Vec<ListingChange> {
+        let mut changes: HashMap<ServiceDirectory, Option<Arc<Listing>>, RandomState> = HashMap::default();
+        for directory in self.listings.keys() {
+            changes.insert(directory.clone(), None);
+        }
+        for listing in listings {
+            changes.insert(listing.directory.clone(), Some(listing));
+        }
+        changes.into_iter().collect()
     }
 
-    /// One service for an application, and one for each version and group of an interface.
-    fn build(&self, state: &State) -> Vec<Arc<Service>> {
-        let with_settings = ServiceSettings::services_in(state, self.directory);
-        let own_groups = self.own.map_or(&[][..], |own| &own.groups);
-        let own_consumers = self.consumers.map(ConsumerGroup::all_in).unwrap_or_default();
-        let mut all_consumers = own_consumers.clone();
-        all_consumers.extend(self.any_interface_consumers.into_iter().flat_map(ConsumerGroup::all_in));
-        let all_consumers: Arc<[ConsumerGroup]> = all_consumers.into();
-        let mapped = if all_consumers.iter().all(|group| group.selector.is_exact()) {
-            MappedKeys::default()
-        } else {
-            self.mapped_keys(state)
-        };
-        let configured = with_settings.iter().map(|service| service.key().cloned());
-        let keys = self.service_keys(state, configured.collect(), &own_consumers, &mapped);
-        let build = |(key, origin): (Option<ServiceKey>, KeyOrigin)| {
-            let is_placeholder = origin == KeyOrigin::Placeholder;
-            let id = ServiceId::of_directory(self.directory, key.as_ref());
-            let instances = instances_of(own_groups, key.as_ref());
-            let mapped_providers = self.mapped_providers(state, key.as_ref(), is_placeholder, &instances);
-            // A consumer of all interfaces must not turn every empty directory into a problem.
-            let mut consumer_groups = if instances.is_empty() && mapped_providers.is_empty() {
-                own_consumers.clone()
-            } else {
-                all_consumers.to_vec()
-            };
-            consumer_groups.retain(|group| selects(&group.selector, key.as_ref(), origin, &mapped));
-            let registered_consumers = distinct_processes(&consumer_groups);
-            let ignored = self
-                .own
-                .iter()
-                .chain(&self.consumers)
-                .flat_map(|listing| listing.ignored.iter());
-            let mut service = Service {
-                kind: self.kind(&instances),
-                serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
-                revision: self.own.map_or(0, |own| own.revision),
-                mapped_providers,
-                mapped_applications: self.own.map_or(Vec::new(), |own| own.mapped_applications.clone()),
-                ignored: ignored.cloned().collect(),
-                is_protected: self.own.is_some_and(|own| own.is_protected),
-                has_settings: with_settings.contains(&id),
-                serving: 0,
-                unconfirmed: 0,
-                provided_by: BTreeSet::new(),
-                called_by: applications_of(registered_consumers.iter()),
-                neighbors: all_consumers.clone(),
-                id,
-                instances,
-                registered_consumers,
-                consumer_groups,
-            };
-            service.provided_by = applications_of(service.providers());
-            service.serving = service.providers().filter(|provider| provider.is_serving()).count();
-            let unconfirmed = service.mapped_providers.iter().filter(|mapped| !mapped.is_confirmed);
-            service.unconfirmed = unconfirmed.filter(|mapped| mapped.instance().is_serving()).count();
-            Arc::new(service)
-        };
-        keys.into_iter().map(build).collect()
-    }
-
-    /// Decides which services the directory has. `configured` has the keys of the services with settings.
-    fn service_keys(
-        &self,
-        state: &State,
-        configured: BTreeSet<Option<ServiceKey>>,
-        consumers: &[ConsumerGroup],
-        mapped: &MappedKeys,
-    ) -> BTreeMap<Option<ServiceKey>, KeyOrigin> {
-        let mut named = configured;
-        let groups = self.own.iter().flat_map(|own| &own.groups);
-        let providers = groups.filter(|group| group.role != EntryRole::Rule);
-        named.extend(providers.map(|group| group.key.clone()));
-        for ConsumerGroup { selector, .. } in consumers {
-            if selector.is_exact() {
-                named.insert(Some(selector.as_key().clone()));
-            } else {
-                let matching = mapped.known.iter().filter(|key| selector.matches(key));
-                named.extend(matching.cloned().map(Some));
+    fn apply(&mut self, state: &State, changes: Vec<ListingChange>) {
+        let mut outdated = BTreeSet::new();
+        for (directory, listing) in changes {
+            if self.replace_listing(&directory, listing.filter(|listing| listing.is_indexed)) {
+                outdated.extend(self.built_from(directory));
             }
         }
-        let has_placeholder = named.is_empty() && (consumers.is_empty() || mapped.has_unknown);
-        // Under the policy `local`, a service can be without instances. Operators must still find it.
-        named.extend(state.site_policies(self.directory).into_iter().map(|(key, _)| key));
-
-        let mut keys: BTreeMap<_, _> = named.into_iter().map(|key| (key, KeyOrigin::Named)).collect();
-        if has_placeholder && (keys.is_empty() || !self.applications.is_empty()) {
-            keys.insert(interface_of(self.directory), KeyOrigin::Placeholder);
-        }
-        for ConsumerGroup { selector, .. } in consumers {
-            let is_matched = selector.is_exact()
-                || keys
-                    .iter()
-                    .any(|(key, origin)| selects(selector, key.as_ref(), *origin, mapped));
-            if !is_matched {
-                keys.insert(Some(selector.as_key().clone()), KeyOrigin::UnmatchedSelector);
-            }
-        }
-        keys
-    }
-
-    fn mapped_keys(&self, state: &State) -> MappedKeys {
-        let mut mapped = MappedKeys::default();
-        let Some(interface) = interface_of(self.directory) else {
-            return mapped;
-        };
-        for listing in &self.applications {
-            let read = || read_providers(state, &listing.directory, listing.instances_of(None));
-            for provider in listing.providers.get_or_init(read) {
-                let Some(services) = &provider.services else {
-                    mapped.has_unknown = true;
-                    continue;
-                };
-                let keys = services.iter().filter(|key| key.interface() == interface.interface());
-                mapped.known.extend(keys.cloned());
-            }
-        }
-        mapped
-    }
-
-    fn kind(&self, instances: &[Instance]) -> ServiceKind {
-        if tree::category_of_directory(&self.directory.path).is_some() {
-            ServiceKind::Interface
-        } else if instances.iter().any(Instance::is_dubbo_application) {
-            ServiceKind::Application
-        } else {
-            ServiceKind::Plain
+        if !outdated.is_empty() {
+            self.rebuild(state, outdated);
         }
     }
 
-    /// The mapping names no group and no version. Only the metadata document of an instance does. An instance
-    /// that has registered the interface itself provides only the groups and versions that it has registered.
-    fn mapped_providers(
-        &self,
-        state: &State,
-        key: Option<&ServiceKey>,
-        is_placeholder: bool,
-        registered: &[Instance],
-    ) -> Vec<MappedProvider> {
-        let Some(key) = key.filter(|_| !self.applications.is_empty()) else {
-            return Vec::new();
-        };
-        let of_interface = self.own.iter().flat_map(|own| own.instances());
-        let of_interface: HashSet<(&str, u16), RandomState> = of_interface
-            .map(|instance| (&*instance.address.host, instance.address.port))
-            .collect();
-        let is_provided = |keys: &BTreeSet<ServiceKey>| {
-            keys.contains(key) || (is_placeholder && keys.iter().any(|other| other.interface() == key.interface()))
-        };
-        let registering = applications_of(registered.iter());
-        let mut mapped = Vec::new();
-        for listing in &self.applications {
-            let instances = instances_of(&listing.groups, None);
-            let providers = listing
-                .providers
-                .get_or_init(|| read_providers(state, &listing.directory, &instances));
-            for provider in providers {
-                let instance = &instances[provider.position];
-                let mut addresses = provider.ports.iter().map(|port| (&*instance.address.host, *port));
-                let has_registered = addresses.any(|address| of_interface.contains(&address));
-                if !has_registered && provider.services.as_deref().is_none_or(is_provided) {
-                    mapped.push(MappedProvider {
-                        instances: instances.clone(),
-                        position: provider.position,
-                        is_confirmed: provider.services.is_some() || registering.contains(instance.application()),
-                    });
+    /// Returns whether the listing differs from the previous one.
+    fn replace_listing(&mut self, directory: &ServiceDirectory, listing: Option<Arc<Listing>>) -> bool {
+        let serial = |listing: &Arc<Listing>| listing.serial;
+        if self.listings.get(directory).map(serial) == listing.as_ref().map(serial) {
+            return false;
+        }
+        let previous = self.listings.remove(directory);
+        for application in previous.iter().flat_map(|previous| mapped_directories(previous)) {
+            if let Some(interfaces) = self.mapped_interfaces.get_mut(&application) {
+                interfaces.remove(directory);
+                if interfaces.is_empty() {
+                    self.mapped_interfaces.remove(&application);
                 }
             }
         }
-        mapped
-    }
-}
-
-/// Whether the consumers with `selector` belong to the service with `key`.
-fn selects(selector: &ServiceSelector, key: Option<&ServiceKey>, origin: KeyOrigin, mapped: &MappedKeys) -> bool {
-    match origin {
-        KeyOrigin::Named => key.is_some_and(|key| selector.matches(key)),
-        KeyOrigin::Placeholder => mapped.has_unknown || mapped.known.iter().any(|key| selector.matches(key)),
-        KeyOrigin::UnmatchedSelector => key == Some(selector.as_key()),
-    }
-}
-
-fn instances_of(groups: &[InstanceGroup], key: Option<&ServiceKey>) -> Arc<[Instance]> {
-    let mut groups = groups.iter();
-    let group = groups.find(|group| group.role != EntryRole::Rule && group.key.as_ref() == key);
-    group.map_or_else(Arc::default, |group| group.instances.clone())
-}
-
-fn applications_of<'i>(instances: impl Iterator<Item = &'i Instance>) -> BTreeSet<Arc<str>> {
-    let mut names = BTreeSet::new();
-    for name in instances.map(Instance::application) {
-        if !name.is_empty() && !names.contains(name) {
-            names.insert(name.clone());
+        if let Some(listing) = listing {
+            for application in mapped_directories(&listing) {
+                let interfaces = self.mapped_interfaces.entry(application).or_default();
+                interfaces.insert(directory.clone());
+            }
+            self.listings.insert(directory.clone(), listing);
         }
+        true
     }
-    names
-}
 
-fn read_providers(state: &State, directory: &ServiceDirectory, instances: &[Instance]) -> Vec<ApplicationProvider> {
-    let mut by_revision = BTreeMap::new();
-    let mut providers = Vec::new();
-    for (position, instance) in instances.iter().enumerate() {
-        if !instance.is_dubbo_application() {
-            continue;
+    /// The directories of the services that are built from the listing of `source`.
+    fn built_from(&self, source: ServiceDirectory) -> Vec<ServiceDirectory> {
+        let mut directories = Vec::from_iter(self.mapped_interfaces.get(&source).into_iter().flatten().cloned());
+        if any_interface_directory(&source).as_ref() == Some(&source) {
+            let of_namespace = |other: &&ServiceDirectory| other.namespace == source.namespace;
+            directories.extend(self.by_directory.keys().filter(of_namespace).cloned());
         }
-        let described = to_service_instance(instance.application(), instance.record());
-        let revision = described.revision().unwrap_or_default().to_owned();
-        let services = by_revision.entry(revision).or_insert_with_key(|revision| {
-            provided_services(state, &directory.namespace, &described.application, revision).map(Arc::new)
-        });
-        let ports = described.endpoints().into_iter().map(|endpoint| endpoint.port);
-        providers.push(ApplicationProvider {
-            position,
-            ports: ports.chain([instance.address.port]).collect(),
-            services: services.clone(),
-        });
+        directories.push(sibling(&source, Category::Providers).unwrap_or(source));
+        directories
     }
-    providers
+
+    fn rebuild(&mut self, state: &State, directories: BTreeSet<ServiceDirectory>) {
+        let is_any_interface = |service: &Arc<Service>| service.id.interface() == ServiceSelector::ANY;
+        self.any_interface
+            .retain(|service| !directories.contains(service.id.directory()));
+        let mut removed = Vec::new();
+        let mut added = Vec::new();
+        for directory in directories {
+            removed.extend(self.by_directory.remove(&directory).unwrap_or_default());
+            let sources = ServiceSources::find(&directory, &self.listings);
+            if sources.has_services() {
+                let services = sources.build(state);
+                added.extend(services.iter().cloned());
+                self.by_directory.insert(directory, services);
+            }
+        }
+
+        // Any other service can make a service of `*` redundant, so all of those are decided again.
+        self.any_interface
+            .extend(added.extract_if(.., |service| is_any_interface(service)));
+        removed.extend_from_slice(self.table.named(ServiceSelector::ANY));
+        let built = self.by_directory.values().flatten();
+        let needed = self
+            .any_interface
+            .iter()
+            .filter(|service| !is_redundant(service, built.clone()));
+        added.extend(needed.cloned());
+        Arc::make_mut(&mut self.table).replace(&removed, added);
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use orana_core::registry::tree;
     use orana_state::ClientProtocol;
 
     use super::*;
@@ -451,6 +260,49 @@ mod tests {
             )
         };
         snapshot.services.iter().map(describe).collect()
+    }
+
+    #[test]
+    fn a_change_rebuilds_exactly_the_services_that_are_made_of_its_directory() {
+        let mut fixture = Fixture::default();
+        let mut cache = ServiceCache::default();
+        let mut update = |fixture: &Fixture, paths: &[&str]| {
+            let before = cache.table.sorted.clone();
+            let read = |path: &&str| (ServiceDirectory::public(path), Some(Arc::new(fixture.listing(path))));
+            cache.apply(&fixture.state, paths.iter().map(read).collect());
+
+            let facts = |services: &[Arc<Service>]| {
+                let of_one = |one: &Arc<Service>| (one.id.clone(), one.provider_count(), one.called_by.clone());
+                Vec::from_iter(services.iter().map(of_one))
+            };
+            let from_scratch = Snapshot::of_state(fixture.state.clone());
+            assert_eq!(facts(&cache.table.sorted), facts(&from_scratch.services));
+            assert_eq!(&cache.table.counts, from_scratch.service_counts());
+            let is_new = |service: &&Arc<Service>| !before.iter().any(|old| Arc::ptr_eq(old, service));
+            let rebuilt = cache.table.sorted.iter().filter(is_new);
+            Vec::from_iter(rebuilt.map(|service| service.id.to_string()))
+        };
+
+        let any = ServiceDirectory::public(&tree::category_path("/dubbo", "*", "consumers"));
+        let consumer = orana_core::ServiceUrl::parse("consumer://h/*?interface=*&application=web&category=consumers");
+        fixture.create(&format!("{}/{}", any.path, consumer.unwrap().to_node_name()), "");
+        assert_eq!(update(&fixture, &[&any.path]), ["*::"]);
+
+        fixture.create("/services/other", "");
+        fixture.create_url("providers", "dubbo://h:1/a.B");
+        fixture.create("/dubbo/mapping/a.B", "shop");
+        let rebuilt = update(&fixture, &["/services/other", "/dubbo/a.B/providers"]);
+        assert_eq!(rebuilt, ["a.B::", "other"]);
+
+        fixture.register(ClientProtocol::Nacos, "one", 2, |_| {});
+        assert_eq!(update(&fixture, &["/services/shop"]), ["a.B::", "shop"]);
+
+        fixture.create_url("consumers", "consumer://h/a.B?application=cart&category=consumers");
+        assert_eq!(update(&fixture, &["/dubbo/a.B/consumers"]), ["a.B::"]);
+        assert_eq!(cache.table.involving("cart").count(), 1);
+
+        cache.apply(&fixture.state, cache.changes_to(Vec::new()));
+        assert!(cache.table.sorted.is_empty() && cache.table.counts.is_empty() && cache.mapped_interfaces.is_empty());
     }
 
     #[test]

@@ -2,8 +2,8 @@
 //!
 //! Thousands of clients follow the same few lists, so a report names each subject once, and its clients refer to it.
 
-use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::collections::{BTreeSet, HashMap};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ use orana_core::Timestamp;
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
-use super::{ClientLabel, ListReads, Query, TOPIC};
+use super::{ClientLabel, Query, TOPIC};
 use crate::{Catalog, ConfigId};
 
 /// What a report says about the subjects that clients follow.
@@ -26,6 +26,15 @@ pub enum ClientScope {
     All,
     /// Which of these nodes ZooKeeper clients watch.
     Nodes(Vec<Arc<str>>),
+    /// Those of the clients at one address. The other clients are reported without their subjects.
+    Address {
+        /// `None` matches no client.
+        host: Option<IpAddr>,
+        /// 0 for all clients of the host.
+        port: u16,
+    },
+    /// The lists of the clients that have named one of these applications. The other clients are left out.
+    Applications(BTreeSet<Arc<str>>),
 }
 
 /// Something that clients follow.
@@ -103,6 +112,9 @@ pub struct ClientCollector<'s> {
 /// Adds facts to one client of a [`ClientCollector`].
 pub struct CollectedClient<'c> {
     client: &'c mut ReportedClient,
+    scope: &'c ClientScope,
+    /// Whether the scope has all subjects of the client. For the pollers of a host, it refers to the last one that
+    /// was described.
     wants_all: bool,
     subjects: &'c mut Vec<SubscriptionTarget>,
     subject_positions: &'c mut HashMap<SubscriptionTarget, usize, RandomState>,
@@ -132,7 +144,14 @@ impl<'s> ClientCollector<'s> {
         });
         CollectedClient {
             client: &mut clients[position],
-            wants_all: *self.scope == ClientScope::All,
+            scope: self.scope,
+            wants_all: match self.scope {
+                ClientScope::All => true,
+                ClientScope::Address { host, port } => {
+                    *host == Some(address.ip()) && [0, address.port()].contains(port)
+                }
+                ClientScope::Counts | ClientScope::Nodes(_) | ClientScope::Applications(_) => false,
+            },
             subjects: &mut self.report.subjects,
             subject_positions: &mut self.subject_positions,
         }
@@ -152,9 +171,19 @@ impl<'s> ClientCollector<'s> {
 impl CollectedClient<'_> {
     /// Adds what the client has said about itself, as far as it is not known yet.
     pub fn describe(&mut self, label: &ClientLabel) {
+        if let ClientScope::Applications(names) = self.scope {
+            // The report leaves out most clients, so their labels are not worth copying.
+            self.wants_all = label.application.as_deref().is_some_and(|name| names.contains(name));
+            return;
+        }
         let known = &mut self.client.label;
         known.application = known.application.take().or_else(|| label.application.clone());
         known.version = known.version.take().or_else(|| label.version.clone());
+    }
+
+    /// Whether the scope has all subjects of this client.
+    pub fn wants_all(&self) -> bool {
+        self.wants_all
     }
 
     /// Sets the start of its connection and the lease of that connection.
@@ -189,27 +218,6 @@ impl CollectedClient<'_> {
     }
 }
 
-impl ListReads {
-    fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
-        for ((protocol, address), reads) in &self.clients.lock().by_client {
-            let mut client = collector.http_client(*protocol, *address);
-            client.describe(&reads.label);
-            for last in reads.lists.values() {
-                client.add_subscription(|| {
-                    let subject = match last.directory.clone() {
-                        Some(directory) => SubscriptionTarget::List {
-                            directory,
-                            service: last.service.clone(),
-                        },
-                        None => SubscriptionTarget::AllApplications,
-                    };
-                    (subject, Some(last.revision))
-                });
-            }
-        }
-    }
-}
-
 impl Catalog {
     /// The clients of all members, this one first.
     pub async fn clients(&self, scope: ClientScope) -> Vec<MemberClients> {
@@ -234,9 +242,15 @@ impl Catalog {
         for source in self.sources() {
             source.collect_clients(&mut collector);
         }
-        self.list_reads.prune(Instant::now());
-        self.list_reads.collect_clients(&mut collector);
-        self.feed.configs.collect_clients(&mut collector);
+        self.list_reads.collect_clients(&mut collector, Instant::now());
+        if matches!(scope, ClientScope::Applications(_)) {
+            collector
+                .report
+                .clients
+                .retain(|client| !client.subscriptions.is_empty());
+        } else {
+            self.feed.configs.collect_clients(&mut collector);
+        }
         collector.report
     }
 }

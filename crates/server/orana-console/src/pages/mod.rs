@@ -17,12 +17,14 @@ mod rules;
 mod search;
 mod section;
 mod services;
+mod subject;
 mod transfer;
 mod tree;
 
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{Problem, ProblemCode, message};
 pub(crate) use section::Section;
+pub(crate) use subject::shown_subject;
 
 use crate::form::decode_segment;
 use crate::page::{PageResponse, PageResult};

@@ -282,6 +282,20 @@ impl WatchTable {
         }
     }
 
+    /// The observers whose watch of this kind, or whose persistent or recursive watch, covers `path`.
+    pub(super) fn observers_of(&self, path: &str, kind: WatchKind) -> Vec<Arc<dyn WatchObserver>> {
+        let mut numbers = Vec::new();
+        self.collect(&mut numbers, path, kind);
+        self.collect(&mut numbers, path, WatchKind::Persistent);
+        self.collect_recursive(&mut numbers, path);
+        numbers.sort_unstable();
+        numbers.dedup();
+        let entries = numbers
+            .iter()
+            .filter_map(|number| self.observers[*number as usize].as_ref());
+        entries.map(|entry| entry.observer.clone()).collect()
+    }
+
     pub(super) fn notify(&self, numbers: &[u32], event: &WatchEvent<'_>, wakeups: &mut PendingWakeups) {
         for number in numbers {
             if let Some(entry) = &self.observers[*number as usize] {

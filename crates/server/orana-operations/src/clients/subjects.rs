@@ -1,10 +1,8 @@
 //! Translates what clients follow and own into services, configurations and nodes. It leaves out what the caller may
 //! not see.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use ahash::RandomState;
 use orana_access::Caller;
 use orana_api::clients::{ClientUse, UseKind, UseState};
 use orana_catalog::{Config, ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
@@ -29,7 +27,6 @@ pub(super) struct ResolvedSubject {
 pub(super) struct SubjectResolver<'s> {
     snapshot: &'s Snapshot,
     caller: &'s Caller,
-    services: HashMap<&'s ServiceDirectory, Vec<&'s Service>, RandomState>,
 }
 
 pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientUse {
@@ -101,15 +98,7 @@ impl ResolvedSubject {
 
 impl<'s> SubjectResolver<'s> {
     pub(super) fn new(snapshot: &'s Snapshot, caller: &'s Caller) -> SubjectResolver<'s> {
-        let mut services: HashMap<_, Vec<&Service>, RandomState> = HashMap::default();
-        for service in snapshot.services.iter() {
-            services.entry(service.id.directory()).or_default().push(service);
-        }
-        SubjectResolver {
-            snapshot,
-            caller,
-            services,
-        }
+        SubjectResolver { snapshot, caller }
     }
 
     /// A directory can have several versions of a service, so one subject can have several rows.
@@ -133,9 +122,9 @@ impl<'s> SubjectResolver<'s> {
     }
 
     fn lists(&self, directory: &ServiceDirectory, name: Option<&str>) -> Vec<ResolvedSubject> {
-        let in_directory = self.services.get(directory).into_iter().flatten();
+        let in_directory = self.snapshot.in_directory(directory);
         let subscribed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
-        let subscribed: Vec<&Service> = subscribed.copied().collect();
+        let subscribed: Vec<&Service> = subscribed.map(Arc::as_ref).collect();
         if subscribed.is_empty() && self.caller.sees(&directory.namespace, &directory.path) {
             let row = ClientUse {
                 service: None,
@@ -157,7 +146,7 @@ impl<'s> SubjectResolver<'s> {
     }
 
     fn config(&self, id: &ConfigId) -> Option<ResolvedSubject> {
-        if !id.is_visible(&self.snapshot.services, self.caller) {
+        if !id.is_visible(&self.snapshot.named_by_rule(id), self.caller) {
             return None;
         }
         // A corrupted record exists, too.

@@ -39,7 +39,16 @@ pub(crate) struct KnownClient {
     /// Those of its registrations.
     registration_leases: Vec<LeaseId>,
     subscriptions: Vec<ClientSubscription>,
-    registered: Vec<ClientUse>,
+    registered: Vec<RegisteredUse>,
+}
+
+/// A registration of a client. Its row is only made when a page shows it.
+struct RegisteredUse {
+    kind: UseKind,
+    service: Arc<Service>,
+    /// In the providers of the service, or for [`UseKind::Calls`] in its consumers.
+    position: usize,
+    since: Timestamp,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -59,7 +68,10 @@ struct ClientSubscription {
 struct TableBuilder {
     clients: Vec<KnownClient>,
     by_key: HashMap<ClientKey, usize, RandomState>,
-    by_lease: HashMap<LeaseId, usize, RandomState>,
+    /// `None` for a client that the table leaves out.
+    by_lease: HashMap<LeaseId, Option<usize>, RandomState>,
+    /// Limits the table to the clients at this address.
+    address: Option<Address<'static>>,
 }
 
 fn kind_of_connection(protocol: ProtocolKind, port: u16) -> ClientKind {
@@ -86,10 +98,43 @@ fn unconnected_client(registration: &Registration) -> Option<(Protocol, ClientKi
     }
 }
 
+impl RegisteredUse {
+    /// `None` for a consumer.
+    fn provider(&self) -> Option<&Instance> {
+        let provider = self.service.instances.get(self.position);
+        provider.filter(|_| self.kind == UseKind::Registers)
+    }
+
+    fn describe(&self) -> ClientUse {
+        let state = |provider: &Instance| {
+            if provider.is_serving() {
+                UseState::Serving
+            } else {
+                UseState::NotServing
+            }
+        };
+        ClientUse {
+            since: Some(self.since),
+            address: self.provider().map(|provider| provider.address.to_string()),
+            state: self.provider().map(state),
+            ..service_use(self.kind, &self.service.id)
+        }
+    }
+}
+
 impl ClientTable {
-    pub(super) fn new(responses: Vec<MemberClients>, snapshot: &Snapshot, caller: &Caller) -> ClientTable {
+    /// With `address`, the table has only the clients there.
+    pub(super) fn new(
+        responses: Vec<MemberClients>,
+        address: Option<Address<'static>>,
+        snapshot: &Snapshot,
+        caller: &Caller,
+    ) -> ClientTable {
         let resolver = SubjectResolver::new(snapshot, caller);
-        let mut builder = TableBuilder::default();
+        let mut builder = TableBuilder {
+            address,
+            ..TableBuilder::default()
+        };
         let mut unresponsive_members = Vec::new();
         for response in responses {
             match response.report {
@@ -99,11 +144,11 @@ impl ClientTable {
         }
         let readable = |service: &&Arc<Service>| service.is_visible(caller) && may_read_details(service, caller);
         for service in snapshot.services.iter().filter(readable) {
-            for instance in service.instances.iter() {
-                builder.add_instance(service, instance, UseKind::Registers);
+            for (position, instance) in service.instances.iter().enumerate() {
+                builder.add_instance(service, position, instance, UseKind::Registers);
             }
-            for instance in service.registered_consumers.iter() {
-                builder.add_instance(service, instance, UseKind::Calls);
+            for (position, instance) in service.registered_consumers.iter().enumerate() {
+                builder.add_instance(service, position, instance, UseKind::Calls);
             }
         }
         let mut clients = builder.clients;
@@ -126,7 +171,7 @@ impl ClientTable {
         let Some(namespace) = namespace else {
             return self.clients.iter().collect();
         };
-        let uses_namespace = |client: &KnownClient| client.rows().any(|row| row.namespace == namespace);
+        let uses_namespace = |client: &KnownClient| client.rows().any(|(_, used)| used == namespace);
         let mut found = Vec::new();
         for of_host in self.clients.chunk_by(|one, other| one.key.host == other.key.host) {
             let is_unused = namespace == PUBLIC_NAMESPACE && of_host.iter().all(KnownClient::is_idle);
@@ -139,6 +184,11 @@ impl ClientTable {
 }
 
 impl TableBuilder {
+    fn is_wanted(&self, host: &str, port: u16) -> bool {
+        let address = self.address.as_ref();
+        address.is_none_or(|address| address.host == host && [0, port].contains(&address.port))
+    }
+
     /// The position of a client, which is added if it is new.
     fn position(&mut self, key: ClientKey, kind: ClientKind) -> usize {
         let clients = &mut self.clients;
@@ -167,8 +217,13 @@ impl TableBuilder {
                 host: reported.address.ip().to_canonical().to_string(),
                 port: reported.address.port(),
             };
+            if !self.is_wanted(&key.host, key.port) {
+                self.by_lease.extend(reported.lease.map(|lease| (lease, None)));
+                continue;
+            }
             let position = self.position(key, kind_of_connection(reported.protocol, reported.address.port()));
-            self.by_lease.extend(reported.lease.map(|lease| (lease, position)));
+            self.by_lease
+                .extend(reported.lease.map(|lease| (lease, Some(position))));
             let client = &mut self.clients[position];
             client.add_label(reported.label);
             client.member.get_or_insert_with(|| member.to_owned());
@@ -185,38 +240,27 @@ impl TableBuilder {
         }
     }
 
-    fn add_instance(&mut self, service: &Service, instance: &Instance, kind: UseKind) {
+    fn add_instance(&mut self, service: &Arc<Service>, position: usize, instance: &Instance, kind: UseKind) {
         for registration in &instance.registrations {
             let Some(lease) = registration.lease else {
                 continue;
             };
-            let Some(position) = self.owner(service, instance, registration, lease) else {
+            let Some(owner) = self.owner(service, instance, registration, lease) else {
                 continue;
             };
-            let client = &mut self.clients[position];
-            let release = instance.release();
-            let sdk = if release.is_empty() {
-                String::new()
-            } else {
-                format!("Dubbo {release}")
-            };
-            client.add_label(ClientLabel::new(instance.application(), &sdk));
+            let client = &mut self.clients[owner];
+            client.add_label_of(instance);
             if client.key.port == 0 {
                 let registered_at = registration.registered_at;
                 client.since = Some(client.since.map_or(registered_at, |since| since.min(registered_at)));
                 client.registration_leases.push(lease);
             }
-            let mut row = service_use(kind, &service.id);
-            row.since = Some(registration.registered_at);
-            if kind == UseKind::Registers {
-                row.address = Some(instance.address.to_string());
-                row.state = Some(if instance.is_serving() {
-                    UseState::Serving
-                } else {
-                    UseState::NotServing
-                });
-            }
-            client.registered.push(row);
+            client.registered.push(RegisteredUse {
+                kind,
+                service: service.clone(),
+                position,
+                since: registration.registered_at,
+            });
         }
     }
 
@@ -228,7 +272,10 @@ impl TableBuilder {
         lease: LeaseId,
     ) -> Option<usize> {
         if let Some(position) = self.by_lease.get(&lease) {
-            return Some(*position);
+            return *position;
+        }
+        if !self.is_wanted(&instance.address.host, 0) {
+            return None;
         }
         // The server holds the lease of its own monitor service.
         if service
@@ -283,23 +330,22 @@ impl KnownClient {
         if words.is_empty() {
             return true;
         }
-        let mut texts = BTreeSet::from_iter(self.registered.iter().filter_map(|row| row.address.as_deref()));
-        let id = self.id();
-        texts.insert(&id);
-        texts.extend(self.label.application.as_deref());
-        texts.extend(self.label.version.as_deref());
+        let providers = self.registered.iter().filter_map(RegisteredUse::provider);
+        let mut texts = BTreeSet::from_iter(providers.map(|provider| provider.address.to_string()));
+        texts.insert(self.id());
+        texts.extend(self.label.application.clone());
+        texts.extend(self.label.version.clone());
         words.occur_in(&Vec::from_iter(texts).join(" "))
     }
 
     /// With the counts of one namespace, or of all.
     pub(crate) fn describe(&self, namespace: Option<&str>) -> Client {
-        let is_counted = |row: &ClientUse| namespace.is_none_or(|namespace| row.namespace == namespace);
         let count = |kinds: &[UseKind]| {
-            let counted = self.rows().filter(|row| kinds.contains(&row.kind) && is_counted(row));
-            counted.count()
+            let rows = self.rows().filter(|(kind, _)| kinds.contains(kind));
+            rows.filter(|(_, used)| namespace.is_none_or(|namespace| *used == namespace))
+                .count()
         };
-        let behind = self.subscriptions.iter().filter(|subscription| subscription.is_behind);
-        let namespaces: BTreeSet<&str> = self.rows().map(|row| row.namespace.as_str()).collect();
+        let namespaces: BTreeSet<&str> = self.rows().map(|(_, used)| used).collect();
         Client {
             id: self.id(),
             host: self.key.host.clone(),
@@ -315,10 +361,19 @@ impl KnownClient {
             registrations: count(&[UseKind::Registers]),
             subscriptions: count(&[UseKind::Subscribes, UseKind::SubscribesToAll]),
             configs: count(&[UseKind::Listens]),
-            behind: behind
-                .filter(|subscription| is_counted(&subscription.subject.row))
-                .count(),
+            behind: self.behind(namespace),
         }
+    }
+
+    pub(super) fn protocol(&self) -> Protocol {
+        self.key.protocol
+    }
+
+    /// The number of its subscriptions that lack the latest change, in one namespace or in all.
+    pub(super) fn behind(&self, namespace: Option<&str>) -> usize {
+        let behind = self.subscriptions.iter().filter(|subscription| subscription.is_behind);
+        let is_counted = |one: &&ClientSubscription| namespace.is_none_or(|name| one.subject.row.namespace == name);
+        behind.filter(is_counted).count()
     }
 
     /// All that it registers and follows, with its own state of each.
@@ -330,12 +385,32 @@ impl KnownClient {
             }
             row
         });
-        subscribed.chain(self.registered.iter().cloned()).collect()
+        subscribed
+            .chain(self.registered.iter().map(RegisteredUse::describe))
+            .collect()
     }
 
-    fn rows(&self) -> impl Iterator<Item = &ClientUse> {
+    /// The kind and the namespace of each of its uses.
+    fn rows(&self) -> impl Iterator<Item = (UseKind, &str)> {
         let subscribed = self.subscriptions.iter().map(|subscription| &subscription.subject.row);
-        subscribed.chain(&self.registered)
+        let registered = self.registered.iter().map(|one| (one.kind, &*one.service.id.namespace));
+        subscribed
+            .map(|row| (row.kind, row.namespace.as_str()))
+            .chain(registered)
+    }
+
+    /// Completes its label from one of its registrations.
+    fn add_label_of(&mut self, instance: &Instance) {
+        let release = instance.release();
+        let lacks_version = self.label.version.is_none() && !release.is_empty();
+        if self.label.application.is_none() || lacks_version {
+            let sdk = if release.is_empty() {
+                String::new()
+            } else {
+                format!("Dubbo {release}")
+            };
+            self.add_label(ClientLabel::new(instance.application(), &sdk));
+        }
     }
 
     fn add_label(&mut self, label: ClientLabel) {

@@ -1,6 +1,7 @@
 //! The event log: when and why instances came, changed and went. Each member keeps its own, and a request joins
 //! them.
 
+mod blocks;
 mod order;
 mod store;
 

@@ -4,9 +4,13 @@
 //! limit. The files are not flushed, because the other members have the same entries.
 
 use std::cmp::Reverse;
-use std::fs::{self, OpenOptions};
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_core::registry::tree;
@@ -15,6 +19,8 @@ use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
 use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
 use serde::{Deserialize, Serialize};
+
+use super::blocks::{EventBlock, decode_entries, subject_hash};
 
 const FILES: usize = 32;
 const FLUSH_BYTES: usize = 256 << 10;
@@ -61,6 +67,8 @@ pub(crate) struct EventLog {
     max_bytes: usize,
     pending: Mutex<PendingEntries>,
     writer: Mutex<EventWriter>,
+    /// By the number of the file. A search adds the blocks that it finds missing.
+    blocks: Mutex<BTreeMap<u64, Vec<Arc<EventBlock>>>>,
 }
 
 /// The entries that are not written yet.
@@ -114,6 +122,7 @@ impl EventLog {
             max_bytes,
             pending: Mutex::default(),
             writer: Mutex::default(),
+            blocks: Mutex::default(),
         }
     }
 
@@ -193,32 +202,65 @@ impl EventLog {
                 && (query.events.is_empty() || query.events.contains(&entry.event))
                 && (subjects.is_empty() || has_subject())
         };
+        let mut hashes = Vec::new();
+        for (address, names) in &subjects {
+            hashes.push(subject_hash(&address.host));
+            hashes.extend(names.iter().map(|name| subject_hash(name)));
+        }
+
+        let files = numbered_files(&self.directory);
+        let exists = |number: &u64| files.iter().any(|(other, _)| other == number);
+        self.blocks.lock().retain(|number, _| exists(number));
         let mut found = Vec::new();
-        for (_, path) in numbered_files(&self.directory)
-            .into_iter()
-            .take(query.max_files.unwrap_or(usize::MAX))
-        {
+        for (number, path) in files.iter().take(query.max_files.unwrap_or(usize::MAX)) {
             // The writer may have deleted the file in the meantime.
-            let bytes = fs::read(path).unwrap_or_default();
-            let mut entries = std::iter::successors(postcard::take_from_bytes(&bytes).ok(), |(_, rest)| {
-                postcard::take_from_bytes::<StoredEvent<&str>>(rest).ok()
-            })
-            .map(|(entry, _)| entry)
-            .peekable();
-            let is_last = entries.peek().is_some_and(|first| Some(first.at) < query.from);
-            let matching: Vec<_> = entries.filter(matches).collect();
-            found.extend(
-                matching
-                    .iter()
-                    .rev()
-                    .take(query.limit - found.len())
-                    .map(StoredEvent::to_owned),
-            );
-            if is_last || found.len() == query.limit {
+            let Ok(file) = File::open(path) else {
+                continue;
+            };
+            let blocks = self.blocks_of(*number, &file);
+            for block in blocks
+                .iter()
+                .rev()
+                .filter(|block| block.may_have(&query.events, &hashes))
+            {
+                let bytes = read_range(&file, &block.bytes);
+                let entries = decode_entries(&bytes).map(|(entry, _)| entry);
+                let matching: Vec<_> = entries.filter(matches).collect();
+                let newest = matching.iter().rev().take(query.limit - found.len());
+                found.extend(newest.map(StoredEvent::to_owned));
+                if found.len() == query.limit {
+                    return found;
+                }
+            }
+            if blocks.first().is_some_and(|first| Some(first.starts_at) < query.from) {
                 break;
             }
         }
         found
+    }
+
+    /// The blocks of a file, including what was appended since the previous search.
+    fn blocks_of(&self, number: u64, file: &File) -> Vec<Arc<EventBlock>> {
+        let length = file.metadata().map_or(0, |metadata| metadata.len() as usize);
+        let mut blocks = self.blocks.lock().get(&number).cloned().unwrap_or_default();
+        if blocks.last().is_some_and(|last| last.bytes.end == length) {
+            return blocks;
+        }
+        // The last block may have room for the new entries.
+        let start = blocks.pop().map_or(0, |last| last.bytes.start);
+        let added = EventBlock::split(&read_range(file, &(start..length)), start);
+        blocks.extend(added.into_iter().map(Arc::new));
+        self.blocks.lock().insert(number, blocks.clone());
+        blocks
+    }
+}
+
+/// Empty if the file cannot be read.
+fn read_range(file: &File, range: &Range<usize>) -> Vec<u8> {
+    let mut bytes = vec![0; range.len()];
+    match file.read_exact_at(&mut bytes, range.start as u64) {
+        Ok(()) => bytes,
+        Err(_) => Vec::new(),
     }
 }
 
@@ -325,6 +367,37 @@ mod tests {
             (ChangeOrigin::Log, 7, true),
         ];
         assert_eq!(Vec::from_iter(found), expected);
+    }
+
+    #[test]
+    fn a_search_finds_a_rare_subject_in_any_block_of_a_growing_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let event_log = EventLog::new(directory.path().join("journal"), 32 << 20);
+        let query = EventQuery {
+            subjects: vec!["rare".into()],
+            limit: 100,
+            ..EventQuery::default()
+        };
+        let mut expected = Vec::new();
+        for port in 1..=3_000 {
+            let is_rare = port % 700 == 0;
+            event_log.instance_changed(&InstanceChange {
+                zxid: Zxid(port.into()),
+                at: Timestamp::from_millis(port.into()),
+                namespace: "public",
+                directory: if is_rare { "/services/rare" } else { "/services/shop" },
+                address: Address::new("h", port),
+                event: InstanceEvent::Registered,
+                origin: ChangeOrigin::Log,
+                identities: &[],
+            });
+            if is_rare {
+                expected.insert(0, port);
+                let found = event_log.search(&query);
+                assert_eq!(Vec::from_iter(found.iter().map(|entry| entry.port)), expected);
+            }
+        }
+        assert!(event_log.blocks.lock()[&1].len() > 4);
     }
 
     #[test]

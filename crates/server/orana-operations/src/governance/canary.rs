@@ -249,7 +249,7 @@ fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Opt
     })
 }
 
-fn describe_each(config: &Config, listeners: Vec<orana_catalog::ConfigListener>) -> Vec<ConfigListener> {
+pub(super) fn describe_each(config: &Config, listeners: Vec<orana_catalog::ConfigListener>) -> Vec<ConfigListener> {
     let mut described = Vec::new();
     for listener in listeners {
         let client = listener.client.as_ref();

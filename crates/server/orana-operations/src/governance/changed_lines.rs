@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::MASK;
 use orana_api::changes::ValueChange;
 use orana_api::rules::RuleChange;
-use orana_catalog::{ConfigId, CorruptRecord, recorded_writes};
+use orana_catalog::{ConfigId, CorruptRecord, recorded_writes_at};
 use orana_state::State;
 use orana_state::audit::AuditEntry;
 
@@ -19,6 +19,8 @@ const MAX_SHOWN_BYTES: usize = 80;
 const SEPARATOR: &str = ", ";
 /// A larger rule is described by its lines only.
 const MAX_PARSED_BYTES: usize = 32 << 10;
+/// An import writes thousands of configurations, and its summary shows a few lines.
+const MAX_COMPARED_CONFIGS: usize = 50;
 const MAX_SHOWN_CLAUSES: usize = 3;
 /// The beginnings of the lines that say nothing about a new or deleted rule.
 const RULE_FRAME: [&str; 6] = ["configVersion:", "scope:", "key:", "enabled: true", "runtime:", "side:"];
@@ -105,11 +107,12 @@ fn changed_property(old_line: &str, new_line: &str) -> Option<ValueChange> {
 }
 
 impl ChangedLines {
-    /// Reads the kept versions, without the texts that the client may not see. The entry must be visible to the
+    /// Reads the kept versions of the first configurations, without the texts that the client may not see. The entry must be visible to the
     /// client.
     pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, CorruptRecord> {
         let mut changed = ChangedLines::default();
-        for write in recorded_writes(state, entry)? {
+        let compared = &entry.configs[..entry.configs.len().min(MAX_COMPARED_CONFIGS)];
+        for write in recorded_writes_at(state, entry.zxid, compared)? {
             if caller.overrides_acls() || !write.id.is_protected(state) {
                 changed.creates |= write.before.is_none() && write.after.is_some();
                 changed.add(

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::configs::{
-    ConfigActivity, ConfigAttributes, ConfigList, ConfigListDetails, ListConfigs, ListenerCounts,
+    ConfigActivity, ConfigAttributes, ConfigList, ConfigListDetails, ConfigSummary, ListConfigs, ListenerCounts,
 };
 use orana_catalog::{Config, ConfigId, Version};
 use orana_state::State;
 
-use super::canary::open_canary_releases;
+use super::canary::{describe_each, open_canary_releases};
+use super::config_table::{ConfigRow, ConfigTable};
 use super::drafts::has_draft;
 use super::versions::summarize_config;
 use crate::masking::{mask_text, sees_secrets};
@@ -31,15 +32,17 @@ struct ConfigSearch {
 }
 
 impl ConfigSearch {
-    fn matches(&mut self, state: &State, caller: &Caller, id: &ConfigId) -> bool {
-        if self
-            .words
-            .occur_in(&format!("{} {} {}", id.namespace, id.group, id.data_id))
+    fn matches(&mut self, state: &State, caller: &Caller, row: &ConfigRow) -> bool {
+        let id = &row.id;
+        if self.words.is_empty()
+            || self
+                .words
+                .occur_in(&format!("{} {} {}", id.namespace, id.group, id.data_id))
         {
             return true;
         }
         self.is_complete &= Instant::now() < self.deadline;
-        if !self.is_complete || id.is_protected(state) {
+        if !self.is_complete || row.is_protected {
             return false;
         }
         let Ok(Some(current)) = Config::read(state, id).map(|config| config.current) else {
@@ -55,14 +58,12 @@ impl ConfigSearch {
     }
 }
 
-fn visible_ids(state: &State, caller: &Caller, namespace: Option<&str>, are_deleted: bool) -> Vec<ConfigId> {
-    let mut ids = if are_deleted {
-        ConfigId::deleted(state, namespace)
-    } else {
-        ConfigId::all_in_use(state, namespace)
-    };
-    ids.retain(|id| (are_deleted || !id.is_rule()) && id.is_visible(&[], caller));
-    ids
+fn visible_rows<'t>(rows: &'t [ConfigRow], caller: &Caller) -> Vec<&'t ConfigRow> {
+    let sees_everything = caller.scopes().is_none() && !caller.is_guest();
+    let visible = rows
+        .iter()
+        .filter(|row| sees_everything || row.id.is_visible(&[], caller));
+    visible.collect()
 }
 
 fn has_attributes(request: &ListConfigs, attributes: &ConfigAttributes) -> bool {
@@ -73,26 +74,30 @@ fn has_attributes(request: &ListConfigs, attributes: &ConfigAttributes) -> bool 
 }
 
 /// The details without the activity of the rows.
-fn filter_choices(state: &State, caller: &Caller, namespace: Option<&str>) -> ConfigListDetails {
+fn filter_choices(table: &ConfigTable, state: &State, caller: &Caller, namespace: Option<&str>) -> ConfigListDetails {
     let mut groups = BTreeSet::new();
     let mut types = BTreeSet::new();
     let mut applications = BTreeSet::new();
     let mut tags = BTreeSet::new();
-    for id in visible_ids(state, caller, namespace, false) {
-        let attributes = summarize_config(state, &id, caller).current.attributes;
-        groups.insert(id.group.to_string());
-        types.insert(attributes.format);
-        applications.insert(attributes.application);
-        tags.extend(attributes.tags);
+    for row in visible_rows(&table.in_use, caller) {
+        groups.insert(&*row.id.group);
+        if let Some(attributes) = row.attributes(caller) {
+            types.insert(attributes.format.as_str());
+            applications.insert(attributes.application.as_str());
+            tags.extend(attributes.tags.iter().map(String::as_str));
+        }
     }
-    let deleted = visible_ids(state, caller, namespace, true);
-    let choices = |values: BTreeSet<String>| values.into_iter().filter(|value| !value.is_empty()).collect();
+    let deleted = visible_rows(&table.deleted, caller);
+    let choices = |values: BTreeSet<&str>| {
+        let named = values.into_iter().filter(|value| !value.is_empty());
+        named.map(str::to_owned).collect()
+    };
     ConfigListDetails {
         groups: choices(groups),
         types: choices(types),
         applications: choices(applications),
         tags: choices(tags),
-        deleted: deleted.iter().filter(|id| !id.is_generated()).count(),
+        deleted: deleted.iter().filter(|row| !row.is_generated).count(),
         canary_releases: open_canary_releases(state, caller, namespace).len(),
         activity: Vec::new(),
     }
@@ -110,57 +115,69 @@ impl Operations {
             .blocking(move |operations| operations.select_configs(&reader, &request))
             .await?;
         if let Some(details) = &mut list.details {
-            for row in &list.configs {
-                let activity = match ConfigId::from_name(&row.name) {
-                    Ok(id) => self.activity_of(caller, &id).await,
-                    // A ZooKeeper client can create a node with a longer name than other clients can use.
-                    Err(_) => ConfigActivity::default(),
-                };
-                details.activity.push(activity);
-            }
+            details.activity = self.activity_of(caller, &list.configs).await;
         }
         Ok(list)
     }
 
     /// Blocks.
     fn select_configs(&self, caller: &Caller, request: &ListConfigs) -> OperationResult<ConfigList> {
-        let state = self.member.clone_state();
+        let (state, config_changes) = self.catalog.state_with_config_count();
         let namespace = request.namespace.as_deref();
-        let summarize = |id: &ConfigId| summarize_config(&state, id, caller);
-        let mut ids = visible_ids(&state, caller, namespace, request.deleted == Some(true));
-        ids.retain(|id| match &request.group {
-            Some(group) => *id.group == **group,
+        let table = self.config_tables.table(&state, config_changes, namespace);
+        let listed = if request.deleted == Some(true) {
+            &table.deleted
+        } else {
+            &table.in_use
+        };
+        let mut rows = visible_rows(listed, caller);
+        rows.retain(|row| match &request.group {
+            Some(group) => *row.id.group == **group,
             // Outside `public`, each Dubbo interface has two such texts, which would bury those of people.
-            None => !id.is_generated(),
+            None => !row.is_generated,
         });
-        if request.config_type.is_some() || request.application.is_some() || request.tag.is_some() {
-            ids.retain(|id| has_attributes(request, &summarize(id).current.attributes));
-        }
+        let hidden = ConfigAttributes::default();
+        rows.retain(|row| has_attributes(request, row.attributes(caller).unwrap_or(&hidden)));
         let mut search = ConfigSearch {
             words: SearchWords::new(request.q.as_deref()),
             deadline: Instant::now() + CONTENT_SEARCH_TIME,
             is_complete: true,
         };
-        ids.retain(|id| search.matches(&state, caller, id));
-        let selected = self.pages(request).describing(&ids, summarize)?;
+        rows.retain(|row| search.matches(&state, caller, row));
+        let selected = self.pages(request).describing_with_keys(
+            &rows,
+            |row, field| row.sort_key(field),
+            |row| summarize_config(&state, &row.id, caller),
+        )?;
         Ok(ConfigList {
             page: selected.page,
             configs: selected.rows,
             complete: search.is_complete,
-            details: (request.details == Some(true)).then(|| filter_choices(&state, caller, namespace)),
+            details: (request.details == Some(true)).then(|| filter_choices(&table, &state, caller, namespace)),
         })
     }
 
-    async fn activity_of(&self, caller: &Caller, id: &ConfigId) -> ConfigActivity {
-        let mut activity = ConfigActivity {
-            has_draft: self.member.read(|state| has_draft(state, id, caller)),
-            ..ConfigActivity::default()
-        };
-        // The row itself reports a record that cannot be read.
-        if let Ok(config) = self.member.read(|state| Config::read(state, id))
-            && (!config.is_protected || caller.overrides_acls())
-        {
-            activity.listeners = ListenerCounts::of(&self.describe_listeners(&config).await);
+    /// One item for each row. The members are asked once for the listeners of all rows.
+    async fn activity_of(&self, caller: &Caller, rows: &[ConfigSummary]) -> Vec<ConfigActivity> {
+        let mut activity = vec![ConfigActivity::default(); rows.len()];
+        let mut readable = Vec::new();
+        for (position, row) in rows.iter().enumerate() {
+            // A ZooKeeper client can create a node with a longer name than other clients can use.
+            let Ok(id) = ConfigId::from_name(&row.name) else {
+                continue;
+            };
+            activity[position].has_draft = self.member.read(|state| has_draft(state, &id, caller));
+            // The row itself reports a record that cannot be read.
+            if let Ok(config) = self.member.read(|state| Config::read(state, &id))
+                && (!config.is_protected || caller.overrides_acls())
+            {
+                readable.push((position, config));
+            }
+        }
+        let ids = Vec::from_iter(readable.iter().map(|(_, config)| config.id.clone()));
+        let (listeners, _) = self.catalog.ask_for_listeners_of(&ids).await;
+        for ((position, config), listeners) in readable.iter().zip(listeners) {
+            activity[*position].listeners = ListenerCounts::of(&describe_each(config, listeners));
         }
         activity
     }

@@ -13,6 +13,7 @@ mod changes;
 mod clause_origins;
 mod clauses;
 mod config_list;
+mod config_table;
 mod configs;
 pub(crate) mod drafts;
 pub(crate) mod dry_run;
@@ -40,6 +41,7 @@ mod versions;
 
 pub(crate) use changed_lines::ChangedLines;
 pub(crate) use clause_origins::ServiceClauses;
+pub(crate) use config_table::ConfigTableCache;
 pub(crate) use routed_service::{describe_consumer_name, subscriber_name, unresponsive_consumers};
-pub(crate) use rule_index::{RuleIndex, RuleRevisions, governs, rule_subject_of};
+pub(crate) use rule_index::{RuleCache, RuleIndex, RuleRevisions, governs, rule_subject_of};
 pub use transfer::ConfigPreload;

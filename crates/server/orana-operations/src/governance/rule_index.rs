@@ -1,34 +1,56 @@
 //! All rules at one revision, and the services that they concern.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::{Arc, OnceLock};
 
+use ahash::RandomState;
+use orana_api::configs::RuleState;
 use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
 use orana_core::{NamespaceId, ServiceUrl, Timestamp};
+use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
 
 use super::routed_service::{
     RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, rule_subject, unresponsive_consumers,
 };
+use super::rule_value::RuleValue;
 use crate::{OperationResult, Operations};
 
 /// The ends of the keys of the rules that change what a consumer reaches.
 pub(super) const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
 /// The directories of an interface with rules that are URLs.
 const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
+/// Overrides of these parameters change how a provider is called, but never whether it can be.
+const TUNING_PARAMETERS: [&str; 4] = ["timeout", "retries", "weight", "loadbalance"];
 
 pub(crate) struct RuleIndex {
     pub(super) state: State,
-    /// By namespace, and by key as Dubbo spells it.
-    rules: BTreeMap<NamespaceId, BTreeMap<String, StoredRule>>,
-    /// The rules that cannot be read.
-    pub(crate) corrupt: Vec<CorruptRecord>,
+    documents: Arc<RuleDocuments>,
 }
+
+/// The rules that are configurations. All requests share them until a configuration changes.
+#[derive(Default)]
+struct RuleDocuments {
+    /// By namespace, and by key as Dubbo spells it.
+    rules: BTreeMap<NamespaceId, BTreeMap<String, Arc<StoredRule>>>,
+    /// The subjects of all keys. Most services and applications have no rule.
+    subjects: HashSet<String, RandomState>,
+    /// The rules that cannot be read.
+    corrupt: Vec<CorruptRecord>,
+}
+
+/// The documents of the latest request, with their [`Snapshot::config_changes`].
+#[derive(Default)]
+pub(crate) struct RuleCache(Mutex<Option<(u64, Arc<RuleDocuments>)>>);
 
 pub(super) struct StoredRule {
     pub(super) id: ConfigId,
     pub(super) text: Arc<str>,
+    /// What the text alone says about the state of the rule, once a request has parsed it.
+    pub(super) state_of_text: OnceLock<RuleState>,
+    /// Likewise, the result of [`only_tunes_calls`].
+    only_tunes_calls: OnceLock<bool>,
     changed: i64,
 }
 
@@ -53,40 +75,90 @@ pub(crate) fn governs(rule: &ConfigId, service: &Service) -> bool {
         || service.wildcard_keys().any(|key| rule_subject(key) == subject)
 }
 
-impl RuleIndex {
-    pub(crate) fn read(state: State) -> RuleIndex {
-        let mut book = RuleIndex {
-            rules: BTreeMap::new(),
-            corrupt: Vec::new(),
-            state,
-        };
-        for id in ConfigId::all(&book.state, None).into_iter().filter(ConfigId::is_rule) {
-            match Config::read(&book.state, &id) {
-                Ok(config) => {
-                    let text = super::versions::text_of(config.version()).into();
-                    let of_namespace = book.rules.entry(id.namespace.clone()).or_default();
-                    of_namespace.insert(
-                        id.dubbo_key(),
-                        StoredRule {
-                            id,
-                            text,
-                            changed: config.changed.0,
-                        },
-                    );
+/// Whether a rule certainly takes no provider from any consumer. When in doubt, it may.
+fn only_tunes_calls(key: &str, text: &str) -> bool {
+    let is_tuning = |(name, _): (&str, &RuleValue)| {
+        // The parameter of a method is `METHOD.NAME`.
+        let name = name.rsplit('.').next().unwrap_or(name);
+        TUNING_PARAMETERS.contains(&name)
+    };
+    let only_tunes = |config: &RuleValue| !config.is_disabled() && config.get("parameters").entries().all(is_tuning);
+    let document = RuleValue::parse(text);
+    let configs = document.get("configs").items();
+    rule_subject_of(key).1 == "configurators" && !configs.is_empty() && configs.iter().all(only_tunes)
+}
+
+impl RuleDocuments {
+    /// `previous` saves parsing the rules that have not changed.
+    fn read(state: &State, previous: &RuleDocuments) -> RuleDocuments {
+        let mut documents = RuleDocuments::default();
+        for id in ConfigId::rules(state) {
+            let config = match Config::read(state, &id) {
+                Ok(config) => config,
+                Err(corrupt) => {
+                    documents.corrupt.push(corrupt);
+                    continue;
                 }
-                Err(corrupt) => book.corrupt.push(corrupt),
-            }
+            };
+            let key = id.dubbo_key();
+            let text = super::versions::text_of(config.version());
+            let known = previous.rules.get(&id.namespace).and_then(|rules| rules.get(&key));
+            let rule = match known {
+                Some(known) if known.changed == config.changed.0 && *known.text == *text => known.clone(),
+                _ => Arc::new(StoredRule {
+                    id: id.clone(),
+                    text: text.into(),
+                    state_of_text: OnceLock::new(),
+                    only_tunes_calls: OnceLock::new(),
+                    changed: config.changed.0,
+                }),
+            };
+            documents.subjects.insert(rule_subject_of(&key).0.to_owned());
+            documents.rules.entry(id.namespace).or_default().insert(key, rule);
         }
-        book
+        documents
+    }
+}
+
+impl RuleCache {
+    /// Blocks.
+    fn index(&self, state: State, config_changes: u64) -> RuleIndex {
+        let cached = self.0.lock().clone();
+        let documents = match cached {
+            Some((count, documents)) if count == config_changes => documents,
+            outdated => {
+                let (_, previous) = outdated.unwrap_or_default();
+                let documents = Arc::new(RuleDocuments::read(&state, &previous));
+                *self.0.lock() = Some((config_changes, documents.clone()));
+                documents
+            }
+        };
+        RuleIndex { state, documents }
+    }
+}
+
+impl RuleIndex {
+    #[cfg(test)]
+    pub(crate) fn read(state: State) -> RuleIndex {
+        RuleCache::default().index(state, 0)
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &StoredRule> {
-        self.rules.values().flat_map(BTreeMap::values)
+        self.documents
+            .rules
+            .values()
+            .flat_map(BTreeMap::values)
+            .map(Arc::as_ref)
+    }
+
+    /// The rules that cannot be read.
+    pub(crate) fn corrupt(&self) -> &[CorruptRecord] {
+        &self.documents.corrupt
     }
 
     /// Returns the text of each rule in a namespace.
     pub(crate) fn texts(&self, namespace: &str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
-        let rules = self.rules.get(namespace);
+        let rules = self.documents.rules.get(namespace);
         move |key| {
             let text = &rules?.get(key)?.text;
             (!text.trim().is_empty()).then(|| text.clone())
@@ -95,17 +167,16 @@ impl RuleIndex {
 
     /// The rules of a service itself and of these applications.
     fn rules_for<'a>(&self, service: &Service, applications: impl Iterator<Item = &'a Arc<str>>) -> Vec<&StoredRule> {
-        let Some(rules) = self.rules.get(&service.id.namespace) else {
+        let Some(rules) = self.documents.rules.get(&service.id.namespace) else {
             return Vec::new();
         };
         let name = service.id.short_name();
         let mut found = Vec::new();
         let mut add = |subject: &str| {
-            found.extend(
-                ROUTING_KINDS
-                    .iter()
-                    .filter_map(|kind| rules.get(&format!("{subject}.{kind}"))),
-            )
+            if self.documents.subjects.contains(subject) {
+                let keys = ROUTING_KINDS.iter().map(|kind| format!("{subject}.{kind}"));
+                found.extend(keys.filter_map(|key| rules.get(&key)).map(Arc::as_ref));
+            }
         };
         if service.kind == ServiceKind::Interface {
             add(&name);
@@ -135,6 +206,16 @@ impl RuleIndex {
         let of_urls = self.rule_listings(service).map(|listing| listing.revision);
         let revisions: Vec<i64> = documents.iter().map(|rule| rule.changed).chain(of_urls).collect();
         (!revisions.is_empty()).then_some(RuleRevisions(revisions))
+    }
+
+    /// Whether the rules of a service may block a consumer or disable a provider, which only a dry run can tell.
+    pub(crate) fn may_exclude_providers(&self, service: &Service) -> bool {
+        let only_tunes = |rule: &&StoredRule| {
+            let decide = || only_tunes_calls(&rule.id.dubbo_key(), &rule.text);
+            *rule.only_tunes_calls.get_or_init(decide)
+        };
+        let documents = self.rules_for(service, service.provided_by.union(&service.called_by));
+        !documents.iter().all(only_tunes) || self.rule_listings(service).next().is_some()
     }
 
     /// Whether a ZooKeeper ACL hides some of the service's `override://` or `route://` entries.
@@ -190,7 +271,9 @@ impl RuleIndex {
 impl Operations {
     pub(crate) async fn rule_index(self: &Arc<Self>, snapshot: &Snapshot) -> OperationResult<Arc<RuleIndex>> {
         let state = snapshot.state.clone();
-        self.blocking(move |_| Ok(Arc::new(RuleIndex::read(state)))).await
+        let config_changes = snapshot.config_changes;
+        self.blocking(move |operations| Ok(Arc::new(operations.rules.index(state, config_changes))))
+            .await
     }
 
     /// As [`RuleIndex::routed`], with the consumers that only subscribe. It asks all members for them.
@@ -200,5 +283,36 @@ impl Operations {
         let report = self.catalog.subscribers(directories, 0).await;
         let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);
         Some(routed.with_consumers(&unresponsive_consumers(service, subscribers)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_overrides_of_known_parameters_need_no_dry_run() {
+        for (kind, text, expected) in [
+            (
+                "configurators",
+                "configs: [{parameters: {timeout: 1, find.retries: 2}}]",
+                true,
+            ),
+            (
+                "configurators",
+                "configs: [{parameters: {weight: 1}}, {parameters: {disabled: true}}]",
+                false,
+            ),
+            ("configurators", "configs: [{parameters: {dubbo.tag: blue}}]", false),
+            (
+                "configurators",
+                "configs: [{enabled: false, parameters: {timeout: 1}}]",
+                false,
+            ),
+            ("configurators", "[\"override://0.0.0.0/a.B?disabled=true\"]", false),
+            ("condition-router", "configs: [{parameters: {timeout: 1}}]", false),
+        ] {
+            assert_eq!(only_tunes_calls(&format!("shop.{kind}"), text), expected, "{text}");
+        }
     }
 }

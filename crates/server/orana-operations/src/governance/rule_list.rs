@@ -1,120 +1,141 @@
 //! Lists the rules, each with whether it has an effect.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
-use orana_catalog::{ConfigId, Service};
-use orana_core::NamespaceId;
+use orana_catalog::{ConfigId, Service, Snapshot};
+use orana_core::{NamespaceId, ServiceSelector};
 
 use super::clause_origins::add_authors;
 use super::routed_service::rule_subject;
 use super::rule_value::RuleValue;
 use super::versions::summarize_config;
 use super::{RuleIndex, clauses, governs, rule_subject_of, validation};
-use crate::inventory::{ServiceRef, find_service, visible_services};
+use crate::inventory::{ServiceRef, find_service};
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
 
-/// `services` is the number of registered services that the rule concerns.
-fn state_of(key: &str, text: &str, services: usize) -> RuleState {
+/// A rule with its state, before the cost of its row is spent.
+pub(crate) struct FoundRule {
+    pub(crate) id: ConfigId,
+    pub(crate) state: RuleState,
+}
+
+fn state_of_text(key: &str, text: &str) -> RuleState {
     if validation::is_invalid_rule(key, text) {
         RuleState::Invalid
     } else if RuleValue::parse(text).is_disabled() {
         RuleState::Disabled
-    } else if services == 0 {
-        RuleState::NoMatch
     } else {
         RuleState::Active
     }
 }
 
-/// The services with processes that an application or the name of a service stands for.
-#[derive(Default)]
-struct SubjectCounts {
-    all: usize,
-    provided: usize,
-}
-
-impl SubjectCounts {
-    /// Consumers read tags only under the name of the providing application.
-    fn of_kind(&self, kind: &str) -> usize {
-        if kind == "tag-router" { self.provided } else { self.all }
+/// `has_services` says whether the rule concerns a registered service.
+fn state_of(of_text: RuleState, has_services: bool) -> RuleState {
+    match of_text {
+        RuleState::Active if !has_services => RuleState::NoMatch,
+        state => state,
     }
 }
 
-/// The number of services with processes, by namespace and by the subjects whose rules concern them.
-fn count_by_subject(services: &[Arc<Service>]) -> HashMap<(&str, String), SubjectCounts> {
-    let mut counts: HashMap<_, SubjectCounts> = HashMap::new();
-    for service in services {
-        if service.provider_count() == 0 && service.registered_consumers.is_empty() {
-            continue;
+/// The services with processes that a rule concerns, among those that the caller sees.
+fn concerned_services<'s>(
+    snapshot: &'s Snapshot,
+    caller: &'s Caller,
+    namespace: &'s NamespaceId,
+    key: &'s str,
+) -> impl Iterator<Item = &'s Arc<Service>> {
+    let (subject, kind) = rule_subject_of(key);
+    let by_interface = match subject.split_once(':') {
+        Some((ServiceSelector::ANY, _)) => &snapshot.services[..],
+        Some((interface, _)) => snapshot.named(interface),
+        None => &[],
+    };
+    let is_subject = move |service: &Service| {
+        // Consumers read tags only under the name of the providing application.
+        if kind == "tag-router" {
+            return service.provided_by.contains(subject);
         }
-        let mut subjects: BTreeSet<String> = service
-            .provided_by
-            .union(&service.called_by)
-            .map(ToString::to_string)
-            .collect();
-        subjects.insert(service.id.short_name().into_owned());
-        subjects.extend(service.wildcard_keys().map(rule_subject));
-        for subject in subjects {
-            let is_provider = service.provided_by.contains(subject.as_str());
-            let of_subject = counts.entry((&*service.id.namespace, subject)).or_default();
-            of_subject.all += 1;
-            of_subject.provided += usize::from(is_provider);
-        }
-    }
-    counts
+        service.involves(subject)
+            || service.id.short_name() == subject
+            || service.wildcard_keys().any(|key| rule_subject(key) == subject)
+    };
+    let mut seen = HashSet::new();
+    let candidates = snapshot
+        .involving(subject)
+        .chain(snapshot.named(subject))
+        .chain(by_interface);
+    candidates.filter(move |service| {
+        let has_processes = service.provider_count() > 0 || !service.registered_consumers.is_empty();
+        service.id.namespace == *namespace
+            && has_processes
+            && is_subject(service)
+            && service.is_visible(caller)
+            && seen.insert(service.serial)
+    })
 }
 
-/// All rules that the caller may see, in one namespace or in all. `services` are those that it sees.
-pub(crate) fn summarize_rules(
+/// The wanted rules that the caller may see, in one namespace or in all.
+pub(crate) fn find_rules(
     book: &RuleIndex,
-    services: &[Arc<Service>],
+    snapshot: &Snapshot,
     caller: &Caller,
     namespace: Option<&str>,
-) -> Vec<RuleSummary> {
-    let is_wanted =
-        |id: &ConfigId| namespace.is_none_or(|name| *id.namespace == *name) && id.is_visible(services, caller);
-    let mut counts = None;
-    let mut rows = Vec::new();
-    for rule in book.all().filter(|rule| is_wanted(&rule.id)) {
+    is_wanted: impl Fn(&ConfigId) -> bool,
+) -> Vec<FoundRule> {
+    let is_found = |id: &ConfigId| {
+        namespace.is_none_or(|name| *id.namespace == *name)
+            && is_wanted(id)
+            && id.is_visible(&snapshot.named_by_rule(id), caller)
+    };
+    let mut found = Vec::new();
+    for rule in book.all().filter(|rule| is_found(&rule.id)) {
         let key = rule.id.dubbo_key();
-        let (subject, kind) = rule_subject_of(&key);
-        let counts = counts.get_or_insert_with(|| count_by_subject(services));
-        let of_subject = counts.get(&(&*rule.id.namespace, subject.to_owned()));
-        let concerned = of_subject.map_or(0, |counts| counts.of_kind(kind));
-        rows.push(RuleSummary {
-            config: summarize_config(&book.state, &rule.id, caller),
-            kind: kind.to_owned(),
-            subject: subject.to_owned(),
-            state: state_of(&key, &rule.text, concerned),
-            services: concerned,
-            clauses: Vec::new(),
+        let of_text = *rule.state_of_text.get_or_init(|| state_of_text(&key, &rule.text));
+        let mut services = concerned_services(snapshot, caller, &rule.id.namespace, &key);
+        found.push(FoundRule {
+            id: rule.id.clone(),
+            state: state_of(of_text, services.next().is_some()),
         });
     }
     for key in ConfigId::misplaced_keys(&book.state) {
         if let Ok(id) = ConfigId::of_rule(&NamespaceId::public(), &key)
             && id.is_rule()
-            && is_wanted(&id)
+            && is_found(&id)
         {
-            let (subject, kind) = rule_subject_of(&key);
-            rows.push(RuleSummary {
-                config: ConfigSummary {
-                    name: id.to_name(),
-                    current: VersionSummary::default(),
-                    canary_since: None,
-                },
-                kind: kind.to_owned(),
-                subject: subject.to_owned(),
-                state: RuleState::Misplaced,
-                services: 0,
-                clauses: Vec::new(),
-            });
+            let state = RuleState::Misplaced;
+            found.push(FoundRule { id, state });
         }
     }
-    rows
+    found
+}
+
+impl FoundRule {
+    /// Its row, without the clauses.
+    pub(crate) fn summarize(&self, snapshot: &Snapshot, caller: &Caller) -> RuleSummary {
+        let key = self.id.dubbo_key();
+        let (subject, kind) = rule_subject_of(&key);
+        let mut summary = RuleSummary {
+            config: ConfigSummary {
+                name: self.id.to_name(),
+                current: VersionSummary::default(),
+                canary_since: None,
+            },
+            kind: kind.to_owned(),
+            subject: subject.to_owned(),
+            state: self.state,
+            services: 0,
+            clauses: Vec::new(),
+        };
+        if self.state != RuleState::Misplaced {
+            summary.config = summarize_config(&snapshot.state, &self.id, caller);
+            summary.services = concerned_services(snapshot, caller, &self.id.namespace, &key).count();
+        }
+        summary
+    }
 }
 
 /// Adds the clauses, unless an ACL hides the text from the caller.
@@ -139,36 +160,29 @@ impl Operations {
     /// Lists the rules.
     pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> OperationResult<RuleList> {
         let snapshot = self.catalog.snapshot().await?;
-        let services = visible_services(&snapshot, caller, request.namespace.as_deref());
         let scope = match (&request.service, &request.application) {
             (Some(id), _) => Some(vec![find_service(
                 &snapshot,
                 caller,
                 ServiceRef::new(id, &request.namespace, &None),
             )?]),
-            (None, Some(name)) => Some(
-                services
-                    .iter()
-                    .filter(|service| service.involves(name))
-                    .cloned()
-                    .collect(),
-            ),
+            (None, Some(name)) => {
+                let visible = snapshot.involving(name).filter(|service| service.is_visible(caller));
+                Some(visible.cloned().collect())
+            }
             (None, None) => None,
         };
+        let book = self.rule_index(&snapshot).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
-            let book = RuleIndex::read(snapshot.state);
             let words = SearchWords::new(request.q.as_deref());
-            let is_in_scope = |rule: &RuleSummary, scope: &[Arc<Service>]| {
-                let namespace = NamespaceId::from_stored(&rule.config.name.namespace);
-                let id = ConfigId::of_rule(&namespace, &rule.config.name.data_id);
-                id.is_ok_and(|id| scope.iter().any(|service| governs(&id, service)))
+            let is_wanted = |id: &ConfigId| {
+                let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
+                words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
             };
-            let mut rules = summarize_rules(&book, &services, &caller, request.namespace.as_deref());
-            rules.retain(|rule| {
-                words.occur_in(&rule.config.name.data_id) && scope.as_ref().is_none_or(|scope| is_in_scope(rule, scope))
-            });
-            let mut selected = operations.pages(&request).of(&rules)?;
+            let rules = find_rules(&book, &snapshot, &caller, request.namespace.as_deref(), is_wanted);
+            let pages = operations.pages(&request);
+            let mut selected = pages.describing(&rules, |rule| rule.summarize(&snapshot, &caller))?;
             for rule in &mut selected.rows {
                 add_clauses(rule, &book, &caller);
             }
@@ -194,7 +208,8 @@ mod tests {
             (rule(false), 0, RuleState::Disabled),
             ("conditions: [".to_owned(), 1, RuleState::Invalid),
         ] {
-            assert_eq!(state_of("shop.condition-router", &text, services), expected, "{text}");
+            let of_text = state_of_text("shop.condition-router", &text);
+            assert_eq!(state_of(of_text, services > 0), expected, "{text}");
         }
     }
 }

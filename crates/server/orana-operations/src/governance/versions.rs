@@ -68,8 +68,7 @@ pub(super) fn unified_diff(before: &str, after: &str, sees_secrets: bool) -> Str
     orana_diff::unified_diff(&before, &after)
 }
 
-fn describe_attributes(version: &Version) -> ConfigAttributes {
-    let attributes = &version.attributes;
+pub(super) fn describe_attributes(attributes: &orana_catalog::ConfigAttributes) -> ConfigAttributes {
     ConfigAttributes {
         format: unless_empty(&attributes.format).unwrap_or_else(|| DEFAULT_FORMAT.to_owned()),
         description: attributes.description.clone(),
@@ -95,7 +94,11 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
         version: Some(entry.number),
         at: Some(entry.at),
         bytes: Some(content_size(entry.version.as_ref())),
-        attributes: entry.version.as_ref().map(describe_attributes).unwrap_or_default(),
+        attributes: entry
+            .version
+            .as_ref()
+            .map(|version| describe_attributes(&version.attributes))
+            .unwrap_or_default(),
         id: audit.map(|audit| audit.zxid.0.to_string()),
         action: audit.map(|audit| audit.note.event.action().to_owned()),
         reversal: audit.and_then(|audit| reversal_of(&audit.note.event)),
@@ -117,7 +120,7 @@ pub(super) fn describe_current(state: &State, config: &Config) -> Result<Version
     if let Some(current) = &config.current {
         summary.at = summary.at.or(Some(current.modified_at));
         summary.bytes = Some(current.version.content.len());
-        summary.attributes = describe_attributes(&current.version);
+        summary.attributes = describe_attributes(&current.version.attributes);
     }
     Ok(summary)
 }

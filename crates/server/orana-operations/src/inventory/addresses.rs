@@ -61,7 +61,7 @@ impl Operations {
                 && may_read_details(service, caller)
                 && words.occur_in(&service.id.to_string())
         });
-        let standings = self.standings(&self.rule_index(&snapshot).await?, services).await?;
+        let standings = self.shared_health(&self.rule_index(&snapshot).await?, services).await?;
         let drains = self
             .drains_at(caller, &snapshot, &address, request.namespace.as_deref())
             .await?;

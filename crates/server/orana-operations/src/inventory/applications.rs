@@ -67,6 +67,14 @@ impl<'s> ApplicationSummary<'s> {
 pub(super) fn summarize<'s>(
     services: impl IntoIterator<Item = &'s Arc<Service>>,
 ) -> BTreeMap<ApplicationKey<'s>, ApplicationSummary<'s>> {
+    summarize_some(services, |_| true)
+}
+
+/// Only the applications whose name is wanted.
+fn summarize_some<'s>(
+    services: impl IntoIterator<Item = &'s Arc<Service>>,
+    is_wanted: impl Fn(&str) -> bool,
+) -> BTreeMap<ApplicationKey<'s>, ApplicationSummary<'s>> {
     let mut applications: BTreeMap<ApplicationKey<'s>, ApplicationSummary<'s>> = BTreeMap::new();
     for service in services {
         let key = |name: &'s str| ApplicationKey {
@@ -78,7 +86,11 @@ pub(super) fn summarize<'s>(
             (Side::Consumer, &service.registered_consumers),
         ] {
             for run in instances.chunk_by(|one, other| one.application() == other.application()) {
-                let Some(name) = run.first().map(Instance::application).filter(|name| !name.is_empty()) else {
+                let Some(name) = run
+                    .first()
+                    .map(Instance::application)
+                    .filter(|name| !name.is_empty() && is_wanted(name))
+                else {
                     continue;
                 };
                 let summary = applications.entry(key(name)).or_default();
@@ -88,10 +100,10 @@ pub(super) fn summarize<'s>(
         }
         // The instances of a Dubbo 3 application are no service of their own.
         if service.kind != ServiceKind::Application {
-            for name in &service.provided_by {
+            for name in service.provided_by.iter().filter(|name| is_wanted(name)) {
                 applications.entry(key(name)).or_default().services_provided += 1;
             }
-            for name in &service.called_by {
+            for name in service.called_by.iter().filter(|name| is_wanted(name)) {
                 applications.entry(key(name)).or_default().services_called += 1;
             }
         }
@@ -111,7 +123,7 @@ struct GraphEdge {
 }
 
 /// The applications on the other side of the services that `name` provides or calls, the busiest one first.
-fn neighbors(standings: &[ServiceHealth], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbor> {
+fn neighbors(standings: &[Arc<ServiceHealth>], name: &str, own_side: Side, rates: &CallRates) -> Vec<Neighbor> {
     let mut edges: BTreeMap<&str, GraphEdge> = BTreeMap::new();
     for service_health in standings {
         let (own, others) = match own_side {
@@ -192,8 +204,8 @@ impl Operations {
         self.blocking(move |operations| {
             let name = request.name.as_str();
             let services = standings.iter().map(|service_health| &service_health.service);
-            let mut summaries = summarize(services.clone().filter(|service| may_read_details(service, &caller)));
-            summaries.retain(|key, _| key.name == name);
+            let readable = services.clone().filter(|service| may_read_details(service, &caller));
+            let summaries = summarize_some(readable, |other| other == name);
 
             let words = SearchWords::new(request.q.as_deref());
             let mut processes = Vec::new();
@@ -261,19 +273,17 @@ impl Operations {
         })
     }
 
-    /// The services that an application provides, calls or follows. Only the subscribers of all services tell
-    /// which ones it follows.
+    /// The services that an application provides, calls or follows.
     async fn standings_of_application(
         self: &Arc<Self>,
         caller: &Caller,
         name: &str,
         namespace: Option<&str>,
-    ) -> OperationResult<Vec<ServiceHealth>> {
+    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
         let snapshot = self.catalog.snapshot().await?;
         let book = self.rule_index(&snapshot).await?;
-        let mut standings = self
-            .standings(&book, visible_services(&snapshot, caller, namespace))
-            .await?;
+        let services = self.services_around(&snapshot, caller, name, namespace).await;
+        let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
             return Err(OperationError::not_found(message!(

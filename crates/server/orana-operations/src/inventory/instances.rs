@@ -192,8 +192,10 @@ impl Operations {
         caller: &Caller,
         request: ListConsumers,
     ) -> OperationResult<ConsumerList> {
+        let snapshot = self.catalog.snapshot().await?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service_health = self
-            .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
+            .current_health(&snapshot, find_service(&snapshot, caller, wanted)?)
             .await?;
         let service = &service_health.service;
         let words = SearchWords::new(request.q.as_deref());
@@ -209,7 +211,9 @@ impl Operations {
         };
         let consumers = service.consumers(&service_health.subscribers).into_iter();
         let rows = consumers.filter_map(|consumer| describe_consumer(service, consumer));
-        let selected = self.pages(&request).of(&Vec::from_iter(rows.filter(has_words)))?;
+        let selected = self
+            .pages(&request)
+            .of(&Vec::from_iter(rows.filter(|row| words.is_empty() || has_words(row))))?;
         Ok(ConsumerList {
             page: selected.page,
             consumers: selected.rows,
@@ -291,7 +295,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         wanted: ServiceRef<'_>,
-    ) -> OperationResult<ServiceHealth> {
+    ) -> OperationResult<Arc<ServiceHealth>> {
         let snapshot = self.catalog.snapshot().await?;
         let service = find_service(&snapshot, caller, wanted)?;
         self.service_health(&snapshot, service).await

@@ -1,5 +1,6 @@
 //! Finds the services that a request names, and that its caller may see.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller};
@@ -49,6 +50,27 @@ impl<'a> ServiceRef<'a> {
         self.namespace.is_some() || is_in_id || found.namespace.is_public()
     }
 
+    /// The services whose interface or name is a part of the id, in the order of the snapshot. Only they can fit.
+    fn named(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
+        let key = ServiceKey::parse(self.id);
+        let mut names = BTreeSet::from([key.interface()]);
+        // Nacos puts `providers:` before an interface.
+        let without_category = self.id.split_once(':').map(|(_, rest)| rest);
+        for text in std::iter::once(self.id).chain(without_category) {
+            names.insert(text);
+            names.extend(text.match_indices([':', '@']).map(|(end, _)| &text[..end]));
+        }
+        let services = names.into_iter().flat_map(|name| snapshot.named(name));
+        services.cloned().collect()
+    }
+
+    /// The best fits among the services that the caller may see. Nothing is audited.
+    pub(crate) fn visible_candidates(&self, snapshot: &Snapshot, caller: &Caller) -> Vec<Arc<Service>> {
+        let mut visible = self.named(snapshot);
+        visible.retain(|service| service.is_visible(caller));
+        self.candidates(&visible).into_iter().cloned().collect()
+    }
+
     /// The services that fit best: by their id, by their name or `GROUP/INTERFACE:VERSION`, or by their
     /// interface alone. Of equals, those in the default namespace and group win.
     fn candidates<'s>(&self, services: &'s [Arc<Service>]) -> Vec<&'s Arc<Service>> {
@@ -57,7 +79,7 @@ impl<'a> ServiceRef<'a> {
             let is_in_scope = self.namespace.is_none_or(|name| *id.namespace == *name)
                 && self.group.is_none_or(|name| *id.group == *name);
             // Excludes almost all services without an allocation.
-            if !is_in_scope || !self.id.contains(interface_of(id)) {
+            if !is_in_scope || !self.id.contains(id.interface()) {
                 return None;
             }
             let full_id = format!("{}@{}@{}", id.short_name(), id.group, id.namespace);
@@ -65,7 +87,7 @@ impl<'a> ServiceRef<'a> {
                 0
             } else if id.short_name() == self.id || *id.name == *self.id || id.key() == Some(&key) {
                 1
-            } else if interface_of(id) == self.id {
+            } else if id.interface() == self.id {
                 2
             } else {
                 return None;
@@ -80,11 +102,6 @@ impl<'a> ServiceRef<'a> {
         let fitting = ranked.into_iter().filter(|(rank, _)| Some(*rank) == best);
         fitting.map(|(_, service)| service).collect()
     }
-}
-
-/// The Dubbo interface, or else the name.
-pub(super) fn interface_of(id: &ServiceId) -> &str {
-    id.key().map_or(&id.name, ServiceKey::interface)
 }
 
 /// The services within the patterns of the caller, in one namespace or in all.
@@ -120,7 +137,7 @@ pub(super) fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option
     let start: String = wanted.chars().take(2).collect();
     let named = services
         .iter()
-        .map(|service| (last_word(interface_of(&service.id)), &service.id));
+        .map(|service| (last_word(service.id.interface()), &service.id));
     let similar: Vec<_> = named
         .filter(|(name, _)| name.starts_with(&start))
         .take(MAX_COMPARED_NAMES)
@@ -139,8 +156,7 @@ pub(crate) fn find_service(
     wanted: ServiceRef<'_>,
 ) -> OperationResult<Arc<Service>> {
     let id = wanted.id;
-    let visible = visible_services(snapshot, caller, None);
-    let service = match wanted.candidates(&visible)[..] {
+    let service = match &wanted.visible_candidates(snapshot, caller)[..] {
         [service] => service.clone(),
         [one, other, ..] => {
             return Err(OperationError::not_found(message!(
@@ -152,7 +168,7 @@ pub(crate) fn find_service(
             )));
         }
         [] => {
-            if !wanted.candidates(&snapshot.services).is_empty() {
+            if !wanted.candidates(&wanted.named(snapshot)).is_empty() {
                 return Err(caller.reject_foreign(id).into());
             }
             let in_scope = visible_services(snapshot, caller, wanted.namespace);
@@ -207,13 +223,15 @@ mod tests {
             ("a.B:3:", None, ""),
             ("a.Cart", Some("dev"), ""),
         ] {
-            let found = ServiceRef {
+            let wanted = ServiceRef {
                 is_change: false,
                 id,
                 namespace,
                 group: None,
-            }
-            .candidates(&snapshot.services);
+            };
+            let named = wanted.named(&snapshot);
+            let found = wanted.candidates(&named);
+            assert_eq!(found.len(), wanted.candidates(&snapshot.services).len(), "{id}");
             let mut ids: Vec<String> = found.iter().map(|service| service.id.to_string()).collect();
             ids.sort_by_key(String::len);
             assert_eq!(ids.join(" "), expected, "{id}");

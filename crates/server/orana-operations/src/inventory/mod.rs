@@ -2,10 +2,12 @@
 //!
 //! ```text
 //!  Snapshot ─▶ lookup.rs: what the caller sees ─▶ service_health.rs: with subscribers and rules ─▶ rows of the API
+//!                                               health_cache.rs: shared by all viewers
 //! ```
 
 mod addresses;
 mod applications;
+mod health_cache;
 mod instance_details;
 mod instances;
 mod lookup;
@@ -14,6 +16,7 @@ mod overview;
 mod persistent_instances;
 mod problems;
 mod processes;
+mod related_services;
 mod search;
 mod service_health;
 mod services;
@@ -23,6 +26,7 @@ mod traffic;
 mod urgency;
 
 pub(crate) use addresses::{parse_address, runs_at};
+pub(crate) use health_cache::HealthCache;
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};
 pub(crate) use namespaces::check_label;
 pub use namespaces::parse_namespace;

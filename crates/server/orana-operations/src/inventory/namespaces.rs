@@ -87,14 +87,31 @@ fn count_drains(state: &State, id: &str) -> usize {
 /// The namespaces that the caller sees. A caller with patterns sees those that it is granted by name, and those in
 /// which it sees something. Blocks.
 fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> OperationResult<Vec<api::Namespace>> {
+    // Every page lists the namespaces, so the services are only read if their number is not enough.
+    let needs_services = |id: &str| caller.may_use_namespace(id) && !(is_brief && caller.sees_all_below(id, "/"));
+    let counts = snapshot.service_counts();
     let mut by_namespace: HashMap<&str, Vec<Arc<Service>>> = HashMap::new();
-    for service in snapshot.services.iter().filter(|service| service.is_visible(caller)) {
-        let services = by_namespace.entry(&service.id.namespace).or_default();
-        services.push(service.clone());
+    for id in counts.keys().filter(|id| needs_services(id)) {
+        by_namespace.insert(id, Vec::new());
+    }
+    if !by_namespace.is_empty() {
+        for service in snapshot.services.iter() {
+            if let Some(services) = by_namespace.get_mut(&*service.id.namespace)
+                && service.is_visible(caller)
+            {
+                services.push(service.clone());
+            }
+        }
     }
     let mut described = Vec::new();
     for namespace in Namespace::all(snapshot)? {
-        let services = by_namespace.remove(&*namespace.id).unwrap_or_default();
+        let services = by_namespace.remove(&*namespace.id);
+        let service_count = match &services {
+            Some(services) => services.len(),
+            None if caller.may_use_namespace(&namespace.id) => counts.get(&namespace.id).copied().unwrap_or(0),
+            None => 0,
+        };
+        let services = services.unwrap_or_default();
         let count_configs = || {
             let configs = ConfigId::all_in_use(&snapshot.state, Some(&namespace.id));
             configs.iter().filter(|id| id.is_visible(&services, caller)).count()
@@ -102,7 +119,7 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
         let is_granted = caller
             .scopes()
             .is_none_or(|scopes| scopes.scope_namespace(&namespace.id));
-        if !is_granted && services.is_empty() && (!caller.may_use_namespace(&namespace.id) || count_configs() == 0) {
+        if !is_granted && service_count == 0 && (!caller.may_use_namespace(&namespace.id) || count_configs() == 0) {
             continue;
         }
         let may_write = caller
@@ -112,7 +129,7 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
             id: namespace.id.to_string(),
             name: name_of(&namespace).to_owned(),
             description: namespace.label.clone().unwrap_or_default().description,
-            services: services.len(),
+            services: service_count,
             read_only: caller.role() < Some(Role::Operator) || !may_write,
             ..api::Namespace::default()
         };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
+use orana_api::configs::RuleState;
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
 use orana_core::audit::AuditEvent;
@@ -10,13 +11,13 @@ use orana_member::wall_time;
 use orana_state::InstanceEvent;
 
 use super::applications::summarize;
-use super::problems::{ProblemSources, find_problems};
+use super::problems::{MAX_PROBLEMS_OF_A_KIND, ProblemSources, find_problems};
 use super::visible_services;
 use crate::audit::{self, AuditQuery};
 use crate::drains::DrainRecord;
 use crate::events::{self, EventQuery};
 use crate::governance::canary::open_canary_releases;
-use crate::governance::rule_list::summarize_rules;
+use crate::governance::rule_list::find_rules;
 use crate::{OperationResult, Operations};
 
 const LATEST_CHANGES: usize = 6;
@@ -46,7 +47,7 @@ impl Operations {
             ..EventQuery::default()
         };
         let (standings, departures, of_server, error_jumps) = tokio::join!(
-            self.standings(&book, services.clone()),
+            self.shared_health(&book, services.clone()),
             self.search_events(caller, departures),
             self.server_problems(caller),
             self.error_jumps(caller, request.namespace.as_deref()),
@@ -61,6 +62,9 @@ impl Operations {
                 .drains
                 .iter()
                 .filter(|drain| drain.is_visible(&caller) && drain.concerns(namespace));
+            let mut rules = find_rules(&book, &snapshot, &caller, namespace, |_| true);
+            rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
+            rules.truncate(MAX_PROBLEMS_OF_A_KIND);
             let mut sources = ProblemSources {
                 now: wall_time(),
                 of_server,
@@ -68,12 +72,12 @@ impl Operations {
                 canary_releases: open_canary_releases(state, &caller, namespace),
                 services: &standings,
                 departures: departures.iter().map(events::describe).collect(),
-                rules: summarize_rules(&book, &services, &caller, namespace),
+                rules: rules.iter().map(|rule| rule.summarize(&snapshot, &caller)).collect(),
                 drains: drains.map(DrainRecord::describe).collect(),
                 corrupt: Vec::new(),
             };
             if caller.scopes().is_none() && !caller.is_guest() {
-                sources.corrupt = [&book.corrupt[..], &stored.corrupt].concat();
+                sources.corrupt = [book.corrupt(), &stored.corrupt].concat();
             }
             let latest = AuditQuery {
                 namespace: request.namespace.clone(),
@@ -107,7 +111,7 @@ impl Operations {
                 problems: find_problems(&sources),
                 changes: changes
                     .iter()
-                    .map(|entry| audit::describe(state, entry, &caller))
+                    .map(|entry| audit::describe_row(state, entry, &caller))
                     .collect(),
                 ports: ports
                     .map(|port| (port.protocol.name().to_owned(), port.address.to_string()))

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::configs::{ConfigName, RuleState, RuleSummary};
@@ -16,7 +17,7 @@ use orana_core::Timestamp;
 use super::service_health::ServiceHealth;
 use crate::monitor::jumps::ErrorJump;
 
-const MAX_PROBLEMS_OF_A_KIND: usize = 12;
+pub(super) const MAX_PROBLEMS_OF_A_KIND: usize = 12;
 /// An expiry is a problem for this long.
 const RECENT_PERIOD: Duration = Duration::from_mins(30);
 /// After this time without a local instance, a service counts as moved to another site.
@@ -28,7 +29,7 @@ pub(super) struct ProblemSources<'a> {
     pub(super) now: Timestamp,
     /// Those of the members and of the cluster.
     pub(super) of_server: Vec<OpenProblem>,
-    pub(super) services: &'a [ServiceHealth],
+    pub(super) services: &'a [Arc<ServiceHealth>],
     /// The latest events after which an instance took no calls, the newest one first.
     pub(super) departures: Vec<EventEntry>,
     pub(super) error_jumps: Vec<ErrorJump>,
@@ -84,7 +85,12 @@ fn of_service(kind: OpenProblemKind, service_health: &ServiceHealth) -> OpenProb
 
 /// The service with the most consumers comes first.
 fn of_failing_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
-    let mut failing: Vec<&ServiceHealth> = sources.services.iter().filter(|one| one.is_failing()).collect();
+    let mut failing: Vec<&ServiceHealth> = sources
+        .services
+        .iter()
+        .map(Arc::as_ref)
+        .filter(|one| one.is_failing())
+        .collect();
     failing.sort_by_key(|service_health| Reverse(service_health.consumers));
     failing.truncate(MAX_PROBLEMS_OF_A_KIND);
     let describe = |service_health: &ServiceHealth| {
@@ -157,6 +163,7 @@ fn of_degraded_services(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let degraded = sources
         .services
         .iter()
+        .map(Arc::as_ref)
         .filter(|one| one.state == ServiceState::Degraded);
     degraded.filter_map(describe).take(MAX_PROBLEMS_OF_A_KIND).collect()
 }
@@ -297,7 +304,6 @@ fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use super::*;
     use crate::fixture::snapshot_of;
@@ -336,7 +342,12 @@ mod tests {
                     .blocked
                     .insert("a route".to_owned(), BTreeSet::from(["web@c1".to_owned()]));
             }
-            ServiceHealth::new(service.clone(), Vec::new(), Vec::new(), decision.into())
+            Arc::new(ServiceHealth::new(
+                service.clone(),
+                Vec::new(),
+                Vec::new(),
+                decision.into(),
+            ))
         };
         let sources = ProblemSources {
             of_server: vec![

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::Caller;
-use orana_api::configs::ListConfigs;
+use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
 use orana_catalog::{ConfigId, Service};
 use orana_state::State;
@@ -14,6 +14,7 @@ use orana_state::State;
 use super::addresses::registrations_at;
 use super::lookup::has_words;
 use super::{may_read_details, parse_address, visible_services};
+use crate::governance::rule_list::find_rules;
 use crate::governance::test_calls;
 use crate::masking::{is_secret_name, mask_text};
 use crate::search_words::SearchWords;
@@ -161,7 +162,8 @@ impl Operations {
         let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
-        for service_health in self.standings(&self.rule_index(&snapshot).await?, first).await? {
+        let book = self.rule_index(&snapshot).await?;
+        for service_health in self.shared_health(&book, first).await? {
             let id = &service_health.service.id;
             hits.push(SearchHit {
                 namespace: Some(id.namespace.to_string()),
@@ -172,9 +174,11 @@ impl Operations {
             });
         }
 
-        let mut rules = ConfigId::all(&snapshot.state, namespace);
-        rules.retain(|id| id.is_rule() && words.occur_in(&id.display_data_id()) && id.is_visible(&services, caller));
-        hits.extend(rules.iter().take(MAX_HITS).map(rule_hit));
+        let rules = find_rules(&book, &snapshot, caller, namespace, |id| {
+            words.occur_in(&id.display_data_id())
+        });
+        let stored = rules.iter().filter(|rule| rule.state != RuleState::Misplaced);
+        hits.extend(stored.take(MAX_HITS).map(|rule| rule_hit(&rule.id)));
         hits.extend(self.config_hits(caller, &request).await?);
 
         let revision = snapshot.revision;

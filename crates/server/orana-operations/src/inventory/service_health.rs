@@ -96,7 +96,11 @@ impl ServiceHealth {
         let labels = consumers.iter().filter(|consumer| consumer.registered.is_none());
         let labels = labels.filter_map(|consumer| consumer.subscriber?.label.application.as_deref());
         let mut called_by = service.called_by.clone();
-        called_by.extend(labels.map(Arc::from));
+        for label in labels {
+            if !called_by.contains(label) {
+                called_by.insert(label.into());
+            }
+        }
 
         let mut serving = service.serving;
         if !evaluation.disabled.is_empty() {
@@ -196,7 +200,7 @@ impl RuleEvaluation {
 }
 
 impl EvaluationCache {
-    /// Services without rules cost nothing. After `deadline`, a service keeps its previous verdict, and the next
+    /// Services whose rules cannot exclude a provider cost nothing. After `deadline`, a service keeps its previous verdict, and the next
     /// request goes on.
     async fn evaluation(
         &self,
@@ -205,7 +209,8 @@ impl EvaluationCache {
         subscribers: &[Arc<Subscriber>],
         deadline: Instant,
     ) -> OperationResult<Arc<RuleEvaluation>> {
-        let Some(rules) = book.revisions_for(service) else {
+        let rules = book.revisions_for(service);
+        let Some(rules) = rules.filter(|_| book.may_exclude_providers(service)) else {
             return Ok(Arc::default());
         };
         let is_late = Instant::now() > deadline;
@@ -255,12 +260,16 @@ impl EvaluationCache {
 }
 
 impl Operations {
-    /// Asks all members for the subscribers of these services, and applies the rules.
-    pub(super) async fn standings(
+    /// Asks all members for the subscribers of these services, applies the rules, and shares the results.
+    pub(super) async fn compute_health(
         self: &Arc<Self>,
         book: &Arc<RuleIndex>,
         services: Vec<Arc<Service>>,
-    ) -> OperationResult<Vec<ServiceHealth>> {
+    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
+        if services.is_empty() {
+            return Ok(Vec::new());
+        }
+        let read_at = Instant::now();
         // The versions of an interface share their directory.
         let directories: BTreeSet<&ServiceDirectory> = services.iter().map(|service| service.id.directory()).collect();
         let directories: Vec<ServiceDirectory> = directories.into_iter().cloned().collect();
@@ -275,29 +284,50 @@ impl Operations {
                 .evaluations
                 .evaluation(book, &service, &subscribers, deadline)
                 .await?;
-            evaluated.push((service, subscribers, evaluation));
+            // After the deadline a verdict may be outdated, and the next request has to finish the work.
+            let is_final = Instant::now() <= deadline;
+            evaluated.push((service, subscribers, evaluation, is_final));
         }
         let book = book.clone();
-        self.blocking(move |_| {
-            let mut standings = Vec::with_capacity(evaluated.len());
-            for (service, subscribers, evaluation) in evaluated {
+        self.blocking(move |operations| {
+            let mut computed = Vec::with_capacity(evaluated.len());
+            for (service, subscribers, evaluation, is_final) in evaluated {
                 let rule_keys = book.keys_for(&service);
-                standings.push(ServiceHealth::new(service, subscribers, rule_keys, evaluation));
+                let health = Arc::new(ServiceHealth::new(service, subscribers, rule_keys, evaluation));
+                if is_final || book.revisions_for(&health.service).is_none() {
+                    operations.health.insert(&book, &health, read_at);
+                }
+                computed.push(health);
             }
-            Ok(standings)
+            Ok(computed)
         })
         .await
     }
 
+    /// [`Operations::shared_health`] of one service.
     pub(super) async fn service_health(
         self: &Arc<Self>,
         snapshot: &Snapshot,
         service: Arc<Service>,
-    ) -> OperationResult<ServiceHealth> {
+    ) -> OperationResult<Arc<ServiceHealth>> {
         let book = self.rule_index(snapshot).await?;
-        let service_health = self.standings(&book, vec![service]).await?.pop();
-        service_health.ok_or_else(|| crate::OperationError::internal("a service has no standing"))
+        only_health(self.shared_health(&book, vec![service]).await?)
     }
+
+    /// The health of one service with its present subscribers, for a page that shows which list each of them has.
+    pub(super) async fn current_health(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        service: Arc<Service>,
+    ) -> OperationResult<Arc<ServiceHealth>> {
+        let book = self.rule_index(snapshot).await?;
+        only_health(self.compute_health(&book, vec![service]).await?)
+    }
+}
+
+fn only_health(mut health: Vec<Arc<ServiceHealth>>) -> OperationResult<Arc<ServiceHealth>> {
+    let only = health.pop();
+    only.ok_or_else(|| crate::OperationError::internal("the health of a service is missing"))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Lists, shows and removes services.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::Caller;
@@ -10,11 +10,11 @@ use orana_api::services::{
     ServiceList, ServiceState,
 };
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
-use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind};
+use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, Snapshot};
 use orana_core::{ServiceKey, Timestamp};
-use orana_state::{InstanceEvent, ServiceDirectory};
+use orana_state::InstanceEvent;
 
-use super::lookup::{has_words, interface_of, nearest_service};
+use super::lookup::{has_words, nearest_service};
 use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
@@ -22,6 +22,7 @@ use super::{ServiceRef, find_service, may_read_details, visible_services};
 use crate::events::{self, EventQuery};
 use crate::governance::test_calls;
 use crate::monitor::{CallRates, GroupBy};
+use crate::paging::SortKey;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
@@ -42,7 +43,7 @@ fn describe_kind(kind: ServiceKind) -> api::ServiceKind {
 
 /// Orders services as people read them: an interface without its package, and in any case.
 fn shown_name(service: &Service) -> String {
-    let name = interface_of(&service.id);
+    let name = service.id.interface();
     match name.rsplit_once('.') {
         Some((_, class)) if service.kind == ServiceKind::Interface => class.to_lowercase(),
         _ => name.to_lowercase(),
@@ -87,7 +88,7 @@ pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &
         group: id.group.to_string(),
         name: id.short_name().into_owned(),
         kind: describe_kind(service.kind),
-        interface: interface_of(id).to_owned(),
+        interface: id.interface().to_owned(),
         dubbo_group: id.key().and_then(ServiceKey::group).map(str::to_owned),
         version: id.key().and_then(ServiceKey::version).map(str::to_owned),
         providers: service.provider_count(),
@@ -108,8 +109,26 @@ pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &
     }
 }
 
-/// `neighbors` is the number of services in its directory.
-fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbors: usize, rates: &CallRates) -> bool {
+/// The fields by which the console sorts, without the cost of the whole row.
+fn sort_key(service_health: &ServiceHealth, field: &str, rates: &CallRates) -> Option<SortKey> {
+    let service = &service_health.service;
+    Some(match field {
+        "name" => SortKey::Text(service.id.short_name().into_owned()),
+        "providers" => SortKey::Number(service.provider_count() as f64),
+        "consumers" => SortKey::Number(service_health.consumers as f64),
+        "calls_per_minute" => calls_of(service, rates).calls_per_minute.into(),
+        "error_share" => calls_of(service, rates).error_share.into(),
+        _ => return None,
+    })
+}
+
+/// `neighbors` counts the services in its directory.
+fn passes(
+    service_health: &ServiceHealth,
+    filter: ServiceFilter,
+    neighbors: impl Fn() -> usize,
+    rates: &CallRates,
+) -> bool {
     let service = &service_health.service;
     match filter {
         ServiceFilter::Ok => service_health.state == ServiceState::Ok,
@@ -125,20 +144,22 @@ fn passes(service_health: &ServiceHealth, filter: ServiceFilter, neighbors: usiz
         }
         ServiceFilter::NoneServing => service.provider_count() > 0 && service.serving == 0,
         ServiceFilter::UnderRule => !service_health.rule_keys.is_empty(),
-        ServiceFilter::SeveralVersions => neighbors > 1,
+        ServiceFilter::SeveralVersions => neighbors() > 1,
     }
 }
 
-fn retain_wanted(standings: &mut Vec<ServiceHealth>, all: &[Arc<Service>], request: &ListServices, rates: &CallRates) {
-    let mut by_directory: HashMap<&ServiceDirectory, usize> = HashMap::new();
-    for service in all {
-        *by_directory.entry(service.id.directory()).or_default() += 1;
-    }
+fn retain_wanted(
+    standings: &mut Vec<Arc<ServiceHealth>>,
+    snapshot: &Snapshot,
+    caller: &Caller,
+    request: &ListServices,
+    rates: &CallRates,
+) {
     standings.retain(|service_health| {
-        let neighbors = by_directory
-            .get(service_health.service.id.directory())
-            .copied()
-            .unwrap_or_default();
+        let neighbors = || {
+            let in_directory = snapshot.in_directory(service_health.service.id.directory());
+            in_directory.filter(|other| other.is_visible(caller)).count()
+        };
         request.app.as_ref().is_none_or(|name| service_health.involves(name))
             && request
                 .state
@@ -161,7 +182,16 @@ impl Operations {
     ) -> OperationResult<ServiceList> {
         let snapshot = self.catalog.snapshot().await?;
         let pages = self.pages(&request).with_max_size(MAX_SERVICES_OF_PAGE);
-        let visible = visible_services(&snapshot, caller, None);
+        // The totals and the hints of a search need all services. The plain list of one application does not.
+        let only_application = request
+            .app
+            .as_ref()
+            .filter(|_| request.sort.is_none() && request.q.is_none());
+        let has_totals = only_application.is_none();
+        let visible = match only_application {
+            Some(name) => self.services_around(&snapshot, caller, name, None).await,
+            None => visible_services(&snapshot, caller, None),
+        };
         let words = SearchWords::new(request.q.as_deref());
         let mut found = visible.clone();
         found.retain(|service| has_words(service, &words));
@@ -184,7 +214,7 @@ impl Operations {
         if !has_filter && request.sort.is_none() && !found.is_empty() {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
-            let standings = self.standings(&book, selected.rows).await?;
+            let standings = self.shared_health(&book, selected.rows).await?;
             let services = standings
                 .iter()
                 .map(|service_health| describe(service_health, caller, &rates));
@@ -196,12 +226,12 @@ impl Operations {
                 totals: None,
             });
         }
-        let mut standings = self.standings(&book, found).await?;
+        let mut standings = self.shared_health(&book, found).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
-            let totals = Some(totals(&standings, &rates));
-            retain_wanted(&mut standings, &visible, &request, &rates);
+            let totals = has_totals.then(|| totals(&standings, &rates));
+            retain_wanted(&mut standings, &snapshot, &caller, &request, &rates);
             let pages = if is_worst_first {
                 standings.sort_by_cached_key(|service_health| {
                     (Urgency::of(service_health, &rates), shown_name(&service_health.service))
@@ -210,7 +240,11 @@ impl Operations {
             } else {
                 pages
             };
-            let selected = pages.describing(&standings, |service_health| describe(service_health, &caller, &rates))?;
+            let selected = pages.describing_with_keys(
+                &standings,
+                |service_health, field| sort_key(service_health, field, &rates),
+                |service_health| describe(service_health, &caller, &rates),
+            )?;
             let failed_search = request.q.filter(|_| standings.is_empty());
             Ok(ServiceList {
                 page: selected.page,
@@ -237,10 +271,8 @@ impl Operations {
         )?;
         let service_health = self.service_health(&snapshot, service.clone()).await?;
         let rates = CallRates::read(self, GroupBy::Service).await;
-        let mut elsewhere = visible_services(&snapshot, caller, None);
-        elsewhere.retain(|other| {
-            interface_of(&other.id) == interface_of(&service.id) && other.id != service.id && other.provider_count() > 0
-        });
+        let mut elsewhere = snapshot.named(service.id.interface()).to_vec();
+        elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0 && other.is_visible(caller));
         let elsewhere = elsewhere.iter().map(|other| OtherService {
             id: other.id.to_string(),
             namespace: other.id.namespace.to_string(),
@@ -281,7 +313,7 @@ impl Operations {
             return None;
         }
         let mut subjects = service.mapped_applications.clone();
-        subjects.push(interface_of(&service.id).to_owned());
+        subjects.push(service.id.interface().to_owned());
         let query = EventQuery {
             subjects,
             namespace: Some(service.id.namespace.to_string()),

@@ -35,13 +35,11 @@ fn policy_of(state: &State, service: &ServiceId) -> api::SitePolicy {
 
 /// The applications that Dubbo 3 maps an interface to. The mapping outlives them, so it can name more.
 fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Service>> {
-    let is_mapped = |id: &ServiceId| {
-        id.key().is_none()
-            && id.namespace == interface.id.namespace
-            && *id.group == *DEFAULT_GROUP
-            && interface.mapped_applications.iter().any(|name| **name == *id.name)
-    };
-    let mapped = snapshot.services.iter().filter(|service| is_mapped(&service.id));
+    let is_mapped =
+        |id: &ServiceId| id.key().is_none() && id.namespace == interface.id.namespace && *id.group == *DEFAULT_GROUP;
+    let names = std::collections::BTreeSet::from_iter(&interface.mapped_applications);
+    let named = names.into_iter().flat_map(|name| snapshot.named(name));
+    let mapped = named.filter(|service| is_mapped(&service.id));
     mapped.cloned().collect()
 }
 

@@ -18,7 +18,7 @@ use super::processes::{describe_consumer, parameters};
 use super::service_health::ServiceHealth;
 use super::services::describe;
 use super::urgency::Urgency;
-use super::{ServiceRef, find_service, visible_services};
+use super::{ServiceRef, find_service};
 use crate::governance::shares::{RoutedShare, routed_shares};
 use crate::governance::{ServiceClauses, unresponsive_consumers};
 use crate::masking::is_secret_entry;
@@ -27,6 +27,8 @@ use crate::{OperationResult, Operations};
 
 /// After this time, the consumers that were tried stand for all.
 const SHARE_TIME: Duration = Duration::from_millis(250);
+/// Without rules, consumers differ only in their own parameters, so a sample of them gives the shares.
+const MAX_SAMPLED_CONSUMERS: usize = 50;
 const MAX_CALLEES: usize = 50;
 const MAX_PARAMETERS: usize = 12;
 const MAX_VALUES: usize = 20;
@@ -151,7 +153,7 @@ fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
 
 /// Keeps the services that these applications call. Dubbo 3 also follows the application behind an interface,
 /// which is no further callee.
-fn retain_callees(standings: &mut Vec<ServiceHealth>, applications: &BTreeSet<Arc<str>>) {
+fn retain_callees(standings: &mut Vec<Arc<ServiceHealth>>, applications: &BTreeSet<Arc<str>>) {
     standings.retain(|other| !other.called_by.is_disjoint(applications));
     let interfaces = standings
         .iter()
@@ -176,15 +178,12 @@ impl Operations {
         let service = find_service(&snapshot, caller, wanted)?;
         let namespace = service.id.namespace.clone();
         let book = self.rule_index(&snapshot).await?;
-        // Only their subscribers tell which services an application without Dubbo calls.
-        let neighbors = visible_services(&snapshot, caller, Some(&namespace));
-        let mut standings = self.standings(&book, neighbors).await?;
-        let position = standings
-            .iter()
-            .position(|service_health| service_health.service.id == service.id);
-        let Some(service_health) = position.map(|position| standings.remove(position)) else {
-            return Ok(ServiceTraffic::default());
-        };
+        let service_health = self.service_health(&snapshot, service.clone()).await?;
+        let mut callees = self
+            .possible_callees(&snapshot, caller, &service.provided_by, Some(&namespace))
+            .await;
+        callees.retain(|other| other.id != service.id);
+        let mut standings = self.shared_health(&book, callees).await?;
 
         let mut traffic = ServiceTraffic {
             revision: snapshot.revision,
@@ -193,7 +192,11 @@ impl Operations {
         let mut of_rules = None;
         let mut weighted = BTreeSet::new();
         if let Some(routed) = book.routed(&service, wall_time()) {
-            let routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
+            let mut routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
+            if book.revisions_for(&service).is_none() {
+                let step = routed.consumers.len().div_ceil(MAX_SAMPLED_CONSUMERS).max(1);
+                routed.consumers = routed.consumers.into_iter().step_by(step).collect();
+            }
             let texts = book.texts(&namespace);
             of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
             let clauses = ServiceClauses::read(&book, &namespace, &routed);

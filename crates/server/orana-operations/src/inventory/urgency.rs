@@ -1,5 +1,7 @@
 //! Decides which services need an operator, and which of them first.
 
+use std::sync::Arc;
+
 use orana_api::monitor::CallStatistics;
 use orana_api::services::{ServiceState, ServiceTotals};
 use orana_catalog::{Service, ServiceKind};
@@ -50,7 +52,7 @@ impl Urgency {
     }
 }
 
-pub(super) fn totals(standings: &[ServiceHealth], rates: &CallRates) -> ServiceTotals {
+pub(super) fn totals(standings: &[Arc<ServiceHealth>], rates: &CallRates) -> ServiceTotals {
     let mut totals = ServiceTotals::default();
     for service_health in standings {
         totals.services += 1;

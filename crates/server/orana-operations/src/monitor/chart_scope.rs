@@ -21,7 +21,10 @@ impl ChartScope {
     pub(super) fn new(query: &SeriesQuery, mut services: Vec<Arc<Service>>) -> ChartScope {
         let host = query.host.as_deref().map(Address::parse);
         services.retain(|service| {
-            query.service.as_ref().is_none_or(|id| service.id.short_name() == *id)
+            query
+                .service
+                .as_ref()
+                .is_none_or(|id| id.starts_with(service.id.interface()) && service.id.short_name() == *id)
                 && query.application.as_ref().is_none_or(|name| service.involves(name))
                 && host.as_ref().is_none_or(|host| runs_at(service, host))
         });

@@ -16,8 +16,11 @@ mod store;
 mod targets;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
 
 use orana_api::monitor::CallStatistics;
+use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
@@ -27,6 +30,7 @@ pub use service::serve_monitor;
 pub(crate) use store::SeriesStore;
 
 use crate::members::MemberQuery;
+use crate::reuse::reuse_time;
 use crate::{OperationResult, Operations};
 
 /// Each application reports once a minute by its own clock, so this many minutes are incomplete.
@@ -37,12 +41,23 @@ type PointsByName = BTreeMap<String, BTreeMap<u32, CallTotals>>;
 
 /// The calls of the last complete minute, for the rows of a list. They come from the reports only, so that no
 /// list waits for Prometheus.
-pub(crate) struct CallRates(PointsByName);
+#[derive(Clone, Default)]
+pub(crate) struct CallRates(Arc<PointsByName>);
+
+/// The latest rates of each grouping, with the end of the time in which all viewers share them.
+#[derive(Default)]
+pub(crate) struct RateCache(Mutex<BTreeMap<GroupBy, (CallRates, Instant)>>);
 
 impl CallRates {
     pub(crate) async fn read(operations: &Operations, by: GroupBy) -> CallRates {
         if !service::is_offered(operations) {
-            return CallRates(PointsByName::new());
+            return CallRates::default();
+        }
+        let started = Instant::now();
+        if let Some((rates, expires_at)) = operations.rates.0.lock().get(&by)
+            && started < *expires_at
+        {
+            return rates.clone();
         }
         let now = minute_of(wall_time());
         let query = SeriesQuery {
@@ -55,7 +70,11 @@ impl CallRates {
             ..SeriesQuery::default()
         };
         // Only Prometheus can fail.
-        CallRates(operations.read_points(&query, None).await.unwrap_or_default())
+        let points = operations.read_points(&query, None).await.unwrap_or_default();
+        let expires_at = started + reuse_time(points.len());
+        let rates = CallRates(Arc::new(points));
+        operations.rates.0.lock().insert(by, (rates.clone(), expires_at));
+        rates
     }
 
     /// The calls of a service, an application, or a caller and a service.

@@ -12,7 +12,7 @@ pub(super) fn start_of_minute(minute: u32) -> Timestamp {
     Timestamp::from_secs(i64::from(minute) * 60)
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum GroupBy {
     Service,

@@ -263,7 +263,7 @@ impl Operations {
         });
         let stored = stored.await?;
         let scope = ClientScope::Nodes(vec![stored.as_str().into(), path::parent(&stored).into()]);
-        self.with_clients(caller, scope, move |table, snapshot, caller| {
+        self.with_clients(caller, scope, None, move |table, snapshot, caller| {
             let node = open_node(&snapshot.state, &shown, caller)?;
             Ok(node.describe(shown, table, snapshot, caller))
         })

@@ -91,6 +91,26 @@ pub struct AuditEntry {
     pub canaries: Vec<Arc<str>>,
 }
 
+/// Who made a change, and why: the leading fields of an [`AuditEntry`], in the same order. Decoding stops after them,
+/// so the cost does not depend on how many configs the change wrote.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct AuditHeader {
+    /// The command.
+    pub zxid: Zxid,
+    /// The time of the command.
+    pub at: Timestamp,
+    /// The authenticated user or token; empty for an anonymous client.
+    pub user: String,
+    /// The protocol adapter of the client; empty for the server itself.
+    pub protocol: String,
+    /// The IP address of the client.
+    pub address: String,
+    /// The session of a ZooKeeper client.
+    pub session: Option<LeaseId>,
+    /// The description.
+    pub note: AuditNote,
+}
+
 /// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
 pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
@@ -184,9 +204,26 @@ impl State {
 
     /// The entry of a change.
     pub fn audit_entry(&self, zxid: Zxid) -> Option<AuditEntry> {
+        decode(self.change_record(zxid)?)
+    }
+
+    /// The author and the description of a change.
+    pub fn audit_header(&self, zxid: Zxid) -> Option<AuditHeader> {
+        postcard::from_bytes(self.change_record(zxid)?.data).ok()
+    }
+
+    /// The command that wrote the newest entry of the audit log.
+    pub fn last_audited(&self) -> Option<Zxid> {
+        let newest = AREAS
+            .iter()
+            .filter_map(|area| self.newest_records(&[area.id.name()]).next());
+        newest.map(|record| record.created).max()
+    }
+
+    fn change_record(&self, zxid: Zxid) -> Option<RecordRef<'_>> {
         [CHANGES, CLIENT_WRITES]
             .iter()
-            .find_map(|area| decode(self.record(area.id, &[&zxid.0.to_string()])?))
+            .find_map(|area| self.record(area.id, &[&zxid.0.to_string()]))
     }
 
     pub(crate) fn apply_audited(

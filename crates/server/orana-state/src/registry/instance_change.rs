@@ -90,8 +90,9 @@ impl InstanceChange<'_> {
 pub trait InstanceObserver: Send + Sync {
     /// An instance has changed.
     fn instance_changed(&self, change: &InstanceChange<'_>);
-    /// A node or record that is no instance has changed, or the ACL of any node.
-    fn path_changed(&self, _path: &str) {}
+    /// A node or record that is no instance has changed, or the ACL of any node. `revision` is the latest command
+    /// of the log that the state contains.
+    fn path_changed(&self, _path: &str, _revision: Zxid) {}
     /// A snapshot has replaced the whole state.
     fn state_replaced(&self) {}
     /// The member has made its fork again, or has dropped it. Any list can differ from the reported changes.
@@ -123,7 +124,12 @@ impl State {
             };
             observers.iter().for_each(|observer| observer.instance_changed(&change));
         };
-        let report_path = |path: &str| observers.iter().for_each(|observer| observer.path_changed(path));
+        let revision = self.replicated_zxid();
+        let report_path = |path: &str| {
+            observers
+                .iter()
+                .for_each(|observer| observer.path_changed(path, revision))
+        };
         let touched: Vec<TreeChange>;
         // These commands leave the nodes of ZooKeeper clients as they are.
         let changes = match (&command.action, effect) {

@@ -78,8 +78,8 @@ fn written_texts(request: &PageRequest, entry: &AuditEntry) -> Html {
     match &entry.configs[..] {
         [] => Html::text(&entry.subject),
         [only] => config_link(only),
-        several => {
-            let sentence = request.say("changes-configs").count(several.len());
+        _ => {
+            let sentence = request.say("changes-configs").count(entry.config_count);
             sentence.with("link", change_link(request, entry)).html()
         }
     }

@@ -141,6 +141,8 @@ pub(super) async fn events(request: &PageRequest, service: &Service) -> ApiResul
     let edits = ListChanges {
         q: Some(service.interface.clone()),
         namespace: Some(service.namespace.clone()),
+        // Each deployment rewrites the metadata of the interface.
+        routine: Some(false),
         size: Some(MAX_CHANGES),
         ..ListChanges::default()
     };

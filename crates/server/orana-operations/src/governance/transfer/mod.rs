@@ -16,7 +16,6 @@ mod selection;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures_util::StreamExt;
 use orana_access::Caller;
 use orana_api::transfers::{
     CloneConfigs, ConflictPolicy, ExportConfigs, ExportedConfigs, ImportConfigs, TransferPlan, TransferStatus,
@@ -37,7 +36,6 @@ use crate::{OperationError, OperationResult, Operations};
 
 /// A dry run asks all members for the listeners of this many configurations.
 const MAX_COUNTED_CONFIGS: usize = 200;
-const PARALLEL_COUNTS: usize = 8;
 
 /// The entry in the audit log, and how to write.
 struct TransferRequest {
@@ -231,11 +229,7 @@ impl Operations {
     }
 
     async fn count_listeners_of(&self, ids: Vec<ConfigId>) -> Vec<usize> {
-        let catalog = self.catalog.clone();
-        let counts = futures_util::stream::iter(ids).map(move |id| {
-            let catalog = catalog.clone();
-            async move { catalog.config_listeners(&id).await.len() }
-        });
-        counts.buffered(PARALLEL_COUNTS).collect().await
+        let (listeners, _) = self.catalog.ask_for_listeners_of(&ids).await;
+        listeners.iter().map(Vec::len).collect()
     }
 }

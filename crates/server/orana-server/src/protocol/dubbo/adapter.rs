@@ -1,6 +1,6 @@
 //! State shared by all `dubbo://` connections: the member, limits, counters and the session table.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, ProtocolKind};
 use orana_catalog::{
-    ClientCollector, ClientLabel, ClientSubscriptions, Subscriber, SubscriberSource, SubscriptionTarget,
+    ClientCollector, ClientLabel, ClientScope, ClientSubscriptions, Subscriber, SubscriberIndex, SubscriberSource,
+    SubscriptionTarget,
 };
-use orana_core::LogThrottle;
 use orana_core::registry::tree;
+use orana_core::{LogThrottle, ServiceSelector};
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 use orana_rpc::dubbo::CallerConnection;
@@ -36,6 +37,8 @@ pub struct DubboAdapter {
     pub(super) path_owners: PathOwners,
     stopping: watch::Sender<bool>,
     sessions: Mutex<HashMap<u64, Arc<ClientSession>, ahash::RandomState>>,
+    /// The ids of session and subscription, by the interface that the subscription names.
+    pub(super) subscribed_sessions: Mutex<SubscriberIndex<Arc<str>, (u64, u64)>>,
     /// One task for each session.
     tasks: Mutex<JoinSet<()>>,
     /// Limits log lines about clients, by address.
@@ -55,6 +58,7 @@ impl DubboAdapter {
             path_owners: PathOwners::default(),
             stopping: watch::Sender::new(false),
             sessions: Mutex::default(),
+            subscribed_sessions: Mutex::default(),
             tasks: Mutex::default(),
             log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
             id_counter: AtomicU64::new(1),
@@ -135,6 +139,17 @@ impl DubboAdapter {
         }
     }
 
+    /// The sessions that subscribe to one of these interfaces, or to all interfaces.
+    fn sessions_subscribed_to<'i>(&self, interfaces: impl Iterator<Item = &'i str>) -> Vec<Arc<ClientSession>> {
+        let mut ids = BTreeSet::new();
+        for interface in interfaces.chain([ServiceSelector::ANY]) {
+            let index = self.subscribed_sessions.lock();
+            ids.extend(index.get(&interface.into()).map(|(session, _)| *session));
+        }
+        let sessions = self.sessions.lock();
+        ids.iter().filter_map(|id| sessions.get(id)).cloned().collect()
+    }
+
     /// Number of open sessions.
     pub(crate) fn session_count(&self) -> usize {
         self.sessions.lock().len()
@@ -143,6 +158,10 @@ impl DubboAdapter {
 
 impl SubscriberSource for DubboAdapter {
     fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
+        // These clients have no label that names their application.
+        if matches!(collector.scope(), ClientScope::Applications(_)) {
+            return;
+        }
         let sessions = Vec::from_iter(self.sessions.lock().values().cloned());
         for session in sessions {
             let (lease, subscriptions) = session.subscriptions();
@@ -173,9 +192,8 @@ impl SubscriberSource for DubboAdapter {
                 positions.entry(interface.to_string()).or_default().push(position);
             }
         }
-        let sessions = Vec::from_iter(self.sessions.lock().values().cloned());
         let mut found = Vec::new();
-        for session in sessions {
+        for session in self.sessions_subscribed_to(positions.keys().map(String::as_str)) {
             let (lease, subscriptions) = session.subscriptions();
             for subscription in subscriptions {
                 let query = &subscription.query;

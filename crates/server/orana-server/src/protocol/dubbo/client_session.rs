@@ -177,6 +177,9 @@ impl ClientSession {
             let subscription =
                 ClientSubscription::new(number, query.clone(), listener, self.deliveries.clone(), reservation);
             let before = state.subscriptions.insert(key, subscription.clone());
+            // With the lock of the session, so that its end cannot remove the entry before it exists.
+            let mut index = self.adapter.subscribed_sessions.lock();
+            index.insert(query.interface().clone(), (self.id, number));
             (subscription, before)
         };
         self.adapter.stats.subscriptions.fetch_add(1, Relaxed);
@@ -375,6 +378,8 @@ impl ClientSession {
     fn drop_subscription(&self, subscription: &ClientSubscription) {
         self.adapter.stats.subscriptions.fetch_sub(1, Relaxed);
         subscription.end();
+        let (interface, entry) = (subscription.query.interface(), (self.id, subscription.id));
+        self.adapter.subscribed_sessions.lock().remove(interface, &entry);
         self.adapter.publisher.unsubscribe(&subscription.query, subscription.id);
     }
 

@@ -15,6 +15,7 @@ use super::output_budget::OutputBudget;
 use super::response_cache::ResponseCache;
 use super::response_queue::CloseState;
 use super::stats::ZooKeeperCounters;
+use super::subscribers::ListReaders;
 use crate::config::ServerConfig;
 
 /// The ZooKeeper protocol adapter, one for each listening address.
@@ -27,6 +28,9 @@ pub struct ZooKeeperAdapter {
     pub(crate) port: OnceLock<orana_api::status::PortStatus>,
     pub(super) response_cache: ResponseCache,
     pub(super) connections: Mutex<HashMap<u64, Arc<ClientConnection>, ahash::RandomState>>,
+    pub(super) list_readers: Mutex<ListReaders>,
+    /// Makes the keys of `list_readers`.
+    pub(super) path_hasher: ahash::RandomState,
     /// The accounts of the sessions that have logged in at this member.
     pub(super) session_accounts: Mutex<HashMap<orana_state::LeaseId, orana_access::Caller>>,
     /// Limits log lines about clients, by address.
@@ -58,6 +62,8 @@ impl ZooKeeperAdapter {
             output_budget,
             evicting: AtomicBool::new(false),
             connections: Mutex::default(),
+            list_readers: Mutex::default(),
+            path_hasher: ahash::RandomState::new(),
             session_accounts: Mutex::default(),
             log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
             started: Instant::now(),

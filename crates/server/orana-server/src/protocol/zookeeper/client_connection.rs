@@ -126,6 +126,7 @@ impl ClientConnection {
         let watcher = self.watcher.lock().take();
         let missing_directories = self.missing_directories.lock().take();
         drop((watcher, missing_directories));
+        self.forget_list_reads();
         self.queue.lock().clear();
     }
 

@@ -1,14 +1,18 @@
 //! Finds the ZooKeeper clients that follow a list. A client has the present list while its watch is set: a
 //! change removes the watch, and the next read sets it again.
+//!
+//! Two indexes lead from a path to its connections: the member's watch table, and [`ListReaders`] for the clients
+//! whose watch has fired.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_access::ProtocolKind;
-use orana_catalog::{ClientCollector, ClientScope, SubscriptionTarget};
+use orana_catalog::{ClientCollector, ClientScope, SubscriberIndex, SubscriptionTarget};
 use orana_catalog::{ClientLabel, ClientSubscriptions, ConfigId, ConfigListener, Subscriber, SubscriberSource};
-use orana_member::{WatchHandle, WatchKind};
+use orana_member::WatchKind;
 use orana_state::{ServiceDirectory, State, drain, path};
 use orana_wire::zookeeper::ClientRequest;
 
@@ -17,6 +21,9 @@ use super::client_connection::ClientConnection;
 
 /// A client that keeps its session for this time, but does not read a changed list, has unsubscribed.
 const UNSUBSCRIBE_TIME: Duration = Duration::from_secs(60);
+
+/// The ids of the connections that have read each list with a watch, by the hash of its path.
+pub(super) type ListReaders = SubscriberIndex<u64, u64>;
 
 /// The lists of services that a connection has read with a watch, by the hash of their paths.
 #[derive(Default)]
@@ -44,17 +51,22 @@ impl ClientConnection {
             .filter(|path| drain::applies_to(path) && state.node(path).is_some())
         {
             let mut lists = self.watched_lists.lock();
-            let hash = lists.revisions.hasher().hash_one(&**path);
-            if lists.revisions.len() < self.adapter.config.max_watches_per_connection {
-                lists.revisions.insert(hash, revision);
+            let hash = self.adapter.path_hasher.hash_one(&**path);
+            let has_room = lists.revisions.len() < self.adapter.config.max_watches_per_connection;
+            if has_room && lists.revisions.insert(hash, revision).is_none() {
+                self.adapter.list_readers.lock().insert(hash, self.id);
             }
             lists.behind_since.remove(&hash);
         }
     }
 
-    fn has_no_subscriptions(&self) -> bool {
-        let has_no_watch = self.watcher.lock().as_ref().is_none_or(|watcher| watcher.is_empty());
-        has_no_watch && self.watched_lists.lock().revisions.is_empty()
+    /// Must follow the removal of the watches, after which the connection reads no further list.
+    pub(super) fn forget_list_reads(&self) {
+        let lists = std::mem::take(&mut *self.watched_lists.lock());
+        let mut readers = self.adapter.list_readers.lock();
+        for hash in lists.revisions.keys() {
+            readers.remove(hash, &self.id);
+        }
     }
 
     /// Whether a watch of this kind, or a persistent one, covers the path.
@@ -68,46 +80,72 @@ impl ClientConnection {
         })
     }
 
-    fn known_revision(&self, path: &str, now: Instant) -> Option<i64> {
-        let read = {
-            let lists = self.watched_lists.lock();
-            let hash = lists.revisions.hasher().hash_one(path);
-            lists.revisions.get(&hash).map(|revision| (hash, *revision))
-        };
+    /// The revision of the list that a client without a watch on it still has; `None` if it has unsubscribed.
+    fn outdated_revision(&self, hash: u64, now: Instant) -> Option<i64> {
+        let mut lists = self.watched_lists.lock();
+        let revision = *lists.revisions.get(&hash)?;
+        let behind_since = *lists.behind_since.entry(hash).or_insert(now);
+        (now < behind_since + UNSUBSCRIBE_TIME).then_some(revision)
+    }
+}
+
+impl ZooKeeperAdapter {
+    /// The connections whose watch of this kind, or whose persistent watch, covers the path.
+    fn watchers(&self, path: &str, kind: WatchKind) -> Vec<Arc<ClientConnection>> {
+        let mut watchers = self.member.observers_of::<ClientConnection>(path, kind);
+        watchers.retain(|connection| std::ptr::eq(&*connection.adapter, self));
+        watchers
+    }
+
+    /// The subscribers of one list, each with the revision that it has.
+    fn subscribers_of(&self, path: &str, now: Instant) -> Vec<(Arc<ClientConnection>, i64)> {
+        // The watchers come first: a client whose watch fires in between is then still found among the readers.
+        let mut current = self.watchers(path, WatchKind::Child);
+        let hash = self.path_hasher.hash_one(path);
+        let mut readers: BTreeSet<u64> = self.list_readers.lock().get(&hash).copied().collect();
         // Only the caches of Curator use persistent watches, and only for instances of applications.
-        if (read.is_some() || !path.ends_with("/providers")) && self.is_watching(path, WatchKind::Child) {
-            return Some(i64::MAX);
+        current.retain(|connection| readers.remove(&connection.id) || !path.ends_with("/providers"));
+
+        let mut subscribers = Vec::from_iter(current.into_iter().map(|connection| (connection, i64::MAX)));
+        for id in readers {
+            let Some(connection) = self.connections.lock().get(&id).cloned() else {
+                continue;
+            };
+            // The client may have read the list again since the watchers were collected.
+            let revision = if connection.is_watching(path, WatchKind::Child) {
+                Some(i64::MAX)
+            } else {
+                connection.outdated_revision(hash, now)
+            };
+            subscribers.extend(revision.map(|revision| (connection, revision)));
         }
-        let (hash, revision) = read?;
-        (now < *self.watched_lists.lock().behind_since.entry(hash).or_insert(now) + UNSUBSCRIBE_TIME)
-            .then_some(revision)
+        subscribers
     }
 }
 
 impl SubscriberSource for ZooKeeperAdapter {
     fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
         let scope = collector.scope();
+        // A ZooKeeper client does not name its application.
+        if matches!(scope, ClientScope::Applications(_)) {
+            return;
+        }
         for connection in self.all_connections() {
             let Some(session) = connection.session.get() else {
                 continue;
             };
             let mut client = collector.client(ProtocolKind::ZooKeeper, connection.peer);
             client.set_connection(connection.connected_at, Some(session.lease));
-            client.count(connection.watcher.lock().as_ref().map_or(0, WatchHandle::len));
+            client.count(connection.watch_count());
             let watched = match scope {
-                ClientScope::Counts => Vec::new(),
-                ClientScope::All => connection
-                    .watcher
-                    .lock()
-                    .as_ref()
-                    .map(WatchHandle::paths)
-                    .unwrap_or_default(),
+                _ if client.wants_all() => connection.watched(),
                 ClientScope::Nodes(paths) => {
                     let is_watched = |path: &str| {
                         connection.is_watching(path, WatchKind::Data) || connection.is_watching(path, WatchKind::Child)
                     };
                     paths.iter().filter(|path| is_watched(path)).cloned().collect()
                 }
+                _ => Vec::new(),
             };
             for path in watched {
                 client.name(SubscriptionTarget::Node(path), None);
@@ -117,25 +155,15 @@ impl SubscriberSource for ZooKeeperAdapter {
 
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let now = Instant::now();
-        let in_tree = directories.iter().enumerate();
-        let in_tree: Vec<_> = in_tree
-            .filter(|(_, directory)| directory.namespace.is_public())
-            .collect();
-        let mut found = Vec::new();
-        for connection in self.all_connections() {
-            if connection.has_no_subscriptions() {
+        let mut found = BTreeMap::new();
+        for (position, directory) in directories.iter().enumerate() {
+            if !directory.namespace.is_public() {
                 continue;
             }
-            let mut by_revision: BTreeMap<i64, Vec<usize>> = BTreeMap::new();
-            for (position, directory) in &in_tree {
-                if let Some(revision) = connection.known_revision(&directory.path, now) {
-                    by_revision.entry(revision).or_default().push(*position);
-                }
-            }
-            found.extend(
-                by_revision
-                    .into_iter()
-                    .map(|(revision, directories)| ClientSubscriptions {
+            for (connection, revision) in self.subscribers_of(&directory.path, now) {
+                let subscriptions = found
+                    .entry((connection.id, revision))
+                    .or_insert_with(|| ClientSubscriptions {
                         subscriber: Subscriber {
                             protocol: ProtocolKind::ZooKeeper,
                             address: connection.peer,
@@ -145,17 +173,20 @@ impl SubscriberSource for ZooKeeperAdapter {
                             service: None,
                             selector: None,
                         },
-                        directories,
-                    }),
-            );
+                        directories: Vec::new(),
+                    });
+                subscriptions.directories.push(position);
+            }
         }
-        found
+        found.into_values().collect()
     }
 
     fn listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
         let path = self.member.read(|state| config.history_path(state));
-        let mut connections = self.all_connections();
-        connections.retain(|connection| path.starts_with('/') && connection.is_watching(&path, WatchKind::Data));
+        if !path.starts_with('/') {
+            return Vec::new();
+        }
+        let connections = self.watchers(&path, WatchKind::Data);
         let listeners = connections.iter().map(|connection| ConfigListener {
             protocol: ProtocolKind::ZooKeeper,
             address: connection.peer,

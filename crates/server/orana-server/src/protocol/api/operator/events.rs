@@ -9,10 +9,11 @@ use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
 use futures_util::{StreamExt, stream};
 use orana_access::Caller;
+use orana_api::change_subject::ChangeSubject;
 use orana_api::drains::{DrainStatus, GetDrain};
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
-use orana_operations::{OperationResult, Operations};
+use orana_operations::{ChangeFilter, OperationResult, Operations};
 use serde::Serialize;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -23,6 +24,8 @@ const MAX_TOPICS: usize = 16;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Statistics and subscribers change without a write. After this time, the stream reads its topics in any case.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(15);
+/// After an expensive answer, a topic rests this many times as long as the answer took.
+const REST_FACTOR: u32 = 10;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +35,8 @@ enum Topic {
     Services,
     Service(String),
     Drain(String),
+    /// Its answer is the revision of the last write that concerns the subject.
+    Changes(ChangeSubject),
 }
 
 /// The answer behind a topic.
@@ -57,6 +62,12 @@ struct WatchedTopic {
     name: String,
     topic: Topic,
     sent: Option<TopicResponse>,
+    /// Whether the answer may differ from `sent`.
+    is_due: bool,
+    /// The topic is not read again before this time.
+    rests_until: Instant,
+    /// Of [`Topic::Changes`], with the time at which it was made.
+    filter: Option<(ChangeFilter, Instant)>,
 }
 
 struct TopicStream {
@@ -79,14 +90,48 @@ impl Topic {
             ("services", "") => Some(Topic::Services),
             ("service", id) => Some(Topic::Service(id.to_owned())),
             ("drain", address) => Some(Topic::Drain(address.to_owned())),
-            _ => None,
+            _ => ChangeSubject::parse(name).map(Topic::Changes),
         }
     }
 
-    async fn read(&self, operations: &Arc<Operations>, caller: &Caller) -> OperationResult<TopicResponse> {
+    /// Whether the answer is only a revision, which tells the client to read something else again.
+    fn is_signal(&self) -> bool {
+        matches!(self, Topic::Revision | Topic::Changes(_))
+    }
+}
+
+impl TopicResponse {
+    fn set_revision(&mut self, new: i64) {
+        match self {
+            TopicResponse::Revision { revision } | TopicResponse::Failure { revision, .. } => *revision = new,
+            TopicResponse::Overview(overview) => overview.revision = new,
+            TopicResponse::Services(list) => list.page.revision = new,
+            TopicResponse::Service(service) => service.revision = new,
+            TopicResponse::Drain(status) => status.drain.revision = new,
+        }
+    }
+}
+
+impl WatchedTopic {
+    /// The answer at `revision`.
+    async fn read(
+        &mut self,
+        operations: &Arc<Operations>,
+        caller: &Caller,
+        revision: i64,
+    ) -> OperationResult<TopicResponse> {
         operations.prepare_request(false).await?;
-        Ok(match self.clone() {
-            Topic::Revision => TopicResponse::Revision { revision: 0 },
+        Ok(match self.topic.clone() {
+            Topic::Revision => TopicResponse::Revision { revision },
+            Topic::Changes(subject) => {
+                let (filter, made_at) = match self.filter.take() {
+                    Some((filter, made_at)) if made_at.elapsed() < REFRESH_INTERVAL => (filter, made_at),
+                    _ => (operations.change_filter(caller, &subject).await?, Instant::now()),
+                };
+                let revision = operations.last_change(&filter);
+                self.filter = Some((filter, made_at));
+                TopicResponse::Revision { revision }
+            }
             Topic::Overview => TopicResponse::Overview(operations.overview(caller, GetOverview::default()).await?),
             Topic::Services => {
                 TopicResponse::Services(operations.list_services(caller, ListServices::default()).await?)
@@ -112,31 +157,17 @@ impl Topic {
             ),
         })
     }
-}
 
-impl TopicResponse {
-    fn set_revision(&mut self, new: i64) {
-        match self {
-            TopicResponse::Revision { revision } | TopicResponse::Failure { revision, .. } => *revision = new,
-            TopicResponse::Overview(overview) => overview.revision = new,
-            TopicResponse::Services(list) => list.page.revision = new,
-            TopicResponse::Service(service) => service.revision = new,
-            TopicResponse::Drain(status) => status.drain.revision = new,
-        }
-    }
-}
-
-impl WatchedTopic {
     /// The event for an answer, unless it differs from the previous one in its revision only.
     fn update(&mut self, mut response: TopicResponse, revision: i64) -> Option<Event> {
-        response.set_revision(revision);
-        if let Some(sent) = &mut self.sent {
-            if self.topic != Topic::Revision {
+        if !self.topic.is_signal() {
+            response.set_revision(revision);
+            if let Some(sent) = &mut self.sent {
                 sent.set_revision(revision);
             }
-            if *sent == response {
-                return None;
-            }
+        }
+        if self.sent.as_ref() == Some(&response) {
+            return None;
         }
         let data = TopicEvent {
             topic: &self.name,
@@ -169,15 +200,20 @@ impl TopicStream {
         }
         let mut events = Vec::new();
         for watched in &mut self.topics {
-            // A drain proceeds without writes.
-            if !is_due && !matches!(watched.topic, Topic::Drain(_)) {
-                continue;
-            }
+            // A drain proceeds without writes, and an operator waits for it.
+            let is_drain = matches!(watched.topic, Topic::Drain(_));
+            watched.is_due |= is_due;
             // The event repeats the revision, which does not count such a change.
-            if has_provisional_change && watched.topic == Topic::Revision {
+            if has_provisional_change && watched.topic.is_signal() {
                 watched.sent = None;
             }
-            let response = watched.topic.read(&self.operations, &self.caller).await;
+            let started = Instant::now();
+            if !is_drain && (!watched.is_due || started < watched.rests_until) {
+                continue;
+            }
+            let response = watched.read(&self.operations, &self.caller, revision).await;
+            watched.is_due = false;
+            watched.rests_until = started + (started.elapsed() * REST_FACTOR).min(REFRESH_INTERVAL);
             let response = response.unwrap_or_else(|error| TopicResponse::Failure {
                 status: error.code().status().as_u16(),
                 detail: error.to_string(),
@@ -197,8 +233,8 @@ pub(in crate::protocol::api) fn has_topic(name: &str) -> bool {
     }
 }
 
-/// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS` and `revision`, at most four events per
-/// second each. `last_id` is the `Last-Event-ID` of the client.
+/// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT` and `revision`, at most
+/// four events per second each. `last_id` is the `Last-Event-ID` of the client.
 pub(in crate::protocol::api) fn subscribe(
     api: &InstanceApi,
     caller: Caller,
@@ -210,11 +246,15 @@ pub(in crate::protocol::api) fn subscribe(
             name: name.to_owned(),
             topic: Topic::parse(name)?,
             sent: None,
+            is_due: false,
+            rests_until: Instant::now(),
+            filter: None,
         })
     };
     let topics: Option<Vec<_>> = topics.split(',').map(parse).collect();
     let Some(topics) = topics.filter(|topics| topics.len() <= MAX_TOPICS) else {
-        let expected = "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`";
+        let expected =
+            "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT`";
         return Err(ApiError::field("topics", expected));
     };
     let permits = api.limits.topic_streams.clone();

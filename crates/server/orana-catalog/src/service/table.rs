@@ -1,0 +1,95 @@
+//! The services of a snapshot, indexed so that a request for one service or application need not look at the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_core::NamespaceId;
+
+use super::{Service, ServiceId};
+
+/// Cheap to clone, because a snapshot may still hold the table when the next one changes it.
+#[derive(Clone, Default)]
+pub(super) struct ServiceTable {
+    /// In the order of [`ServiceId::sort_key`].
+    pub(super) sorted: Arc<[Arc<Service>]>,
+    /// The number of services in each namespace that has some.
+    pub(super) counts: BTreeMap<NamespaceId, usize>,
+    /// The services that each application provides, or has registered a consumer of.
+    by_application: BTreeMap<Arc<str>, Arc<BTreeSet<ServiceId>>>,
+}
+
+fn position(services: &[Arc<Service>], id: &ServiceId) -> Result<usize, usize> {
+    services.binary_search_by(|service| service.id.sort_key().cmp(&id.sort_key()))
+}
+
+fn applications(service: &Service) -> impl Iterator<Item = &Arc<str>> {
+    service.provided_by.union(&service.called_by)
+}
+
+impl ServiceTable {
+    pub(super) fn named(&self, name: &str) -> &[Arc<Service>] {
+        let start = self.sorted.partition_point(|service| service.id.interface() < name);
+        let end = self.sorted.partition_point(|service| service.id.interface() <= name);
+        &self.sorted[start..end]
+    }
+
+    pub(super) fn involving<'t>(&'t self, application: &str) -> impl Iterator<Item = &'t Arc<Service>> + use<'t> {
+        let ids = self.by_application.get(application).into_iter();
+        ids.flat_map(|ids| ids.iter())
+            .filter_map(|id| self.sorted.get(position(&self.sorted, id).ok()?))
+    }
+
+    /// Removes those of `removed` that the table has, and then adds `added`.
+    pub(super) fn replace(&mut self, removed: &[Arc<Service>], mut added: Vec<Arc<Service>>) {
+        let previous = self.sorted.clone();
+        let gone = removed
+            .iter()
+            .filter_map(|service| position(&previous, &service.id).ok());
+        let gone = BTreeSet::from_iter(gone);
+        for index in &gone {
+            self.unindex(&previous[*index]);
+        }
+
+        // A merge by positions, because comparing the names of all services would cost far more than copying them.
+        added.sort_unstable_by(|one, other| one.id.sort_key().cmp(&other.id.sort_key()));
+        let kept = |range: std::ops::Range<usize>| {
+            let positions = range.filter(|index| !gone.contains(index));
+            positions.map(|index| previous[index].clone())
+        };
+        let mut merged = Vec::with_capacity(previous.len() + added.len());
+        let mut copied = 0;
+        for service in added {
+            let (Ok(next) | Err(next)) = position(&previous, &service.id);
+            merged.extend(kept(copied..next));
+            copied = next;
+            self.index(&service);
+            merged.push(service);
+        }
+        merged.extend(kept(copied..previous.len()));
+        self.sorted = merged.into();
+    }
+
+    fn index(&mut self, service: &Service) {
+        *self.counts.entry(service.id.namespace.clone()).or_default() += 1;
+        for application in applications(service) {
+            let ids = self.by_application.entry(application.clone()).or_default();
+            Arc::make_mut(ids).insert(service.id.clone());
+        }
+    }
+
+    fn unindex(&mut self, service: &Service) {
+        if let Some(count) = self.counts.remove(&service.id.namespace)
+            && count > 1
+        {
+            self.counts.insert(service.id.namespace.clone(), count - 1);
+        }
+        for application in applications(service) {
+            if let Some(ids) = self.by_application.get_mut(application) {
+                Arc::make_mut(ids).remove(&service.id);
+                if ids.is_empty() {
+                    self.by_application.remove(application);
+                }
+            }
+        }
+    }
+}

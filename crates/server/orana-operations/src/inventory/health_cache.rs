@@ -1,0 +1,181 @@
+//! Shares the health of services among all viewers.
+//!
+//! An entry knows no caller: each request selects the services that its caller may see, and only then looks them up.
+//! A write to a service or to its rules invalidates the entry at once. Subscribers come and go without a write, so
+//! an entry also expires (see `reuse.rs`). Drains never read this cache; they ask the members for each decision.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use ahash::RandomState;
+use orana_catalog::{Service, ServiceId};
+use orana_member::panic_policy::Mutex;
+use tokio::sync::Semaphore;
+
+use super::service_health::ServiceHealth;
+use crate::governance::{RuleIndex, RuleRevisions};
+use crate::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
+use crate::{OperationResult, Operations};
+
+/// The health of further services is computed for each request.
+const MAX_ENTRIES: usize = 100_000;
+
+pub(crate) struct HealthCache {
+    entries: Mutex<HashMap<ServiceId, Arc<CachedHealth>, RandomState>>,
+    /// Lets one request at a time compute many services, so that concurrent viewers find its results.
+    bulk_permit: Semaphore,
+}
+
+struct CachedHealth {
+    health: Arc<ServiceHealth>,
+    rules: Option<RuleRevisions>,
+    /// When the members were asked for the subscribers.
+    read_at: Instant,
+}
+
+impl Default for HealthCache {
+    fn default() -> HealthCache {
+        HealthCache {
+            entries: Mutex::default(),
+            bulk_permit: Semaphore::new(1),
+        }
+    }
+}
+
+impl CachedHealth {
+    fn has_all_writes(&self, service: &Service, book: &RuleIndex) -> bool {
+        self.health.service.serial == service.serial
+            && self.rules == book.revisions_for(service)
+            && self.health.rule_keys == book.keys_for(service)
+    }
+}
+
+impl HealthCache {
+    /// For each service, its health if that may still be shown.
+    fn find(&self, book: &RuleIndex, services: &[Arc<Service>], now: Instant) -> Vec<Option<Arc<ServiceHealth>>> {
+        let known: Vec<Option<Arc<CachedHealth>>> = {
+            let entries = self.entries.lock();
+            services
+                .iter()
+                .map(|service| entries.get(&service.id).cloned())
+                .collect()
+        };
+        let subscribers = known.iter().flatten().map(|cached| cached.health.subscribers.len());
+        let max_age = reuse_time(services.len() + subscribers.sum::<usize>());
+        let reuse = |(service, cached): (&Arc<Service>, Option<Arc<CachedHealth>>)| {
+            let cached = cached.filter(|cached| now.saturating_duration_since(cached.read_at) < max_age)?;
+            cached.has_all_writes(service, book).then(|| cached.health.clone())
+        };
+        services.iter().zip(known).map(reuse).collect()
+    }
+
+    pub(super) fn insert(&self, book: &RuleIndex, health: &Arc<ServiceHealth>, read_at: Instant) {
+        let cached = Arc::new(CachedHealth {
+            health: health.clone(),
+            rules: book.revisions_for(&health.service),
+            read_at,
+        });
+        let id = &health.service.id;
+        let mut entries = self.entries.lock();
+        if entries.len() < MAX_ENTRIES || entries.contains_key(id) {
+            entries.insert(id.clone(), cached);
+        }
+    }
+
+    /// Frees the entries that no request can use anymore.
+    pub(crate) fn prune(&self, now: Instant) {
+        let mut entries = self.entries.lock();
+        entries.retain(|_, cached| now < cached.read_at + MAX_REUSE_TIME);
+    }
+}
+
+impl Operations {
+    /// The health of these services, in their order. It reflects every write, but in a large registry its
+    /// subscribers can be a few seconds old.
+    pub(super) async fn shared_health(
+        self: &Arc<Self>,
+        book: &Arc<RuleIndex>,
+        services: Vec<Arc<Service>>,
+    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
+        let now = Instant::now();
+        let services: Arc<[Arc<Service>]> = services.into();
+        let find = || {
+            let book = book.clone();
+            let services = services.clone();
+            self.blocking(move |operations| Ok(operations.health.find(&book, &services, now)))
+        };
+        let mut found = find().await?;
+        let mut _permit = None;
+        if found.iter().filter(|health| health.is_none()).count() >= MIN_SHARED_ITEMS {
+            // The semaphore is never closed.
+            _permit = self.health.bulk_permit.acquire().await.ok();
+            found = find().await?;
+        }
+
+        let mut missing = Vec::new();
+        for (service, health) in services.iter().zip(&found) {
+            if health.is_none() {
+                missing.push(service.clone());
+            }
+        }
+        let mut computed = self.compute_health(book, missing).await?.into_iter();
+        let complete = found.into_iter().map(|health| health.or_else(|| computed.next()));
+        Ok(complete.flatten().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use orana_catalog::Snapshot;
+
+    use super::*;
+    use crate::fixture::{FixtureNode, snapshot_of_nodes};
+
+    const SERVICES: usize = 1_000;
+
+    fn registry(rules: &[&str]) -> Snapshot {
+        let providers = (0..SERVICES).map(|number| FixtureNode::of_url(&format!("dubbo://h:1/a.S{number}")));
+        let rules = rules.iter().map(|key| FixtureNode {
+            path: format!("/dubbo/config/dubbo/{key}"),
+            data: Some(b"enabled: true".to_vec()),
+        });
+        snapshot_of_nodes(providers.chain(rules))
+    }
+
+    #[test]
+    fn health_is_shared_until_it_is_old_or_a_write_concerns_it() {
+        let snapshot = registry(&[]);
+        let book = RuleIndex::read(snapshot.state.clone());
+        let start = Instant::now();
+        let cache = HealthCache::default();
+        for service in snapshot.services.iter() {
+            let health = ServiceHealth::new(service.clone(), Vec::new(), Vec::new(), Arc::default());
+            cache.insert(&book, &Arc::new(health), start);
+        }
+        let shared = |book: &RuleIndex, services: &[Arc<Service>], millis| {
+            let found = cache.find(book, services, start + Duration::from_millis(millis));
+            found.iter().flatten().count()
+        };
+
+        assert_eq!(shared(&book, &snapshot.services, 999), SERVICES);
+        assert_eq!(shared(&book, &snapshot.services, 1_000), 0, "too old");
+        assert_eq!(
+            shared(&book, &snapshot.services[..10], 0),
+            0,
+            "a small request is exact"
+        );
+
+        let changed = registry(&["a.S7::.configurators"]);
+        let with_rule = RuleIndex::read(changed.state);
+        assert_eq!(shared(&with_rule, &snapshot.services, 0), SERVICES - 1);
+        let mut one_rebuilt = snapshot.services.to_vec();
+        one_rebuilt[3] = changed.services[3].clone();
+        assert_eq!(shared(&book, &one_rebuilt, 0), SERVICES - 1);
+
+        cache.prune(start + MAX_REUSE_TIME);
+        assert!(cache.entries.lock().is_empty());
+    }
+}

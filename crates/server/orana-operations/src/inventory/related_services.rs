@@ -1,0 +1,81 @@
+//! Finds the services of an application without looking at all services. The snapshot knows what the application has
+//! registered, and the members know what its clients subscribe to.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_catalog::{ClientScope, Service, Snapshot, SubscriptionTarget};
+use orana_core::registry::tree;
+
+use crate::Operations;
+
+/// The services behind a subscription.
+fn subscribed_services(snapshot: &Snapshot, subject: &SubscriptionTarget) -> Vec<Arc<Service>> {
+    let is_public_application = |service: &&Arc<Service>| {
+        let directory = service.id.directory();
+        directory.namespace.is_public() && tree::is_application_directory(&directory.path)
+    };
+    match subject {
+        SubscriptionTarget::List { directory, .. } => snapshot.in_directory(directory).cloned().collect(),
+        SubscriptionTarget::AllApplications => snapshot
+            .services
+            .iter()
+            .filter(is_public_application)
+            .cloned()
+            .collect(),
+        SubscriptionTarget::Config(_) | SubscriptionTarget::Node(_) => Vec::new(),
+    }
+}
+
+/// Those that the caller may see, each once, in the order of the snapshot.
+fn visible(mut services: Vec<Arc<Service>>, caller: &Caller, namespace: Option<&str>) -> Vec<Arc<Service>> {
+    services.sort_unstable_by(|one, other| one.id.sort_key().cmp(&other.id.sort_key()));
+    services.dedup_by_key(|service| service.serial);
+    services
+        .retain(|service| namespace.is_none_or(|name| *service.id.namespace == *name) && service.is_visible(caller));
+    services
+}
+
+impl Operations {
+    /// The services that one of these applications may call. Their health tells which ones it does call.
+    pub(super) async fn possible_callees(
+        &self,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        applications: &BTreeSet<Arc<str>>,
+        namespace: Option<&str>,
+    ) -> Vec<Arc<Service>> {
+        let mut services = Vec::new();
+        for name in applications {
+            let called = snapshot
+                .involving(name)
+                .filter(|service| service.called_by.contains(name));
+            services.extend(called.cloned());
+        }
+        let members = self
+            .catalog
+            .clients(ClientScope::Applications(applications.clone()))
+            .await;
+        for report in members.into_iter().filter_map(|member| member.report) {
+            for subject in &report.subjects {
+                services.extend(subscribed_services(snapshot, subject));
+            }
+        }
+        visible(services, caller, namespace)
+    }
+
+    /// The services that an application provides, and its [`Operations::possible_callees`].
+    pub(super) async fn services_around(
+        &self,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        application: &str,
+        namespace: Option<&str>,
+    ) -> Vec<Arc<Service>> {
+        let names = BTreeSet::from([Arc::from(application)]);
+        let mut services = self.possible_callees(snapshot, caller, &names, namespace).await;
+        services.extend(snapshot.involving(application).cloned());
+        visible(services, caller, namespace)
+    }
+}
