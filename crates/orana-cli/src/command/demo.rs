@@ -5,6 +5,7 @@
 mod configs;
 mod dubbo_shop;
 mod environment;
+mod fleet;
 mod plain_clients;
 
 use std::fmt::Display;
@@ -39,6 +40,9 @@ const START_ATTEMPTS: usize = 5;
 /// The arguments of `orana demo`.
 #[derive(Args)]
 pub(crate) struct DemoCommand {
+    /// Adds a large fleet to production: 3,000 services, 30,000 instances, 2,000 clients and 5,000 configs
+    #[arg(long)]
+    large: bool,
     #[command(flatten)]
     output: OutputArgs,
 }
@@ -109,6 +113,12 @@ impl DemoCommand {
                 plain_clients::start(&environment)
             )?);
         }
+        let _fleet = if self.large {
+            let production = Environment::new(&STAGES[0], addresses);
+            Some(Box::pin(fleet::start(&api, &production)).await?)
+        } else {
+            None
+        };
         misroute_cart(&api).await?;
         if self.output.is_structured() {
             self.output.print_item(addresses)?;

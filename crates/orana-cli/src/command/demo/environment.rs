@@ -76,6 +76,14 @@ pub(super) struct Environment<'a> {
     pub(super) server: &'a DemoAddresses,
 }
 
+/// The address itself, if this system can bind it.
+pub(super) fn local_or_localhost(host: Ipv4Addr) -> Ipv4Addr {
+    match TcpListener::bind((host, 0)) {
+        Ok(_) => host,
+        Err(_) => Ipv4Addr::LOCALHOST,
+    }
+}
+
 impl Stage {
     pub(super) fn is_production(&self) -> bool {
         self.id == PUBLIC
@@ -89,11 +97,7 @@ impl<'a> Environment<'a> {
 
     /// The address of the host with this number, below 50. Some systems have only 127.0.0.1.
     pub(super) fn host(&self, machine: u8) -> Ipv4Addr {
-        let host = Ipv4Addr::new(127, 0, 0, self.stage.network + machine);
-        match TcpListener::bind((host, 0)) {
-            Ok(_) => host,
-            Err(_) => Ipv4Addr::LOCALHOST,
-        }
+        local_or_localhost(Ipv4Addr::new(127, 0, 0, self.stage.network + machine))
     }
 
     /// The address of the server for a Nacos client.
