@@ -28,8 +28,10 @@ use self::testbed::Testbed;
 use crate::benchmark::RunSize;
 
 /// The runs of the complete report.
-const REPORTED_RUNS: [&[&str]; 2] = [
-    &["--phases=cold-start,memory,change,rolling,restart,overload"],
+const REPORTED_RUNS: [&[&str]; 3] = [
+    &["--phases=cold-start,change,rolling,restart,overload"],
+    // After a cold start, additional processes would fit into the memory that the allocator has kept.
+    &["--phases=memory"],
     &["--phases=failover", "--members=3"],
 ];
 

@@ -321,6 +321,19 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="OranaClientsRejected", severity="warning", job="orana", instance="a"}'}
 
+  # A reconnect storm of two minutes is silent.
+  - name: OranaOverloaded
+    interval: 1m
+    input_series:
+      - {series: 'orana_scheduling_delay_seconds{job="orana", instance="a"}', values: 0 1 1 0x17}
+      - {series: 'orana_client_requests_shed_total{job="orana", instance="a"}', values: 0 500x8 510+10x10}
+    promql_expr_test:
+      - {eval_time: 7m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 17m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaOverloaded", severity="warning", job="orana", instance="a"}'}
+
   # A few errors of a quiet protocol are silent.
   - name: OranaRequestsFail
     interval: 1m

@@ -199,6 +199,14 @@ groups:
           summary: 'Member {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections or open files.'
           runbook: docs/operate/monitoring.md#oranaconnectionsnearlimit
 
+      - alert: OranaOverloaded
+        expr: orana_scheduling_delay_seconds >= 0.5 or rate(orana_client_requests_shed_total[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Member {{ $labels.instance }} has too little CPU for its clients.'
+          runbook: docs/operate/monitoring.md#oranaoverloaded
+
       - alert: OranaClientsRejected
         expr: rate(orana_client_connections_rejected_total[2m]) + rate(orana_client_requests_rejected_total[2m]) > 0
         for: 5m

@@ -135,16 +135,15 @@ impl Operation {
 fn summarize(requests: &[TimedRequest]) -> Result<Figures> {
     let mut figures = Figures::default();
     for operation in Operation::ALL {
-        // A quick rejection must not improve the percentiles, and a timeout must worsen them.
+        // A rejection must not improve the percentiles, so it counts like a timeout.
         let latencies: Vec<_> = requests
             .iter()
             .filter(|request| request.operation == operation)
-            .filter(|request| matches!(request.error, None | Some(CallError::Timeout)))
-            .map(|request| request.latency)
+            .map(|request| request.error.map_or(request.latency, |_| RESPONSE_LIMIT))
             .collect();
         let name = format!("bystander {} p50 / p99, ms", operation.name());
         if latencies.is_empty() {
-            figures.add(name, "no successful request");
+            figures.add(name, "no request");
             continue;
         }
         let histogram = LatencyHistogram::of(latencies)?;

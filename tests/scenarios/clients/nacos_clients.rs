@@ -6,7 +6,8 @@ use anyhow::{Context, Result, ensure};
 use orana_tests::clients::http;
 use orana_tests::interop::{
     dubbo::{DubboApplication, DubboRelease},
-    nacos_sdk::{JAVA_1, JAVA_3, NacosSdk, PYTHON_HTTP},
+    nacos_sdk::{GO, JAVA_1, JAVA_2, JAVA_3, NacosSdk, PYTHON, PYTHON_HTTP},
+    program::InteropProgram,
 };
 use orana_tests::{
     ServerProduct, ServerSetup, TestScenario, TestServer, TreeClient, run_scenario, scenario::eventually, tier,
@@ -85,7 +86,7 @@ fn clients_of_all_versions_see_each_other() {
 
 /// The Java client for HTTP offers gzip, and a longer list is compressed for it.
 fn read_compressed_list(http_port: u16, java1: &mut NacosSdk) -> Result<()> {
-    let ports = [1, 2, 3, 4, 5, 6];
+    let ports = [1, 2, 3, 4, 5, 6, 7, 8];
     for port in ports {
         let path = format!("/nacos/v1/ns/instance?serviceName=cart&ip=127.0.0.1&port={port}");
         ensure!(http::request(http_port, "POST", &path, "", "")?.0 == 200);
@@ -96,6 +97,60 @@ fn read_compressed_list(http_port: u16, java1: &mut NacosSdk) -> Result<()> {
     let selected = java1.selected_ports("cart")?;
     ensure!(selected.len() == ports.len(), "the client has read {selected:?}");
     Ok(())
+}
+
+#[tier(interop)]
+fn each_grpc_client_reads_large_lists_in_the_encoding_that_it_accepts() {
+    const METADATA_BYTES: usize = 30_000;
+    run_scenario("nacos-compression", 2, |scenario| {
+        let (server, address) = start_server(scenario)?;
+        let http_port = server.admin().port();
+        let pushed_bytes = || -> Result<usize> {
+            let (_, metrics) = http::request(http_port, "GET", "/metrics", "", "")?;
+            let value = metrics
+                .lines()
+                .find_map(|line| line.strip_prefix("orana_nacos_pushed_bytes_total "));
+            Ok(value.context("no metric for pushed bytes")?.parse()?)
+        };
+        let java32 = orana_tests::JavaProgram {
+            project: "nacos32",
+            ..JAVA_3
+        };
+        let programs: [(&str, &dyn InteropProgram, bool); 5] = [
+            ("java2", &JAVA_2, true),
+            ("java3", &JAVA_3, true),
+            ("java32", &java32, true),
+            ("go", &GO, false),
+            ("python", &PYTHON, true),
+        ];
+        let routes = "r".repeat(METADATA_BYTES);
+        for (name, program, accepts_gzip) in programs {
+            let register = |port: u16| {
+                let instance = format!("serviceName={name}&ip=127.0.0.1&port={port}&metadata=routes%3D{routes}");
+                let (status, body) =
+                    http::request(http_port, "POST", &format!("/nacos/v1/ns/instance?{instance}"), "", "")?;
+                ensure!(status == 200, "{body}");
+                Ok(())
+            };
+            let mut sdk = NacosSdk::start(scenario, program, name, &address, None)?;
+            register(1)?;
+            let before = pushed_bytes()?;
+            sdk.subscribe(name)?;
+            ensure!(sdk.selected_ports(name)? == [1], "{name} cannot read the response");
+
+            register(2)?;
+
+            sdk.wait_for_ports(name, &[1, 2])?;
+            ensure!(
+                sdk.metadata(name, 2, "routes")? == routes,
+                "{name} cannot read the push"
+            );
+            let bytes = pushed_bytes()? - before;
+            ensure!((bytes < METADATA_BYTES) == accepts_gzip, "{name} has got {bytes} bytes");
+            sdk.peer().process().kill()?;
+        }
+        Ok(())
+    });
 }
 
 #[tier(releases)]

@@ -100,12 +100,21 @@ fn all_ports_share_the_limits_of_connections() {
             }
             server.expect_warning(rejected, limit)?;
         }
-        let (status, reason) = http::request(server.ports.http, "GET", "/v1/status", "", "")?;
+        let (status, reason) = http::request(server.ports.http, "GET", "/v1/instances/shop", "", "")?;
         ensure!(
             status == 503 && reason.contains("`max-connections`"),
             "{status} {reason}"
         );
-        for probe in ["/health/live", "/nacos/actuator/health"] {
+        // Applications that keep reconnecting to their own port cannot take the connections for operators and probes.
+        let reconnecting = (0..100).map(|_| PortClient::connect(TestedPort::Nacos, server.ports, 4));
+        let _reconnecting = reconnecting.collect::<Result<Vec<_>>>()?;
+        for probe in [
+            "/health/live",
+            "/nacos/actuator/health",
+            "/v1/status",
+            "/v1/clients",
+            "/services",
+        ] {
             ensure!(
                 http::request(server.ports.http, "GET", probe, "", "")?.0 == 200,
                 "{probe}"
@@ -114,6 +123,52 @@ fn all_ports_share_the_limits_of_connections() {
         ensure!(!held.iter_mut().any(PortClient::is_closed));
         held.clear();
         eventually(TIMEOUT, || server.greet(TestedPort::ZooKeeper, 1).map(drop))
+    });
+}
+
+#[tier(basic)]
+fn equal_long_polls_share_their_subscriptions_and_each_gets_its_response() {
+    run_scenario("admission-long-polls", 0, |scenario| {
+        let server = Server::start(scenario, &[])?;
+        let poll = |host: u8| {
+            // Each client has the keys in another order.
+            let keys = (0..200).map(|number| format!("key{}%02G%02%01", (number + usize::from(host)) % 200));
+            let form = format!("Listening-Configs={}", String::from_iter(keys));
+            let head = format!(
+                "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nLong-Pulling-Timeout: 100000\r\n\
+                 Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n",
+                form.len()
+            );
+            let mut client = PortClient::connect(TestedPort::Nacos, server.ports, host)?;
+            client.send([head, form].concat().as_bytes());
+            let listeners = "/v1/configs/public/G/key7/listeners";
+            eventually(TIMEOUT, || {
+                let (_, listed) = http::request(server.ports.http, "GET", listeners, "", "")?;
+                ensure!(listed.contains(&format!("127.9.0.{host}")), "{listed}");
+                Ok(())
+            })?;
+            anyhow::Ok(client)
+        };
+        let mut clients = vec![poll(1)?];
+        let of_one = server.metric("subscription_bytes")?;
+        for host in 2..=5 {
+            clients.push(poll(host)?);
+        }
+        ensure!(of_one > 0 && server.metric("subscription_bytes")? == of_one);
+
+        let publish = "/nacos/v1/cs/configs?dataId=key7&group=G&content=new";
+        ensure!(http::request(server.ports.nacos, "POST", publish, "", "")?.0 == 200);
+
+        for client in &mut clients {
+            let mut response = Vec::new();
+            while !response.ends_with(b"key7%02G%01") {
+                response.extend(client.read(1)?);
+            }
+        }
+        eventually(TIMEOUT, || {
+            ensure!(server.metric("subscription_bytes")? == 0);
+            Ok(())
+        })
     });
 }
 

@@ -90,6 +90,9 @@ impl ClientContext {
 
     /// Waits until another socket may be opened. The permit must live as long as the socket.
     pub(super) async fn reserve_socket(&self) -> OwnedSemaphorePermit {
+        if self.sockets.available_permits() == 0 {
+            self.record(Incident::SocketWait);
+        }
         let permit = Arc::clone(&self.sockets).acquire_owned().await;
         permit.expect("the semaphore is never closed")
     }

@@ -32,6 +32,8 @@ pub(crate) enum Incident {
     /// A connection was refused, or closed during its setup.
     ConnectFailure,
     Reconnect,
+    /// The load generator was at its limit of open files, so the server saw a gentler storm than real clients cause.
+    SocketWait,
     /// The process started without one of its configs.
     MissedConfig,
     /// Spring Cloud Alibaba would have exited.
@@ -66,6 +68,7 @@ impl fmt::Display for Incident {
             Incident::RequestTimeout => f.write_str("timeouts of requests"),
             Incident::HealthCheckTimeout => f.write_str("timeouts of health checks"),
             Incident::ConnectTimeout => f.write_str("timeouts of connection attempts"),
+            Incident::SocketWait => f.write_str("waits of the load generator for a free socket"),
             Incident::LoginTimeout => f.write_str("timeouts of logins"),
             Incident::ErrorResponse { code } => write!(f, "error responses with code {code}"),
             Incident::BrokenCall => f.write_str("calls that ended without a response"),

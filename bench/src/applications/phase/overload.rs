@@ -16,7 +16,7 @@ use orana_wire::nacos::setup::ConnectionPurpose;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::applications::client::{ClientIdentity, Incident, REQUEST_TIMEOUT, StandaloneClient};
+use crate::applications::client::{ClientIdentity, Incident, REQUEST_TIMEOUT, ServerMessage, StandaloneClient};
 use crate::applications::plan::{self, ServiceId};
 use crate::applications::result::Figures;
 use crate::applications::testbed::Testbed;
@@ -216,7 +216,11 @@ impl OverloadClient {
                 rpc.request_once(&request, REQUEST_TIMEOUT).await
             }
         };
-        response.is_ok()
+        response.is_ok_and(|response| match response.message {
+            // The service has instances, so an empty list is a wrong answer.
+            ServerMessage::List(list) => list.instances.digest != 0,
+            ServerMessage::Other(_) => kind == RequestKind::Registration,
+        })
     }
 }
 

@@ -48,6 +48,8 @@ struct Subscription {
 struct SubscriptionState {
     redo: RedoState,
     list: Option<Arc<InstanceSet>>,
+    /// Set after a reconnect, until a push confirms or replaces the list.
+    awaits_push: bool,
     pushes: usize,
 }
 
@@ -135,7 +137,7 @@ impl NamingClient {
         entries.iter().all(|subscription| {
             let state = subscription.state.lock();
             let is_right = |list: &Arc<InstanceSet>| expected.is_right(subscription.service, list);
-            state.list.as_ref().is_some_and(is_right)
+            !state.awaits_push && state.list.as_ref().is_some_and(is_right)
         })
     }
 
@@ -164,12 +166,20 @@ impl NamingClient {
 }
 
 impl ClientListener for Subscriptions {
+    fn on_connected(&self) {
+        for subscription in &self.entries {
+            let mut state = subscription.state.lock();
+            state.awaits_push = state.list.is_some();
+        }
+    }
+
     fn on_list_push(&self, push: &ListMessage) {
         let Some(subscription) = self.entries.iter().find(|entry| entry.name == push.service) else {
             return;
         };
         let mut state = subscription.state.lock();
         state.pushes += 1;
+        state.awaits_push = false;
         if let Some(old) = state.list.replace(Arc::clone(&push.instances)) {
             self.expected
                 .note_replacement(subscription.service, &old, &push.instances);
@@ -182,6 +192,7 @@ impl Subscription {
         let state = SubscriptionState {
             redo: RedoState::NotRequested,
             list: None,
+            awaits_push: false,
             pushes: 0,
         };
         Subscription {

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_core::Timestamp;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, State, Zxid};
-use ring::digest;
+use ring::{digest, hmac};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
@@ -87,7 +87,7 @@ pub struct Account {
     pub by_certificate: bool,
     salt: String,
     cost: (u32, u32),
-    /// Argon2id of the password, or SHA-256 of the token.
+    /// Derived from the password with Argon2id, or SHA-256 of the token.
     pub(crate) hash: String,
     /// The secret of SASL DIGEST-MD5, which is as good as the password.
     pub(crate) digest_md5: Option<[u8; 16]>,
@@ -134,7 +134,7 @@ pub(crate) fn is_same_secret(one: &str, other: &str) -> bool {
 
 impl Record for Account {
     const AREA: Area = Area::Accounts;
-    const VERSION: u8 = 1;
+    const VERSION: u8 = 2;
 }
 
 impl Account {
@@ -207,13 +207,13 @@ impl Account {
         self.digest_md5.is_some()
     }
 
-    /// Sets the password, which ends all sessions of the user. Computes two slow hashes.
+    /// Sets the password, which ends all sessions of the user. Computes one slow hash.
     pub(crate) fn set_password(&mut self, password: &str, with_digest_md5: bool) -> io::Result<SessionKey> {
         self.salt = random_text()?;
         self.cost = HASH_COST;
-        self.hash = URL_SAFE_NO_PAD.encode(self.slow_hash(password, "")?);
+        let (hash, key) = self.derive_secrets(password)?;
+        self.hash = hash;
         self.digest_md5 = with_digest_md5.then(|| digest_md5::secret(&self.name, password));
-        let key = self.derive_session_key(password)?;
         self.session_key = Some(key.public_half());
         Ok(key)
     }
@@ -238,26 +238,25 @@ impl Account {
         Ok(token)
     }
 
-    /// Computes one slow hash.
-    pub(crate) fn has_password(&self, password: &str) -> bool {
-        self.slow_hash(password, "")
-            .is_ok_and(|hash| is_same_secret(&URL_SAFE_NO_PAD.encode(hash), &self.hash))
+    /// Returns the key for the user's session tokens, or `None` if the password is wrong. Computes one slow hash.
+    pub(crate) fn unlock(&self, password: &str) -> io::Result<Option<SessionKey>> {
+        let (hash, key) = self.derive_secrets(password)?;
+        Ok(is_same_secret(&hash, &self.hash).then_some(key))
     }
 
-    /// Computes one slow hash. It has its own salt, so the stored hash does not lead to the key.
-    pub(crate) fn derive_session_key(&self, password: &str) -> io::Result<SessionKey> {
-        SessionKey::of_seed(&self.slow_hash(password, " ticket key")?)
-    }
-
-    fn slow_hash(&self, password: &str, purpose: &str) -> io::Result<[u8; 32]> {
+    /// Derives the stored hash and the session key from one slow hash, as SCRAM does (RFC 5802, section 3). Neither
+    /// leads to the other, and a guess at either costs the slow hash.
+    fn derive_secrets(&self, password: &str) -> io::Result<(String, SessionKey)> {
         let failed = |error: argon2::Error| io::Error::other(format!("cannot hash the password: {error}"));
         let cost = Params::new(self.cost.0, self.cost.1, 1, None).map_err(failed)?;
-        let salt = [&self.salt, purpose].concat();
-        let mut hash = [0; 32];
+        let mut salted = [0; 32];
         Argon2::new(Algorithm::Argon2id, Version::V0x13, cost)
-            .hash_password_into(password.as_bytes(), salt.as_bytes(), &mut hash)
+            .hash_password_into(password.as_bytes(), self.salt.as_bytes(), &mut salted)
             .map_err(failed)?;
-        Ok(hash)
+        let salted = hmac::Key::new(hmac::HMAC_SHA256, &salted);
+        let hash = URL_SAFE_NO_PAD.encode(hmac::sign(&salted, b"stored hash"));
+        let key = SessionKey::of_seed(hmac::sign(&salted, b"session key").as_ref())?;
+        Ok((hash, key))
     }
 
     /// Compares this copy with the stored account at the time `now`.

@@ -1,6 +1,6 @@
-//! The one place that runs slow hashes. Each takes 19 MiB and a processor, so they run one at a time.
+//! The one place that runs slow hashes. Each takes 19 MiB and a core, so only a few run at a time.
 //!
-//! Jobs wait in lanes, and only the first job of each lane waits for the processor. So a login waits for at most
+//! Jobs wait in lanes, and only the first job of each lane waits for a thread. So a login waits for at most
 //! one job of each other lane, however many guesses or changes of passwords are queued there. A waiting job
 //! belongs to a request, so the limits for connections and requests bound their number.
 
@@ -10,6 +10,10 @@ use std::sync::{Arc, Weak};
 
 use orana_member::panic_policy::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Bounds the memory of the hashes to 76 MiB. It does not follow the number of cores: after a restart, the hashes compete
+/// with the threads that serve clients, and a client that gets no login in time cannot start.
+const MAX_RUNNING: usize = 4;
 
 /// The jobs that wait behind each other.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,29 +25,43 @@ pub(crate) enum HashLane {
 }
 
 pub(crate) struct HashQueue {
-    cpu: Arc<Semaphore>,
+    threads: Arc<Semaphore>,
+    #[cfg(test)]
+    completed: std::sync::atomic::AtomicUsize,
     lanes: Mutex<HashMap<HashLane, Weak<Semaphore>>>,
 }
 
-/// The right to run one job.
-pub(crate) struct HashTurn {
-    _permits: [OwnedSemaphorePermit; 2],
+/// The first place in a lane. Its holder can still find that an earlier job has done its work, and leave without
+/// waiting for a thread.
+pub(crate) struct LanePlace<'q> {
+    queue: &'q HashQueue,
+    permit: OwnedSemaphorePermit,
 }
 
 impl HashQueue {
     pub(crate) fn new() -> HashQueue {
+        HashQueue::with_threads(MAX_RUNNING)
+    }
+
+    fn with_threads(threads: usize) -> HashQueue {
         HashQueue {
-            cpu: Arc::new(Semaphore::new(1)),
+            threads: Arc::new(Semaphore::new(threads)),
             lanes: Mutex::default(),
+            #[cfg(test)]
+            completed: Default::default(),
         }
     }
 
-    pub(crate) async fn wait(&self, lane: HashLane) -> io::Result<HashTurn> {
-        let in_lane = self.gate(lane).acquire_owned().await.map_err(io::Error::other)?;
-        let cpu = self.cpu.clone().acquire_owned().await.map_err(io::Error::other)?;
-        Ok(HashTurn {
-            _permits: [cpu, in_lane],
-        })
+    /// Waits until the earlier jobs of the lane have ended.
+    pub(crate) async fn enter(&self, lane: HashLane) -> io::Result<LanePlace<'_>> {
+        let permit = self.gate(lane).acquire_owned().await.map_err(io::Error::other)?;
+        Ok(LanePlace { queue: self, permit })
+    }
+
+    /// The number of jobs that have run.
+    #[cfg(test)]
+    pub(crate) fn completed(&self) -> usize {
+        self.completed.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     fn gate(&self, lane: HashLane) -> Arc<Semaphore> {
@@ -58,11 +76,15 @@ impl HashQueue {
     }
 }
 
-impl HashTurn {
-    /// The turn lasts until the job ends, also if its client disconnects.
+impl LanePlace<'_> {
+    /// Waits for a thread and runs the job. Place and thread are held until the job ends, also if its client disconnects.
     pub(crate) async fn run<T: Send + 'static>(self, job: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+        let thread = self.queue.threads.clone().acquire_owned().await;
+        let permits = (self.permit, thread.map_err(io::Error::other)?);
+        #[cfg(test)]
+        self.queue.completed.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let done = orana_member::panic_policy::spawn_blocking(move || {
-            let _turn = self;
+            let _permits = permits;
             job()
         });
         done.await.map_err(io::Error::other)
@@ -80,7 +102,7 @@ mod tests {
 
     #[tokio::test]
     async fn jobs_run_one_at_a_time_and_a_full_lane_delays_no_other() {
-        let queue = Arc::new(HashQueue::new());
+        let queue = Arc::new(HashQueue::with_threads(1));
         let running = Arc::new(AtomicUsize::new(0));
         let finished = Arc::new(Mutex::new(Vec::new()));
         let real = HashLane::Login("real".into());
@@ -91,14 +113,14 @@ mod tests {
             let running = running.clone();
             let finished = finished.clone();
             jobs.spawn(async move {
-                let turn = queue.wait(lane.clone()).await.unwrap();
+                let place = queue.enter(lane.clone()).await.unwrap();
                 let job = move || {
                     assert_eq!(running.fetch_add(1, SeqCst), 0);
                     std::thread::sleep(std::time::Duration::from_millis(1));
                     finished.lock().push(lane);
                     running.fetch_sub(1, SeqCst);
                 };
-                turn.run(job).await.unwrap();
+                place.run(job).await.unwrap();
             });
         }
         jobs.join_all().await;

@@ -34,8 +34,7 @@ pub enum Credentials {
 pub(crate) struct ConfirmedPassword {
     slow_hash: String,
     fast_hash: String,
-    /// Derived when the first client asks for a session token.
-    session_key: Option<SessionKey>,
+    session_key: SessionKey,
 }
 
 fn unavailable(error: impl ToString) -> AccessDenied {
@@ -89,10 +88,13 @@ impl AccessControl {
             return Ok((caller, None));
         };
         let key = match account.kind {
-            AccountKind::Token => SessionKey::of_token(password),
-            AccountKind::User => self.session_key(account, password).await,
+            AccountKind::Token => SessionKey::of_token(password).map_err(unavailable)?,
+            AccountKind::User => {
+                let key = self.with_confirmed(account, |known| known.session_key.clone());
+                // The password has changed since it was checked.
+                key.ok_or(AccessDenied::WrongCredentials)?
+            }
         };
-        let key = key.map_err(unavailable)?;
         let session_token = key.issue(account, wall_time());
         Ok((caller, Some(session_token)))
     }
@@ -149,12 +151,12 @@ impl AccessControl {
         password: String,
         with_digest_md5: bool,
     ) -> io::Result<(Account, SessionKey)> {
-        let turn = self.hashes.wait(HashLane::NewPassword).await?;
+        let place = self.hashes.enter(HashLane::NewPassword).await?;
         let job = move || {
             let key = user.set_password(&password, with_digest_md5)?;
             Ok((user, key))
         };
-        turn.run(job).await?
+        place.run(job).await?
     }
 
     async fn check_credentials(
@@ -254,8 +256,8 @@ impl AccessControl {
         if self.compare_with_confirmed(address, &user, &fast_hash)? {
             return Ok(user);
         }
-        let turn = self.hashes.wait(HashLane::Login(user.name.clone())).await;
-        let turn = turn.map_err(unavailable)?;
+        let place = self.hashes.enter(HashLane::Login(user.name.clone())).await;
+        let place = place.map_err(unavailable)?;
         // The jobs before this one may have confirmed the password, or used up the guesses.
         self.admit(address, name)?;
         if self.compare_with_confirmed(address, &user, &fast_hash)? {
@@ -265,18 +267,18 @@ impl AccessControl {
         let password = password.to_owned();
         // The job records its result, because its client may not wait for it.
         let job = move || {
-            if !user.has_password(&password) {
+            let Some(session_key) = user.unlock(&password).map_err(unavailable)? else {
                 return Err(control.record_failure(address, &user.name));
-            }
+            };
             let confirmed = ConfirmedPassword {
                 slow_hash: user.hash.clone(),
                 fast_hash,
-                session_key: None,
+                session_key,
             };
             control.confirmed.lock().insert(user.name.clone(), confirmed);
             Ok(user)
         };
-        turn.run(job).await.map_err(unavailable)?
+        place.run(job).await.map_err(unavailable)?
     }
 
     /// False until the slow hash has confirmed the present password once. After that, a wrong one is an error.
@@ -288,31 +290,10 @@ impl AccessControl {
         }
     }
 
-    fn with_confirmed<T>(&self, user: &Account, action: impl FnOnce(&mut ConfirmedPassword) -> T) -> Option<T> {
-        let mut confirmed = self.confirmed.lock();
-        let known = confirmed.get_mut(&user.name);
+    fn with_confirmed<T>(&self, user: &Account, action: impl FnOnce(&ConfirmedPassword) -> T) -> Option<T> {
+        let confirmed = self.confirmed.lock();
+        let known = confirmed.get(&user.name);
         known.filter(|known| known.slow_hash == user.hash).map(action)
-    }
-
-    /// `password` was checked.
-    async fn session_key(self: &Arc<Self>, user: &Account, password: &str) -> io::Result<SessionKey> {
-        let remembered = || self.with_confirmed(user, |known| known.session_key.clone()).flatten();
-        if let Some(key) = remembered() {
-            return Ok(key);
-        }
-        let turn = self.hashes.wait(HashLane::Login(user.name.clone())).await?;
-        if let Some(key) = remembered() {
-            return Ok(key);
-        }
-        let control = self.clone();
-        let user = user.clone();
-        let password = password.to_owned();
-        let job = move || {
-            let key = user.derive_session_key(&password)?;
-            control.with_confirmed(&user, |known| known.session_key = Some(key.clone()));
-            Ok(key)
-        };
-        turn.run(job).await?
     }
 }
 
@@ -324,7 +305,7 @@ mod tests {
 
     /// Eureka clients and some Nacos clients send their password with every request.
     #[tokio::test(flavor = "multi_thread")]
-    async fn only_the_first_check_of_a_password_needs_the_slow_hash() {
+    async fn concurrent_and_later_logins_of_an_account_share_one_slow_hash() {
         let dir = tempfile::tempdir().unwrap();
         let member = MemberHandle::start(MemberConfig::new(dir.path()), Default::default())
             .await
@@ -335,14 +316,28 @@ mod tests {
         let save = Command::of_server(CommandAction::WriteRecord(user.save()));
         member.propose(save).await.unwrap();
         let address = IpAddr::from([127, 0, 0, 1]);
-        assert!(control.check_password(address, "ann", "correct-horse").await.is_ok());
-
-        let _blocks_all_hashes = control.hashes.wait(HashLane::NewPassword).await.unwrap();
-        for (password, is_accepted) in [("correct-horse", true), ("guess", false)] {
-            let check = control.check_password(address, "ann", password);
-            let checked = tokio::time::timeout(Duration::from_secs(20), check).await;
-            assert_eq!(checked.expect("no wait for a hash").is_ok(), is_accepted);
+        let origin = ClientOrigin {
+            protocol: ProtocolKind::Nacos,
+            address,
+            is_loopback_port: false,
+            is_encrypted: true,
+            is_proxied: false,
+        };
+        let mut logins = tokio::task::JoinSet::new();
+        for _ in 0..20 {
+            let control = control.clone();
+            logins.spawn(async move { control.log_in(origin, "ann", "correct-horse").await.unwrap().1.unwrap() });
         }
+        for session_token in logins.join_all().await {
+            assert!(control.verify_session_token(&session_token).is_some());
+        }
+
+        assert_eq!(control.hashes.completed(), 1);
+        for (password, is_accepted) in [("correct-horse", true), ("guess", false)] {
+            let checked = control.check_password(address, "ann", password).await;
+            assert_eq!(checked.is_ok(), is_accepted);
+        }
+        assert_eq!(control.hashes.completed(), 1);
         member.stop(Duration::from_secs(20)).await;
     }
 }

@@ -143,7 +143,7 @@ impl InstanceObserver for ChangeFeed {
         }
     }
 
-    fn state_replaced(&self) {
+    fn state_replaced(&self, _: Zxid) {
         self.fork_replaced();
         self.configs.mark_all();
     }

@@ -32,9 +32,10 @@ mod subscriber;
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,
-    ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, MAX_CONFIG_BYTES, NewContent, Publication,
-    REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version, canary_history, check_permissions,
-    has_document, history, latest_attributes, latest_change, offered_document, recorded_writes, recorded_writes_at,
+    ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, ListenerSource, MAX_CONFIG_BYTES,
+    NewContent, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version,
+    canary_history, check_permissions, has_document, history, latest_attributes, latest_change, offered_document,
+    recorded_writes, recorded_writes_at,
 };
 pub use deregistration::{
     ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester,

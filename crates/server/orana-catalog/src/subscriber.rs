@@ -79,6 +79,8 @@ pub struct SubscriberReport {
     /// The addresses of the members whose clients may be reconnecting or between two polls, for example after a restart,
     /// each with the time until those clients are known again.
     pub members_missing_clients: Vec<(String, Duration)>,
+    /// Whether a member is too busy to let its missing clients subscribe again.
+    pub has_overloaded_member: bool,
 }
 
 /// One member's response to [`Query::Subscribers`].
@@ -86,6 +88,7 @@ pub struct SubscriberReport {
 struct MemberSubscribers {
     subscriptions: Vec<ClientSubscriptions>,
     missing_clients_for: Duration,
+    is_overloaded: bool,
 }
 
 /// A client that follows a configuration.
@@ -237,6 +240,7 @@ impl Catalog {
         let (responses, unresponsive_members) = self.query_members::<MemberSubscribers>(&query).await;
         let mut subscriptions = Vec::new();
         let mut members_missing_clients = Vec::new();
+        let has_overloaded_member = responses.iter().any(|(_, response)| response.is_overloaded);
         for (member, response) in responses {
             subscriptions.extend(response.subscriptions);
             if !response.missing_clients_for.is_zero() {
@@ -247,6 +251,7 @@ impl Catalog {
             by_directory: by_directory(subscriptions, directories.len()),
             unresponsive_members,
             members_missing_clients,
+            has_overloaded_member,
         }
     }
 
@@ -368,6 +373,7 @@ impl MemberQueryHandler for Catalog {
                 subscriptions: self.own_subscribers(&directories),
                 // Second, so that a client that has just left the subscriptions is counted here.
                 missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
+                is_overloaded: self.member.is_overloaded(Instant::now()),
             }),
             Query::Listeners(configs) => {
                 let by_config = configs.iter().map(|config| self.own_listeners(config));

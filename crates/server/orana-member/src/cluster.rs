@@ -20,12 +20,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::LeaseId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::{Notify, watch};
 
-use self::contact::{QuorumContact, RenewalResponse};
+use self::contact::{QuorumContact, RenewalReport, RenewalResponse};
 use self::fingerprint::MemberFingerprint;
 use self::formation::FormationStatus;
 use crate::cluster::membership::{ChangeError, MemberRole};
@@ -177,7 +176,7 @@ impl PeerService for ClusterMember {
                 method::STATUS => encode(&self.status()),
                 method::ADOPT => self.adopt(&decode(&body)?),
                 method::JOIN => encode(&self.add(decode(&body)?).await),
-                method::RENEW => encode(&self.renew(caller, &decode::<Vec<LeaseId>>(&body)?)),
+                method::RENEW => encode(&self.renew(caller, &decode(&body)?)),
                 method::READ_INDEX => encode(&self.raft.read_index().await?),
                 method::CHANGE => encode(&self.accept_change(decode(&body)?).await),
                 method::MEMBERS => encode(&self.list_members().await?),
@@ -239,10 +238,13 @@ impl ClusterMember {
     }
 
     /// Renews leases at the leader.
-    fn renew(&self, reporter: MemberId, leases: &[LeaseId]) -> RenewalResponse {
+    fn renew(&self, reporter: MemberId, report: &RenewalReport) -> RenewalResponse {
         let now = Instant::now();
+        if report.is_overloaded {
+            self.replica.lease_deadlines.overload.note_report(now);
+        }
         let mut ended = Vec::new();
-        for lease in leases {
+        for lease in &report.renewed {
             let deadline = self.replica.lease_deadlines.get(*lease);
             if let Some(deadline) = &deadline {
                 deadline.assume_renewal(now);

@@ -7,7 +7,6 @@ use tokio::runtime::Handle;
 
 use crate::leases::mass_expiry::MassExpiryConfig;
 use crate::limits::state_limit::StateLimits;
-use crate::watches::EventWindows;
 
 /// Configuration of a member.
 #[derive(Clone, Debug)]
@@ -16,8 +15,8 @@ pub struct MemberConfig {
     pub dir: PathBuf,
     /// Resolution of lease deadlines.
     pub tick: Duration,
-    /// How long child events of a busy directory may be delayed to coalesce them.
-    pub event_windows: EventWindows,
+    /// How long the changes of a busy topic may be held back to coalesce them. Zero turns coalescing off.
+    pub max_push_delay: Duration,
     /// Maximum bytes of commands that are submitted but not applied. Above it, protocol adapters stop reading
     /// from clients.
     pub max_outstanding_bytes: usize,
@@ -53,7 +52,7 @@ impl MemberConfig {
         MemberConfig {
             dir: dir.into(),
             tick: Duration::from_millis(200),
-            event_windows: EventWindows::default(),
+            max_push_delay: Duration::ZERO,
             max_outstanding_bytes: 1 << 20,
             disk_reserve: 0,
             snapshot_log_bytes: 1 << 30,

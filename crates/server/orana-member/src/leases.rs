@@ -15,6 +15,7 @@ pub(crate) mod lease_claim;
 pub(crate) mod lock_fence;
 pub(crate) mod lost_connections;
 pub(crate) mod mass_expiry;
+mod overload;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -63,6 +64,7 @@ pub(crate) struct LeaseDeadlines {
     deadlines: Mutex<BTreeMap<LeaseId, Arc<LeaseDeadline>>>,
     /// Number of leases with an unwritten secret.
     unwritten: AtomicUsize,
+    pub(crate) overload: overload::OverloadHistory,
 }
 
 impl LeaseDeadlines {
@@ -353,7 +355,7 @@ impl LeaseDeadlines {
         }
     }
 
-    /// Extends every deadline by a time in which this process was paused.
+    /// Extends every deadline by a time in which renewals could not be received.
     pub(crate) fn extend_all(&self, pause: Duration, now: Instant) {
         let now_ms = millis(now);
         for deadline in self.deadlines.lock().values() {

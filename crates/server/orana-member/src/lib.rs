@@ -15,6 +15,7 @@ mod local_member;
 mod maintenance;
 mod member_handle;
 mod obsolete_format;
+mod pacing;
 pub mod peer;
 mod proposer;
 mod provisional;
@@ -42,6 +43,7 @@ pub use limits::state_limit::{NamespaceQuotas, StateLimits, StateUsage};
 pub use limits::subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget};
 pub use local_member::MemberStatus;
 pub use member_handle::MemberHandle;
+pub use pacing::{PushCost, PushPacer, TopicPace};
 pub use provisional::ProvisionalStatus;
 pub use recovery::backup::{
     Backup, BackupChecker, BackupError, BackupHeader, create_data_directory, read_backup, restore_backup,
@@ -57,4 +59,4 @@ pub use start_progress::StartProgress;
 pub use store::{DiskUsage, StoreError};
 pub use timings::{DurationCounts, DurationHistogram, WriteTimings};
 pub use watches::wakeup::{PendingWakeups, TaskNotify, WakeTarget};
-pub use watches::{EventWindows, WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver, WatchStats};
+pub use watches::{WatchEvent, WatchEventKind, WatchHandle, WatchKind, WatchObserver, WatchStats};

@@ -38,7 +38,8 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         timer.tick().await;
         let Some(member) = member.upgrade() else { return };
         let now = Instant::now();
-        extend_leases_after_pause(&member, now.duration_since(last), interval, now);
+        let elapsed = now.duration_since(last);
+        extend_leases_after_pause(&member, elapsed, interval, now);
         last = now;
         lock_fence::disconnect_unconfirmed(&member.raft, &member.replica, now);
         let store = member.raft.store().ok();
@@ -54,17 +55,23 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
             member.replica.lease_deadlines.renew_all(now);
         }
         last_leader = leader;
+        let deadlines = &member.replica.lease_deadlines;
         if let Leadership::Own { term } = leader {
-            if member.raft.has_quorum() {
+            // Without quorum, other members cannot report renewals. An overloaded member receives them late.
+            let has_quorum = member.raft.has_quorum();
+            if !has_quorum || deadlines.overload.any_member_protects_leases(now) {
+                deadlines.extend_all(elapsed.min(2 * interval), now);
+            }
+            if has_quorum {
                 expiry.sweep(&member.proposer, term, now);
-            } else {
-                // Other members cannot report renewals now.
-                member.replica.lease_deadlines.extend_all(interval, now);
             }
         }
         has_had_stable_quorum |= member.cluster.has_stable_quorum();
         if is_disturbed(&member, has_had_stable_quorum) {
             member.lost_connections.note_disturbance(now);
+        }
+        if deadlines.overload.protects_leases(now) {
+            member.lost_connections.note_overload(elapsed, now);
         }
         report_disconnections(&member, now);
         fail_late_commands(&member, config.write_timeout, now);

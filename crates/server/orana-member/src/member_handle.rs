@@ -20,6 +20,7 @@ use crate::leases::lost_connections::ConnectionLoss;
 use crate::limits::state_limit::StateUsage;
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::local_member::{LocalMember, MemberStatus};
+use crate::pacing::PushPacer;
 use crate::peer::{MemberId, PeerService};
 use crate::recovery::backup::Backup;
 use crate::replica::Completion;
@@ -102,6 +103,22 @@ impl MemberHandle {
     /// Registers an observer. Dropping the returned handle removes all its watches.
     pub fn register_observer(&self, observer: Arc<dyn WatchObserver>) -> WatchHandle {
         self.local.replica.watches.register(observer)
+    }
+
+    /// The pacing policy and budget that the pushes of all protocols share.
+    pub fn push_pacer(&self) -> &Arc<PushPacer> {
+        &self.local.replica.watches.pacer
+    }
+
+    /// Reports that this member is too busy to read requests in time. Until a few seconds after the last report, no lease
+    /// runs down, and a closed connection does not count as the exit of its client.
+    pub fn note_overload(&self, now: Instant) {
+        self.local.replica.lease_deadlines.overload.note_own(now);
+    }
+
+    /// Whether [`MemberHandle::note_overload`] was called in the last few seconds.
+    pub fn is_overloaded(&self, now: Instant) -> bool {
+        self.local.replica.lease_deadlines.overload.is_overloaded(now)
     }
 
     /// The observers of type `T` whose watch of this kind, or whose persistent watch, covers `path`.

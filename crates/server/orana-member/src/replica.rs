@@ -279,7 +279,7 @@ impl Replica {
             // For observers without a client of their own.
             self.watches.report_all(current.zxid(), &mut wakeups);
             for observer in self.instance_observers.read().iter() {
-                observer.state_replaced();
+                observer.state_replaced(current.zxid());
             }
             previous
         };
@@ -314,7 +314,7 @@ impl Replica {
         {
             let mut state = self.write_state();
             state.publish_members(index, members, &mut changes);
-            self.watches.dispatch(&changes, now, &mut wakeups);
+            self.watches.dispatch(&state, &changes, now, &mut wakeups);
         }
         wakeups.wake_all();
     }
@@ -434,7 +434,7 @@ impl EntryApplier<'_> {
             let is_long = can_take_long(&state, &command.action);
             let mut apply = || {
                 let outcome = state.apply_observed(command, &mut changes, &replica.instance_observers.read());
-                replica.watches.dispatch(&changes, now, &mut wakeups);
+                replica.watches.dispatch(&state, &changes, now, &mut wakeups);
                 changes.clear();
                 outcome
             };
@@ -566,10 +566,7 @@ mod tests {
     #[test]
     fn a_snapshot_ends_a_lease_that_was_granted_and_revoked_in_the_missing_entries() {
         let (now, lease) = (Instant::now(), LeaseId::drawn(3));
-        let (watches, deadlines) = (
-            WatchRegistry::new(crate::EventWindows::default()),
-            LeaseDeadlines::default(),
-        );
+        let (watches, deadlines) = (WatchRegistry::default(), LeaseDeadlines::default());
         let fan_out = FanOutPool::start().expect("threads");
         let replica = Replica::new(State::new(), Arc::new(watches), deadlines, fan_out, 1, 7);
         assert!(replica.lease_deadlines.insert_unwritten(lease, 4000, [0; 16], now));

@@ -289,7 +289,7 @@ fn open_state(
         }
     };
     let state = restore::restore_state(&store, progress)?;
-    let watches = Arc::new(WatchRegistry::new(config.event_windows));
+    let watches = Arc::new(WatchRegistry::new(config.max_push_delay));
     let lease_deadlines = LeaseDeadlines::default();
     let fan_out = FanOutPool::start().map_err(StartError::Threads)?;
     let mut replica = Replica::new(state, watches, lease_deadlines, fan_out, identity.member, random()?);

@@ -2,7 +2,7 @@
 //! observers while the state is still locked exclusively. So no response can reflect a change before the
 //! event is queued. Encoding events and checking read permission is up to the observers.
 
-mod coalescer;
+mod busy_directories;
 mod dispatch;
 pub(crate) mod fan_out;
 mod table;
@@ -14,12 +14,12 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_state::{SharedAcl, TreeChange, Zxid};
+use orana_state::{SharedAcl, State, TreeChange, Zxid};
 
-use self::coalescer::EventCoalescer;
-pub use self::coalescer::EventWindows;
+use self::busy_directories::BusyDirectories;
 use self::table::{KINDS, WatchTable};
 use crate::limits::subscription_budget::{ClientShare, ShareExceeded};
+use crate::pacing::PushPacer;
 use crate::runtime::panic_policy::Mutex;
 use crate::watches::wakeup::PendingWakeups;
 
@@ -88,7 +88,8 @@ pub struct WatchStats {
 pub(crate) struct WatchRegistry {
     table: Mutex<WatchTable>,
     /// Lock order: the table first.
-    windows: Mutex<EventCoalescer>,
+    busy: Mutex<BusyDirectories>,
+    pub(crate) pacer: Arc<PushPacer>,
 }
 
 /// The watches of one observer. Dropping it removes all of them.
@@ -97,11 +98,20 @@ pub struct WatchHandle {
     observer_id: u32,
 }
 
+impl Default for WatchRegistry {
+    /// Delays no event.
+    fn default() -> WatchRegistry {
+        WatchRegistry::new(Duration::ZERO)
+    }
+}
+
 impl WatchRegistry {
-    pub(crate) fn new(windows: EventWindows) -> WatchRegistry {
+    pub(crate) fn new(max_push_delay: Duration) -> WatchRegistry {
+        let pacer = Arc::new(PushPacer::new(max_push_delay));
         WatchRegistry {
             table: Mutex::default(),
-            windows: Mutex::new(EventCoalescer::new(windows)),
+            busy: Mutex::new(BusyDirectories::new(pacer.clone())),
+            pacer,
         }
     }
 
@@ -114,13 +124,14 @@ impl WatchRegistry {
     }
 
     /// Notifies the observers of all changes, in the order of the changes.
-    pub(crate) fn dispatch(&self, changes: &[TreeChange], now: Instant, wakeups: &mut PendingWakeups) {
+    pub(crate) fn dispatch(&self, state: &State, changes: &[TreeChange], now: Instant, wakeups: &mut PendingWakeups) {
         if changes.is_empty() {
             return;
         }
-        let (mut table, mut windows) = (self.table.lock(), self.windows.lock());
+        let mut table = self.table.lock();
+        let mut busy = self.busy.lock();
         for change in changes {
-            dispatch::dispatch(&mut table, &mut windows, change, now, wakeups);
+            dispatch::dispatch(&mut table, &mut busy, state, change, now, wakeups);
         }
     }
 
@@ -139,9 +150,9 @@ impl WatchRegistry {
         });
     }
 
-    /// Forgets directories without changes during the last window.
+    /// Forgets directories without recent events.
     pub(crate) fn prune(&self, now: Instant) {
-        self.windows.lock().prune(now);
+        self.busy.lock().prune(now);
     }
 
     /// Removes the watches of observers that have gone, in short steps until `deadline`.

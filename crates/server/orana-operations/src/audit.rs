@@ -39,7 +39,7 @@ pub struct AuditStreamPage {
 pub(crate) struct AuditQuery {
     /// Hyphens are ignored, so that a hyphenated spelling also finds `timeout`.
     pub(crate) words: String,
-    /// Whether the words are not searched in the changed lines.
+    /// Whether the words are searched only in the changed lines of rules.
     pub(crate) skips_lines: bool,
     pub(crate) namespace: Option<String>,
     /// Leaves out the mappings and metadata that Dubbo applications write by themselves.
@@ -162,7 +162,8 @@ impl AuditQuery {
             if words.occur_in(&text.replace('-', "")) {
                 return true;
             }
-            if self.skips_lines || entry.configs.is_empty() || Instant::now() > deadline {
+            let is_skipped = self.skips_lines && !configs_of(entry).take(MAX_ROW_CONFIGS).any(|id| id.is_rule());
+            if is_skipped || entry.configs.is_empty() || Instant::now() > deadline {
                 return false;
             }
             let lines = ChangedLines::read(state, entry, caller);

@@ -97,6 +97,11 @@ impl LastChanges {
 }
 
 impl InstanceObserver for LastChanges {
+    fn state_replaced(&self, revision: Zxid) {
+        // Every filter has this key.
+        self.mark(ChangeKey::Settings, revision);
+    }
+
     fn instance_changed(&self, change: &InstanceChange<'_>) {
         // Such a change has no revision. See `Operations::provisional_generation`.
         if change.origin == ChangeOrigin::Provisional {
@@ -175,12 +180,9 @@ impl ChangeFilter {
                 services = ServiceRef::new(id, &namespace, &None).visible_candidates(snapshot, caller);
             }
             NamespacePart::Application(name) => {
+                self.add(ChangeKey::Rules(namespace));
                 services.extend(snapshot.involving(name).cloned());
-                services.retain(|service| {
-                    *service.id.namespace == *namespace
-                        && service.provided_by.contains(name.as_str())
-                        && service.is_visible(caller)
-                });
+                services.retain(|service| *service.id.namespace == *namespace && service.is_visible(caller));
             }
         }
         for service in services.iter().filter(|service| may_read_details(service, caller)) {

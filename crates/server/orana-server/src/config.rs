@@ -158,7 +158,7 @@ pub struct ServerConfig {
     pub max_subscription_bytes: usize,
     /// Maximum length of a request frame, without the length prefix.
     pub max_request_bytes: usize,
-    /// Maximum number of connections over all client ports.
+    /// Maximum number of connections over all client ports; 0 derives it from the memory.
     pub max_connections: usize,
     /// Maximum number of connections from one address; 0 chooses it by the present use.
     pub max_connections_per_address: usize,
@@ -187,10 +187,8 @@ pub struct ServerConfig {
     pub dubbo_max_callbacks: usize,
     /// Whether missing directories of a Dubbo registry are created with the first ephemeral node below them.
     pub dubbo_directories: bool,
-    /// How long child events of a busy directory may be delayed to merge them; zero disables this.
-    pub event_window: Duration,
-    /// The same during a storm of events.
-    pub event_storm_window: Duration,
+    /// How long the changes of a busy service may be held back to coalesce them; zero disables this.
+    pub max_push_delay: Duration,
     /// Interval at which empty container nodes and expired TTL nodes are deleted.
     pub reap_interval: Duration,
     /// Enabled four-letter words.
@@ -230,6 +228,16 @@ impl ServerConfig {
 
     pub(crate) fn subscription_limit(&self) -> usize {
         memory::or_quarter(self.max_subscription_bytes)
+    }
+
+    /// `max-connections`, or by default as many as fit into half of the memory.
+    pub(crate) fn connection_limit(&self) -> usize {
+        /// A gRPC connection, which is the most expensive kind.
+        const CONNECTION_BYTES: usize = 32 << 10;
+        match self.max_connections {
+            0 => memory::usable_bytes() / 2 / CONNECTION_BYTES,
+            given => given,
+        }
     }
 
     /// The settings of the catalog.
@@ -476,8 +484,7 @@ impl Default for ServerConfig {
             max_subscription_bytes: 0,
             // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
             max_request_bytes: 1_048_575,
-            // Each connection takes a few KiB. One address gets at most three quarters of them.
-            max_connections: 20_000,
+            max_connections: 0,
             max_connections_per_address: 0,
             max_received_bytes: 64 << 20,
             max_outstanding_bytes: 64 << 20,
@@ -498,8 +505,7 @@ impl Default for ServerConfig {
             // Dubbo's client-side default (`callbacks`).
             dubbo_max_callbacks: 10_000,
             dubbo_directories: true,
-            event_window: Duration::from_millis(50),
-            event_storm_window: Duration::from_secs(1),
+            max_push_delay: Duration::from_secs(1),
             reap_interval: Duration::from_secs(60),
             four_letter_words: value::read_only_words(),
             // The others show paths, sessions, the addresses of clients, or the host.

@@ -15,6 +15,7 @@ mod peer_transport;
 #[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 pub mod protocol;
 mod scheduled_backup;
+mod scheduler;
 mod traffic;
 pub mod zookeeper_data;
 

@@ -17,6 +17,8 @@ pub(crate) struct TrafficCounters {
     pub(crate) pushes: DurationHistogram,
     /// Pushed instance lists that need an acknowledgment. Only Nacos over gRPC counts these.
     pub(crate) sent_lists: AtomicU64,
+    /// The size of the `sent_lists` on the wire.
+    pub(crate) sent_list_bytes: AtomicU64,
     /// How many of the `sent_lists` clients have acknowledged.
     pub(crate) acknowledged_lists: AtomicU64,
 }

@@ -294,6 +294,7 @@ pub struct AuditEntry {
     /// and the stream name all of them.
     pub configs: Vec<ConfigName>,
     /// The number of configurations that it has written.
+    #[serde(default)]
     pub config_count: usize,
     /// Whether one of the first 50 was new.
     #[serde(default)]
@@ -362,7 +363,7 @@ macro_rules! audit_request {
         pub struct $name {
             /// Words that must all occur in the entry or in its changed lines.
             pub q: Option<String>,
-            /// With `false`, `q` is not searched in the changed lines, which is much faster.
+            /// With `false`, `q` is searched only in the changed lines of rules, which is much faster.
             pub lines: Option<bool>,
             /// Only entries that concern this namespace.
             pub namespace: Option<String>,

@@ -4,6 +4,7 @@
 //! All code that runs within the call can access it, even if it only receives the arguments.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -43,6 +44,9 @@ struct ContextInner {
     response_attachments: Mutex<Attachments>,
     /// The attachments for the head of a gRPC response. `None` for other protocols, and once the head is sent.
     response_headers: Mutex<Option<Attachments>>,
+    /// Whether the header `grpc-accept-encoding` of a supervised call names gzip.
+    accepts_gzip: AtomicBool,
+    has_framed_responses: AtomicBool,
 }
 
 impl Context {
@@ -85,6 +89,8 @@ impl Context {
             attachments: OnceLock::new(),
             response_attachments: Mutex::default(),
             response_headers: Mutex::default(),
+            accepts_gzip: AtomicBool::new(false),
+            has_framed_responses: AtomicBool::new(false),
         }))
     }
 
@@ -137,6 +143,27 @@ impl Context {
             self.0.certificate_name.get_or_init(|| name);
         }
         self
+    }
+
+    pub(crate) fn set_accepts_gzip(&self, accepts_gzip: bool) {
+        self.0.accepts_gzip.store(accepts_gzip, Ordering::Relaxed);
+    }
+
+    /// Whether the caller on a [supervised](crate::supervision) connection can read messages that are compressed with gzip.
+    #[doc(hidden)]
+    pub fn accepts_gzip(&self) -> bool {
+        self.0.accepts_gzip.load(Ordering::Relaxed)
+    }
+
+    /// Declares that the response messages of this gRPC call already have their five-byte prefix. They are sent without
+    /// a copy, so that many calls can share one message. They may be compressed if [`Context::accepts_gzip`].
+    #[doc(hidden)]
+    pub fn use_framed_responses(&self) {
+        self.0.has_framed_responses.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_framed_responses(&self) -> bool {
+        self.0.has_framed_responses.load(Ordering::Relaxed)
     }
 
     /// The common name in the verified certificate of a caller over `dubbo://` or gRPC, if it has one.

@@ -42,6 +42,11 @@ pub type CallPermit = Arc<dyn Any + Send + Sync>;
 pub trait BufferClaim: Debug + Send + Sync {
     /// Reports the present number of bytes.
     fn set(&mut self, bytes: usize);
+
+    /// Reports a message that other connections may be sending, too, from the same memory.
+    fn set_shared(&mut self, message: &[u8]) {
+        self.set(message.len());
+    }
 }
 
 /// Who has sent the bytes of a buffer.
@@ -88,8 +93,13 @@ impl SupervisedCall {
 /// Counts a message of a supervised call until its last part is dropped.
 pub(crate) fn count_message(call: Option<&SupervisedCall>, direction: MessageDirection, bytes: Bytes) -> Bytes {
     let Some(call) = call else { return bytes };
+    let mut claim = call.supervisor.claim(direction);
+    match direction {
+        MessageDirection::Incoming => claim.set(bytes.len()),
+        MessageDirection::Outgoing => claim.set_shared(&bytes),
+    }
     Bytes::from_owner(CountedMessage {
-        _claim: call.claim(direction, bytes.len()),
+        _claim: claim,
         _permit: Arc::clone(&call.permit),
         bytes,
     })

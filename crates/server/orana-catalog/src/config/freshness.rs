@@ -12,8 +12,8 @@ const MAX_CATCH_UP_TIME: Duration = Duration::from_secs(2);
 
 impl Catalog {
     /// Waits until this member has all acknowledged writes. Returns false if it cannot tell, and must then report no
-    /// changes to listeners. Concurrent callers share one round trip to the leader.
-    pub async fn confirm_configs(&self) -> bool {
+    /// changes to config listeners. Concurrent callers share one round trip to the leader.
+    pub async fn confirm_current(&self) -> bool {
         if !self.member.has_other_members() {
             return true;
         }
@@ -29,7 +29,7 @@ impl Catalog {
     /// # Errors
     /// If this member has quorum but cannot catch up in time.
     pub async fn prepare_config_read(&self) -> Result<(), CatalogError> {
-        if self.confirm_configs().await || !self.member.has_quorum() {
+        if self.confirm_current().await || !self.member.has_quorum() {
             Ok(())
         } else {
             Err(MemberError::NoLeader(LeaderError::NotResponding).into())

@@ -39,8 +39,8 @@ pub use patch::{ConfigPatch, NewContent};
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_permissions};
 pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
 pub use stored::{CanaryRelease, Config, Release, StoredVersion};
-pub use watches::ConfigSubscription;
 pub(crate) use watches::ConfigWatches;
+pub use watches::{ConfigSubscription, ListenerSource};
 
 /// The maximum size of a text in bytes, through every protocol. It is that of Nacos.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;

@@ -53,8 +53,25 @@ struct WatchedConfig {
 struct Watcher {
     /// Must not block.
     on_change: Box<dyn Fn() + Send + Sync>,
-    /// `None` if its protocol adapter describes it.
-    listener: Option<Arc<ConfigListener>>,
+    source: Arc<dyn ListenerSource>,
+}
+
+/// Describes the clients behind one [`ConfigSubscription`]. It is called without any lock of the catalog.
+pub trait ListenerSource: Send + Sync {
+    /// Its clients, as listeners of this configuration.
+    fn listeners(&self, config: &ConfigId) -> Vec<ConfigListener>;
+
+    /// Whether a [`SubscriberSource`](crate::SubscriberSource) already lists these subscriptions among those of its
+    /// clients.
+    fn is_listed_by_adapter(&self) -> bool {
+        false
+    }
+}
+
+impl ListenerSource for ConfigListener {
+    fn listeners(&self, _: &ConfigId) -> Vec<ConfigListener> {
+        vec![self.clone()]
+    }
 }
 
 #[derive(Default)]
@@ -99,8 +116,8 @@ impl ConfigWatches {
     pub(crate) fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
         let configs = Vec::from_iter(self.table.lock().by_id.values().cloned());
         for config in configs {
-            let watchers = config.watchers.lock();
-            for listener in watchers.values().filter_map(|watcher| watcher.listener.as_deref()) {
+            let sources = config.sources(|source| !source.is_listed_by_adapter());
+            for listener in sources.iter().flat_map(|source| source.listeners(&config.id)) {
                 let mut client = collector.http_client(listener.protocol, listener.address);
                 client.describe(&listener.label);
                 client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), None));
@@ -119,15 +136,14 @@ impl ConfigWatches {
         let Some(config) = self.table.lock().by_id.get(id).cloned() else {
             return Vec::new();
         };
-        let watchers = config.watchers.lock();
-        let listeners = watchers.values().filter_map(|watcher| watcher.listener.as_deref());
-        listeners.cloned().collect()
+        let sources = config.sources(|_| true);
+        sources.iter().flat_map(|source| source.listeners(id)).collect()
     }
 }
 
 impl Catalog {
     /// Calls `on_change` after each change of a text of the configuration, until the returned handle is dropped.
-    /// It must not block. Operators see `listener` for that time.
+    /// It must not block. Operators see the listeners of `source` for that time.
     ///
     /// # Errors
     /// If the configuration is outside the patterns of the caller, or the client has reached its share.
@@ -136,7 +152,7 @@ impl Catalog {
         caller: &Caller,
         share: &ClientShare,
         id: &ConfigId,
-        listener: Option<Arc<ConfigListener>>,
+        source: Arc<dyn ListenerSource>,
         on_change: impl Fn() + Send + Sync + 'static,
     ) -> Result<ConfigSubscription, CatalogError> {
         caller.check_reading(&id.namespace, &id.path())?;
@@ -149,7 +165,7 @@ impl Catalog {
             None => table.insert(id),
         };
         let on_change = Box::new(on_change);
-        config.watchers.lock().insert(number, Watcher { on_change, listener });
+        config.watchers.lock().insert(number, Watcher { on_change, source });
         drop(table);
         // Listeners are told of what differs from this first reading.
         config.checksums(&self.member);
@@ -227,6 +243,12 @@ impl WatchTable {
 }
 
 impl WatchedConfig {
+    fn sources(&self, is_wanted: impl Fn(&dyn ListenerSource) -> bool) -> Vec<Arc<dyn ListenerSource>> {
+        let watchers = self.watchers.lock();
+        let sources = watchers.values().map(|watcher| &watcher.source);
+        sources.filter(|source| is_wanted(source.as_ref())).cloned().collect()
+    }
+
     fn checksums(&self, member: &MemberHandle) -> Arc<Checksums> {
         let mut known = self.checksums.lock();
         // The flag is reset first: a change during the read sets it again.

@@ -69,24 +69,12 @@ impl Catalog {
     /// An encoding of a listing. `encode` is called unless the cache has it. `format` names the protocol and all
     /// else that the encoding depends on.
     pub fn encoded(&self, listing: &Listing, format: &str, encode: impl FnOnce() -> Vec<u8>) -> Bytes {
-        self.encoded_for_period(listing, format, 0, encode)
-    }
-
-    /// As [`Catalog::encoded`], for an encoding that is also outdated whenever `period` changes.
-    pub fn encoded_for_period(
-        &self,
-        listing: &Listing,
-        format: &str,
-        period: u64,
-        encode: impl FnOnce() -> Vec<u8>,
-    ) -> Bytes {
         let directory = &listing.directory;
         let key = [directory.namespace.as_str(), &directory.path, "\0", format].concat();
-        self.lists
-            .get_or_encode(&key, listing.serial ^ period.rotate_right(16), encode)
+        self.lists.get_or_encode(&key, listing.serial, encode)
     }
 
-    /// As [`Catalog::encoded`], for a document of several listings. `serial` differs whenever the document does.
+    /// As [`Catalog::encoded`], for a document that is not made from one listing. `serial` differs whenever the document does.
     pub fn encoded_document(&self, name: &str, serial: u64, encode: impl FnOnce() -> Vec<u8>) -> Bytes {
         self.lists.get_or_encode(name, serial, encode)
     }

@@ -121,6 +121,11 @@ impl Catalog {
         })
     }
 
+    /// The [`Listing::serial`] of the present listing of a directory.
+    pub fn listing_serial(&self, directory: &ServiceDirectory) -> u64 {
+        self.index.listing(directory).serial
+    }
+
     /// Grows with each change of a service.
     pub fn generation(&self) -> u64 {
         self.index.synchronized().generation

@@ -9,8 +9,8 @@ use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::{
-    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, RegistrationKey,
-    RegistrationOwner, RejectionReason, ServiceDirectory,
+    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
+    RegistrationOwner, RegistrationRef, RejectionReason, ServiceDirectory,
 };
 
 use super::listed::tls_from_metadata;
@@ -52,6 +52,43 @@ impl Catalog {
     /// If the caller may not register there, the lease has ended, an ephemeral registration would replace a persistent
     /// one, or this member cannot write.
     pub async fn register(&self, caller: &Caller, registration: NewRegistration) -> Result<bool, CatalogError> {
+        let registration = self.check_registration(caller, registration)?;
+        self.store_registration(caller, registration).await
+    }
+
+    /// As [`Catalog::register`], but an identical registration on the same lease costs no write. All earlier writes for
+    /// this lease must have a known outcome, because a late one would otherwise win.
+    ///
+    /// # Errors
+    /// As [`Catalog::register`].
+    pub async fn register_unless_stored(
+        &self,
+        caller: &Caller,
+        registration: NewRegistration,
+    ) -> Result<bool, CatalogError> {
+        let registration = self.check_registration(caller, registration)?;
+        // An operator may have removed the instance at another member, so this one catches up and looks again.
+        if self.is_stored(&registration) && self.confirm_current().await && self.is_stored(&registration) {
+            return Ok(false);
+        }
+        self.store_registration(caller, registration).await
+    }
+
+    fn is_stored(&self, wanted: &Registration) -> bool {
+        let RegistrationOwner::Lease(lease) = wanted.owner else {
+            return false;
+        };
+        let is_identical = |stored: RegistrationRef<'_>| {
+            stored.lease == Some(lease) && stored.kind == wanted.kind && *stored.record == *wanted.record
+        };
+        !self.member.is_provisional()
+            && self
+                .member
+                .read_instances(|state| state.registration(&wanted.key).is_some_and(is_identical))
+    }
+
+    /// Checks size and permissions, and encodes the record.
+    fn check_registration(&self, caller: &Caller, registration: NewRegistration) -> Result<Registration, CatalogError> {
         let NewRegistration {
             key,
             kind,
@@ -73,15 +110,21 @@ impl Catalog {
             record.len(),
             is_ephemeral && !self.is_persistent(caller, &key),
         )?;
-        let directory = ServiceDirectory::new(&key.namespace, &key.directory);
-        let is_copy = key.protocol.is_copy();
-        let action = CommandAction::Register(orana_state::Registration {
+        Ok(Registration {
             key,
             kind,
             record,
             owner,
-        });
-        if !is_ephemeral {
+        })
+    }
+
+    async fn store_registration(&self, caller: &Caller, registration: Registration) -> Result<bool, CatalogError> {
+        let key = &registration.key;
+        let directory = ServiceDirectory::new(&key.namespace, &key.directory);
+        let is_copy = key.protocol.is_copy();
+        let is_persistent = matches!(registration.owner, RegistrationOwner::Persistent);
+        let action = CommandAction::Register(registration);
+        if is_persistent {
             // A rejected registration must leave nothing behind.
             self.member.check_admission(&caller.command(action.clone()))?;
             self.note_author_of_checks(caller, &directory).await?;

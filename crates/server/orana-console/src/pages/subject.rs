@@ -17,7 +17,7 @@ pub(crate) fn shown_subject(request: &PageRequest) -> ChangeSubject {
 fn subject_of(segments: &[&str], namespace: &str, node: &str) -> ChangeSubject {
     let part = match *segments {
         [] => NamespacePart::All,
-        ["services" | "applications" | "clients"] => NamespacePart::Services,
+        ["services" | "applications"] | ["clients", ..] => NamespacePart::Services,
         ["services" | "instances", id, ..] => NamespacePart::Service(id.to_owned()),
         ["applications", name] => NamespacePart::Application(name.to_owned()),
         ["addresses", address] => NamespacePart::Address(address.to_owned()),

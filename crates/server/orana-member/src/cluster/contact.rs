@@ -24,6 +24,14 @@ const MAX_ELECTION_TIME: Duration = Duration::from_secs(4);
 /// Time after which a follower that the leader does not reach counts as cut off. A new leader needs a moment.
 const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
 
+/// What a follower tells the leader several times per second.
+#[derive(Serialize, Deserialize)]
+pub(super) struct RenewalReport {
+    pub(super) renewed: Vec<LeaseId>,
+    /// Whether further renewals may be waiting in the follower's sockets.
+    pub(super) is_overloaded: bool,
+}
+
 /// The leader's answer to a report of renewals.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct RenewalResponse {
@@ -179,8 +187,12 @@ impl ClusterMember {
 
     /// A leader that does not answer counts as one without quorum.
     pub(super) async fn report_to(&self, leader: MemberId, since: Instant) -> RenewalResponse {
-        let renewed = self.replica.lease_deadlines.renewed_since(since);
-        let response = self.call_member(leader, method::RENEW, &renewed).await;
+        let deadlines = &self.replica.lease_deadlines;
+        let report = RenewalReport {
+            renewed: deadlines.renewed_since(since),
+            is_overloaded: deadlines.overload.protects_leases(Instant::now()),
+        };
+        let response = self.call_member(leader, method::RENEW, &report).await;
         let response: RenewalResponse = response.unwrap_or_default();
         if let Some(permit) = response.permit {
             self.proposer.receive_permit(permit, Instant::now());

@@ -242,6 +242,19 @@ impl LostConnections {
         self.0.lock().disturbed_at = Some(now);
     }
 
+    /// This member has been overloaded for the last `time`. Clients close their connections for that reason, and may be
+    /// unable to get a new one, so that time does not count toward their reconnect window.
+    pub(crate) fn note_overload(&self, time: Duration, now: Instant) {
+        let mut table = self.0.lock();
+        table.disturbed_at = Some(now);
+        table.interrupted_at = Some(now);
+        for recorded in &mut table.losses {
+            if let Stage::AbandonedAt(due) = &mut recorded.stage {
+                *due += time;
+            }
+        }
+    }
+
     /// Returns the leases whose clients count as gone, each one once.
     pub(crate) fn take_abandoned(&self, context: &LossContext<'_>, now: Instant) -> AbandonedLeases {
         let mut table = self.0.lock();
@@ -453,6 +466,19 @@ mod tests {
         member.lose(1, None, true, false);
         member.losses.note_disturbance(member.lost_at);
         assert_eq!(member.abandoned(), [(28, 1)]);
+    }
+
+    #[test]
+    fn the_reconnect_window_does_not_run_during_an_overload() {
+        let member = Member::new(5, None);
+        member.lose(0, None, false, false);
+        let second = Duration::from_secs(1);
+        for elapsed in 1..=20 {
+            let now = member.lost_at + second * elapsed;
+            member.losses.note_overload(second, now);
+            assert!(member.losses.take_abandoned(&member.context(), now).bound.is_empty());
+        }
+        assert_eq!(member.abandoned(), [(47, 1)]);
     }
 
     #[test]

@@ -128,9 +128,9 @@ mod tests {
     use super::*;
     use crate::limits::disk_reserve::DiskReserve;
     use crate::replica::{IgnoreOutcome, Replica};
+    use crate::watches::WatchRegistry;
     use crate::watches::fan_out::FanOutPool;
     use crate::watches::wakeup::PendingWakeups;
-    use crate::watches::{EventWindows, WatchRegistry};
 
     const WRITE: CommandAction = CommandAction::Revoke(LeaseId(1));
     const NO_OP: CommandAction = CommandAction::Reject(RejectionReason::NotAttempted);
@@ -156,7 +156,7 @@ mod tests {
     }
 
     fn proposer() -> Proposer {
-        let watches = Arc::new(WatchRegistry::new(EventWindows::default()));
+        let watches = Arc::new(WatchRegistry::default());
         let fan_out = FanOutPool::start().expect("threads");
         let replica = Replica::new(State::new(), watches, Default::default(), fan_out, 1, 7);
         Proposer::new(Arc::new(replica), Arc::new(DiskReserve::new(".".into(), 0)), usize::MAX)

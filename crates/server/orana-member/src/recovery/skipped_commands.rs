@@ -19,8 +19,8 @@ use crate::recovery::command_position::{CommandPosition, SkipError};
 use crate::recovery::restore::restore_state;
 use crate::replica::Replica;
 use crate::store::{MemberStore, StoreOptions};
+use crate::watches::WatchRegistry;
 use crate::watches::fan_out::FanOutPool;
-use crate::watches::{EventWindows, WatchRegistry};
 
 /// In the data directory. It has one position on each line.
 const FILE_NAME: &str = "skipped-commands";
@@ -106,7 +106,7 @@ impl StoppedMember {
 
     fn restore(&self) -> Result<Replica, SkipError> {
         let state = restore_state(&self.store, &watch::Sender::default())?;
-        let watches = Arc::new(WatchRegistry::new(EventWindows::default()));
+        let watches = Arc::new(WatchRegistry::default());
         let fan_out = FanOutPool::start().map_err(SkipError::Threads)?;
         let mut replica = Replica::new(state, watches, LeaseDeadlines::default(), fan_out, 0, 0);
         replica.skipped = read(&self.directory)?;

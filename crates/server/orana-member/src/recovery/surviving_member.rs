@@ -97,7 +97,7 @@ impl SurvivingMember {
         }
         let (store, _) = MemberStore::open(directory, StoreOptions::default())?;
         let state = restore_state(&store, &watch::Sender::default())?;
-        let watches = Arc::new(WatchRegistry::new(crate::EventWindows::default()));
+        let watches = Arc::new(WatchRegistry::default());
         let mut replica = Replica::new(state, watches, LeaseDeadlines::default(), FanOutPool::start()?, 0, 0);
         replica.skipped = crate::recovery::skipped_commands::read(directory)?;
         let log = LogEnd::replay(&store, &replica)?;

@@ -12,9 +12,9 @@
 use std::time::Instant;
 
 use orana_state::system::SYSTEM_PREFIX;
-use orana_state::{ChangeKind, TreeChange, path};
+use orana_state::{ChangeKind, State, TreeChange, path};
 
-use super::coalescer::EventCoalescer;
+use super::busy_directories::{BusyDirectories, ChildEvents};
 use super::table::WatchTable;
 use super::{WatchEvent, WatchEventKind, WatchKind};
 use crate::watches::wakeup::PendingWakeups;
@@ -22,7 +22,8 @@ use crate::watches::wakeup::PendingWakeups;
 /// Notifies all observers of one change.
 pub(super) fn dispatch(
     table: &mut WatchTable,
-    windows: &mut EventCoalescer,
+    busy: &mut BusyDirectories,
+    state: &State,
     change: &TreeChange,
     now: Instant,
     wakeups: &mut PendingWakeups,
@@ -34,11 +35,6 @@ pub(super) fn dispatch(
         path::parent(path)
     };
     let structural = change.kind != ChangeKind::DataSet;
-    let hold_until = if structural {
-        windows.hold_until(parent, table.watched_path(parent, WatchKind::Child), now)
-    } else {
-        None
-    };
     let kind = match change.kind {
         ChangeKind::Created => WatchEventKind::Created,
         ChangeKind::Deleted => WatchEventKind::Deleted,
@@ -66,7 +62,16 @@ pub(super) fn dispatch(
     table.notify(&receivers, &event, wakeups);
     if structural && path != "/" && table.is_watched(parent) {
         let one_shot = table.take_one_shot(parent, WatchKind::Child);
-        windows.count_events(one_shot.len(), now);
+        let hold_until = if one_shot.is_empty() {
+            None
+        } else {
+            let events = ChildEvents {
+                directory: parent,
+                watchers: one_shot.len(),
+                children: state.node(parent).map_or(0, |node| node.child_count()),
+            };
+            busy.hold_until(&events, now)
+        };
         let mut persistent = Vec::new();
         table.collect(&mut persistent, parent, WatchKind::Persistent);
         let kind = WatchEventKind::ChildrenChanged;

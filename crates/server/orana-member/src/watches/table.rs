@@ -143,12 +143,6 @@ impl WatchTable {
         path.len() <= self.max_path_bytes && self.paths.contains_key(path)
     }
 
-    /// Returns the shared copy of the path if it has watches of this kind.
-    pub(super) fn watched_path(&self, path: &str, kind: WatchKind) -> Option<&Arc<str>> {
-        let (shared, path_watches) = self.paths.get_key_value(path)?;
-        (!path_watches.0[kind as usize].is_empty()).then_some(shared)
-    }
-
     /// Reserves memory for the watches of an observer and for one more path.
     pub(super) fn reserve(&mut self, number: u32, share: &ClientShare, path: &str) -> Result<(), ShareExceeded> {
         let Some(entry) = &mut self.observers[number as usize] else {

@@ -30,12 +30,9 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn new(window_ms: u64) -> Fixture {
+    fn new(max_delay_ms: u64) -> Fixture {
         Fixture {
-            watches: Arc::new(WatchRegistry::new(EventWindows {
-                normal: Duration::from_millis(window_ms),
-                storm: Duration::from_secs(1),
-            })),
+            watches: Arc::new(WatchRegistry::new(Duration::from_millis(max_delay_ms))),
             now: Instant::now(),
         }
     }
@@ -58,7 +55,7 @@ impl Fixture {
             parent_acl: None,
         };
         self.watches
-            .dispatch(&[change], self.now, &mut PendingWakeups::default());
+            .dispatch(&State::new(), &[change], self.now, &mut PendingWakeups::default());
     }
 }
 
@@ -195,8 +192,8 @@ fn a_single_change_is_reported_at_once_and_frequent_ones_are_delayed() {
     assert!(!is_delayed(&fixture), "the first change is reported at once");
     fixture.now += Duration::from_millis(10);
     assert!(is_delayed(&fixture), "the second change is within the window");
-    fixture.now += Duration::from_millis(51);
-    assert!(!is_delayed(&fixture), "there was no change during the last window");
+    fixture.now += Duration::from_millis(90);
+    assert!(!is_delayed(&fixture), "there was no event during the last window");
 }
 
 #[test]

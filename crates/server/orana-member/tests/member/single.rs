@@ -237,6 +237,26 @@ async fn a_lease_expires_unless_it_is_renewed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_lease_expires_while_the_member_is_overloaded() {
+    let dir = tempfile::tempdir().expect("dir");
+    let member = MemberHandle::start(config(dir.path()), Default::default())
+        .await
+        .expect("start");
+    member.note_overload(Instant::now());
+    let silent = lease(&member, 1_000).await;
+    let exists = || member.read(|state| state.lease(silent).is_some());
+
+    for _ in 0..30 {
+        member.note_overload(Instant::now());
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+
+    assert!(exists());
+    eventually("the lease expires after the overload", || !exists()).await;
+    member.stop(Duration::from_secs(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_empty_container_is_reaped_after_use() {
     let dir = tempfile::tempdir().expect("dir");
     let member = MemberHandle::start(config(dir.path()), Default::default())

@@ -126,6 +126,9 @@ impl DrainTimes {
         if is_pending {
             self.notified = None;
         }
+        // The clients that were missing cannot be expected back while a member turns them away.
+        self.notified
+            .take_if(|notified| notified.at > now && report.has_overloaded_member);
         if self.notified.is_some_and(|notified| notified.is_verified) {
             return;
         }
@@ -352,7 +355,7 @@ mod tests {
                 .map(|revision| vec![subscriber(revision).into()])
                 .collect(),
             unresponsive_members: vec!["10.0.0.9:7711".to_owned(); unresponsive_members],
-            members_missing_clients: Vec::new(),
+            ..SubscriberReport::default()
         }
     }
 
@@ -407,6 +410,20 @@ mod tests {
             let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_secs(second));
             assert_eq!(progress.state, expected, "at {second} s");
             assert_eq!(progress.members_missing_clients.is_empty(), second >= 40);
+        }
+    }
+
+    #[test]
+    fn the_wait_for_missing_clients_starts_when_an_overload_ends() {
+        let mut times = DrainTimes::default();
+        for second in 0..=130 {
+            let report = SubscriberReport {
+                members_missing_clients: vec![("b:7711".to_owned(), Duration::from_secs(28))],
+                has_overloaded_member: second <= 100,
+                ..report(&[], 0)
+            };
+            let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_secs(second));
+            assert_eq!(progress.state == DrainState::Safe, second > 128, "at {second} s");
         }
     }
 

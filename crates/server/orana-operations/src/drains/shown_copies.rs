@@ -52,7 +52,7 @@ impl InstanceObserver for ShownCopies {
         }
     }
 
-    fn state_replaced(&self) {
+    fn state_replaced(&self, _: orana_state::Zxid) {
         self.0.lock().since = wall_time();
     }
 }

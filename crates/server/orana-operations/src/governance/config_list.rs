@@ -87,7 +87,8 @@ fn filter_choices(table: &ConfigTable, state: &State, caller: &Caller, namespace
             tags.extend(attributes.tags.iter().map(String::as_str));
         }
     }
-    let deleted = visible_rows(&table.deleted, caller);
+    let mut deleted = visible_rows(&table.deleted, caller);
+    deleted.retain(|row| row.has_history(state));
     let choices = |values: BTreeSet<&str>| {
         let named = values.into_iter().filter(|value| !value.is_empty());
         named.map(str::to_owned).collect()
@@ -131,6 +132,7 @@ impl Operations {
             &table.in_use
         };
         let mut rows = visible_rows(listed, caller);
+        rows.retain(|row| request.deleted != Some(true) || row.has_history(&state));
         rows.retain(|row| match &request.group {
             Some(group) => *row.id.group == **group,
             // Outside `public`, each Dubbo interface has two such texts, which would bury those of people.

@@ -73,6 +73,11 @@ impl ConfigRow {
         }
     }
 
+    /// The history of a deleted configuration can expire without any change that would renew the table.
+    pub(super) fn has_history(&self, state: &State) -> bool {
+        state.versions(&self.id.history_path(state)).next().is_some()
+    }
+
     /// `None` if an ACL hides them from the caller.
     pub(super) fn attributes(&self, caller: &Caller) -> Option<&ConfigAttributes> {
         (!self.is_protected || caller.overrides_acls()).then_some(&self.attributes)

@@ -53,14 +53,19 @@ impl<'a> ServiceRef<'a> {
     /// The services whose interface or name is a part of the id, in the order of the snapshot. Only they can fit.
     fn named(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
         let key = ServiceKey::parse(self.id);
-        let mut names = BTreeSet::from([key.interface()]);
+        let mut names = vec![key.interface()];
         // Nacos puts `providers:` before an interface.
         let without_category = self.id.split_once(':').map(|(_, rest)| rest);
         for text in std::iter::once(self.id).chain(without_category) {
-            names.insert(text);
+            names.push(text);
             names.extend(text.match_indices([':', '@']).map(|(end, _)| &text[..end]));
         }
-        let services = names.into_iter().flat_map(|name| snapshot.named(name));
+        // Only the names of services are compared with each other, because a long id has many long prefixes.
+        let known: BTreeSet<&str> = names
+            .into_iter()
+            .filter(|name| !snapshot.named(name).is_empty())
+            .collect();
+        let services = known.into_iter().flat_map(|name| snapshot.named(name));
         services.cloned().collect()
     }
 

@@ -27,7 +27,7 @@ use crate::{OperationResult, Operations};
 
 /// After this time, the consumers that were tried stand for all.
 const SHARE_TIME: Duration = Duration::from_millis(250);
-/// Without rules, consumers differ only in their own parameters, so a sample of them gives the shares.
+/// Without rules and tags, consumers differ only in their own parameters, so a sample of them gives the shares.
 const MAX_SAMPLED_CONSUMERS: usize = 50;
 const MAX_CALLEES: usize = 50;
 const MAX_PARAMETERS: usize = 12;
@@ -193,7 +193,11 @@ impl Operations {
         let mut weighted = BTreeSet::new();
         if let Some(routed) = book.routed(&service, wall_time()) {
             let mut routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
-            if book.revisions_for(&service).is_none() {
+            let has_tags = routed
+                .providers
+                .iter()
+                .any(|provider| provider.url.parameter("dubbo.tag").is_some());
+            if book.revisions_for(&service).is_none() && !has_tags {
                 let step = routed.consumers.len().div_ceil(MAX_SAMPLED_CONSUMERS).max(1);
                 routed.consumers = routed.consumers.into_iter().step_by(step).collect();
             }

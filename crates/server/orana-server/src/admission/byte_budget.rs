@@ -218,11 +218,7 @@ impl AdmittedClient {
             return bytes;
         }
         let mut claim = self.claim(true);
-        claim.shared = Some(SharedMemory {
-            address: bytes.as_ptr().addr(),
-            length: bytes.len(),
-        });
-        claim.set(bytes.len());
+        claim.set_shared(&bytes);
         Bytes::from_owner(ClaimedBytes { _claim: claim, bytes })
     }
 }
@@ -235,6 +231,15 @@ impl ByteClaim {
         } else if self.counted.is_none_or(|(_, counted)| counted != bytes) {
             self.set_at(bytes, Instant::now());
         }
+    }
+
+    /// Reports bytes that count once, however many connections send them. They must outlive this claim.
+    pub(super) fn set_shared(&mut self, bytes: &[u8]) {
+        self.shared = Some(SharedMemory {
+            address: bytes.as_ptr().addr(),
+            length: bytes.len(),
+        });
+        self.set(bytes.len());
     }
 
     pub(super) fn set_at(&mut self, bytes: usize, now: Instant) {

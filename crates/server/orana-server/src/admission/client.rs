@@ -13,9 +13,12 @@ use futures_util::task::AtomicWaker;
 
 use super::limits::LimitReached;
 use super::{AddressGroup, Admission, ClientRoute, PortKind};
+use crate::scheduler::Scheduler;
 
 /// Time in which a rejected client must send its request to learn the reason.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long an operator may use a reserved connection.
+const OPERATOR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection on a client port.
 pub(crate) struct AdmittedClient {
@@ -74,11 +77,16 @@ impl AdmittedClient {
         self.admission.proxies.follow_headers(self.route(), headers)
     }
 
+    pub(crate) fn scheduler(&self) -> &Scheduler {
+        &self.admission.scheduler
+    }
+
     pub(super) fn group(&self) -> AddressGroup {
         AddressGroup::of(self.route.client.ip())
     }
 
-    /// Set if the connection is beyond a limit. It lives only to learn that, or for a probe.
+    /// Set if the connection is beyond a limit. It lives for one request: a probe, that of an operator, or one
+    /// that is told the reason.
     pub(crate) fn rejection(&self) -> Option<LimitReached> {
         self.rejection
     }
@@ -113,10 +121,16 @@ impl AdmittedClient {
     pub(super) fn overdue(&self, now: Instant) -> Option<String> {
         let limits = &self.admission.limits;
         let age = now.saturating_duration_since(self.accepted);
+        let has_waiver = self.deadline_waivers.load(Relaxed) > 0;
         if let Some(limit) = self.rejection {
-            return (age >= REJECTION_TIMEOUT).then(|| limit.to_string());
+            let timeout = if has_waiver {
+                OPERATOR_TIMEOUT
+            } else {
+                REJECTION_TIMEOUT
+            };
+            return (age >= timeout).then(|| limit.to_string());
         }
-        if self.is_logged_in() || self.deadline_waivers.load(Relaxed) > 0 {
+        if self.is_logged_in() || has_waiver {
             return None;
         }
         let (timeout, missing) = if self.port.speaks_dubbo() {

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use super::limits::{AdmissionLimits, ConnectionUse, LimitReached};
 use super::{AddressGroup, Admission, AdmittedClient, ClientRoute, PortKind};
+use crate::scheduler::RequestPriority;
 
 /// Connections by their id, so the oldest comes first.
 type ClientsByAge = BTreeMap<u64, Arc<AdmittedClient>>;
@@ -20,7 +21,7 @@ pub(super) struct ConnectionLedger {
     by_address: HashMap<AddressGroup, usize>,
     without_login: HashMap<AddressGroup, ClientsByAge>,
     without_login_count: usize,
-    /// Refused connections that are told the reason over HTTP. They are no part of the other fields.
+    /// Connections beyond the limits, which get one response over HTTP. They are no part of the other fields.
     rejected: ClientsByAge,
 }
 
@@ -32,10 +33,17 @@ impl Admission {
     pub(super) fn admit(self: &Arc<Self>, port: PortKind, route: ClientRoute, now: Instant) -> Option<ConnectionSlot> {
         let group = AddressGroup::of(route.client.ip());
         let is_proxy = self.proxies.contains(route.client.ip());
+        let is_storm = port == PortKind::NacosGrpc && self.scheduler.has_waiting_connections();
         let mut ledger = self.ledger.lock();
+        // A client that has just reconnected has not logged in yet. It must not give way to one that would only wait.
+        if is_storm && ledger.total >= self.limits.connections {
+            self.scheduler.record_shed(RequestPriority::Connection);
+            return None;
+        }
         let room = ledger.make_room(&self.limits, group, is_proxy);
         let rejection = room.as_ref().err().copied();
-        let is_served = rejection.is_none_or(|limit| port.speaks_http1() && ledger.can_explain(&self.limits, limit));
+        let is_served =
+            rejection.is_none_or(|limit| port.speaks_http1() && ledger.has_spare(&self.limits, port, group, limit));
         let client = is_served.then(|| AdmittedClient::new(self.clone(), port, route, rejection, now));
         if let Some(client) = &client {
             ledger.insert(client.clone());
@@ -98,12 +106,15 @@ impl ConnectionLedger {
         self.total >= limits.connections.saturating_add(limits.spare)
     }
 
-    /// Probes use these places, too, so addresses at their own limit get only half of them.
-    fn can_explain(&self, limits: &AdmissionLimits, limit: LimitReached) -> bool {
-        match limit {
-            LimitReached::AddressConnections(_) => self.rejected.len() < limits.spare / 2,
-            _ => self.rejected.len() < limits.spare,
-        }
+    /// Each port has its own spare places, so applications that keep reconnecting to theirs cannot lock operators out.
+    /// One address gets only half of them, and so do all addresses at their own limit.
+    fn has_spare(&self, limits: &AdmissionLimits, port: PortKind, group: AddressGroup, limit: LimitReached) -> bool {
+        let of_port = || self.rejected.values().filter(|client| client.port == port);
+        let places = match limit {
+            LimitReached::AddressConnections(_) => limits.spare / 2,
+            _ => limits.spare,
+        };
+        of_port().count() < places && of_port().filter(|client| client.group() == group).count() < limits.spare / 2
     }
 
     fn insert(&mut self, client: Arc<AdmittedClient>) {

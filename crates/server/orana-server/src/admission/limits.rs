@@ -14,10 +14,10 @@ const LOGIN_TIMEOUT_FACTOR: u32 = 6;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AdmissionLimits {
     pub(super) connections: usize,
-    is_limited_by_files: bool,
+    pub(super) is_limited_by_files: bool,
     /// Zero chooses it by the present use.
     per_address: usize,
-    /// Connections beyond the limit: so many that are closing, and so many that get an answer over HTTP. They come
+    /// Connections beyond the limit: so many that are closing, and on each HTTP port so many that get one response. They come
     /// out of the reserve of files.
     pub(super) spare: usize,
     requests_per_address: usize,
@@ -58,7 +58,8 @@ impl AdmissionLimits {
     pub(super) fn new(config: &ServerConfig, open_files: Option<u64>) -> AdmissionLimits {
         let files = open_files.map_or(usize::MAX, |files| usize::try_from(files).unwrap_or(usize::MAX));
         let reserve = RESERVED_FILES.min(files / 2);
-        let connections = config.max_connections.min(files - reserve);
+        let wanted = config.connection_limit();
+        let connections = wanted.min(files - reserve);
         let per_address = config.max_connections_per_address;
         let of_one_address = if per_address == 0 {
             share(connections)
@@ -67,7 +68,7 @@ impl AdmissionLimits {
         };
         AdmissionLimits {
             connections,
-            is_limited_by_files: connections < config.max_connections,
+            is_limited_by_files: connections < wanted,
             per_address,
             spare: (reserve / 32).max(2),
             requests_per_address: of_one_address.max(config.max_requests_per_connection),
@@ -123,6 +124,13 @@ fn share(places: usize) -> usize {
 mod tests {
     use super::*;
 
+    fn config() -> ServerConfig {
+        ServerConfig {
+            max_connections: 20_000,
+            ..ServerConfig::default()
+        }
+    }
+
     #[test]
     fn connections_leave_a_reserve_of_files() {
         for (files, connections) in [
@@ -132,14 +140,14 @@ mod tests {
             (Some(1024), 512),
             (Some(256), 128),
         ] {
-            let limits = AdmissionLimits::new(&ServerConfig::default(), files);
+            let limits = AdmissionLimits::new(&config(), files);
             assert_eq!(limits.connections, connections, "{files:?}");
         }
     }
 
     #[test]
     fn an_address_gets_three_quarters_of_what_the_others_leave() {
-        let limits = AdmissionLimits::new(&ServerConfig::default(), None);
+        let limits = AdmissionLimits::new(&config(), None);
         for (total, of_address, settled_elsewhere, expected) in [
             (14_999, Some(14_999), 0, Ok(())),
             (15_000, Some(15_000), 0, Err(LimitReached::AddressConnections(15_000))),

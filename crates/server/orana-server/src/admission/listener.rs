@@ -20,6 +20,7 @@ use super::first_bytes::{DetectedProtocol, SIGNATURE_BYTES};
 use super::ledger::ConnectionSlot;
 use super::{Admission, AdmittedClient, ClientRoute, PortKind};
 use crate::config::is_loopback;
+use crate::scheduler::RequestPriority;
 
 /// Delay after a failed `accept`, for example when no file descriptors are left.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -223,6 +224,18 @@ impl ListeningPort {
         }
     }
 
+    /// After a restart, all gRPC clients connect at once, and each repeats all its requests. Letting them in gradually
+    /// gets each of them through. They back off and try again if their connection is closed. A ZooKeeper client does not
+    /// wait here, because its session may be about to expire.
+    async fn wait_for_turn(&self) -> Result<(), OpeningError> {
+        let scheduler = &self.admission.scheduler;
+        let turn = scheduler.wait_for_turn(RequestPriority::Connection).await;
+        turn.map_err(|_| {
+            scheduler.record_shed(RequestPriority::Connection);
+            OpeningError::Ended
+        })
+    }
+
     async fn handshake(
         &self,
         socket: TcpStream,
@@ -233,6 +246,10 @@ impl ListeningPort {
             spoken
                 .check(self.kind, self.tls.is_some())
                 .map_err(OpeningError::Rejected)?;
+        }
+        if self.kind == PortKind::NacosGrpc || (self.kind == PortKind::Nacos && spoken == Some(DetectedProtocol::Http2))
+        {
+            self.wait_for_turn().await?;
         }
         // The first one wins, so clients that know both get HTTP/1.1. Those of gRPC know only HTTP/2.
         let protocols: &[&[u8]] = match self.kind {

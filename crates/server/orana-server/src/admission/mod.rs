@@ -47,6 +47,7 @@ pub(crate) use self::supervisor::{PlainRequestHandler, RpcSupervisor};
 pub(crate) use self::unauthenticated_sessions::UnauthenticatedSession;
 use self::unauthenticated_sessions::UnauthenticatedSessions;
 use crate::config::ServerConfig;
+use crate::scheduler::Scheduler;
 
 /// Interval at which the connections without a login are checked.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
@@ -68,6 +69,7 @@ pub(crate) enum PortKind {
 /// The limits and the present use of all client ports of one member.
 pub(crate) struct Admission {
     limits: AdmissionLimits,
+    pub(crate) scheduler: Arc<Scheduler>,
     proxies: TrustedProxies,
     ledger: Mutex<ConnectionLedger>,
     requests: Mutex<RequestCounts>,
@@ -137,16 +139,17 @@ impl Admission {
     /// `open_files` is the limit of the process, if it has one.
     pub(crate) fn new(config: &ServerConfig, open_files: Option<u64>) -> Arc<Admission> {
         let limits = AdmissionLimits::new(config, open_files);
-        if limits.connections < config.max_connections {
+        if limits.is_limited_by_files {
             tracing::info!(
                 open_files,
-                "the open file limit allows {} connections from clients, fewer than `max-connections`; raise it \
+                "the open file limit allows {} connections from clients, fewer than `max-connections` or the memory would; raise it \
                  with `ulimit -n` or `LimitNOFILE`",
                 limits.connections
             );
         }
         Arc::new(Admission {
             limits,
+            scheduler: Arc::default(),
             proxies: TrustedProxies(config.trusted_proxies.clone()),
             ledger: Mutex::default(),
             requests: Mutex::default(),

@@ -112,6 +112,10 @@ impl BufferClaim for ByteClaim {
     fn set(&mut self, bytes: usize) {
         ByteClaim::set(self, bytes);
     }
+
+    fn set_shared(&mut self, message: &[u8]) {
+        ByteClaim::set_shared(self, message);
+    }
 }
 
 impl fmt::Debug for RpcSupervisor {

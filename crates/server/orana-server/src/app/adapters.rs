@@ -65,6 +65,8 @@ impl Adapters {
         let access = AccessControl::new(member.clone(), config.access_policy());
         let catalog = Catalog::new(member.clone(), config.catalog());
         catalog.spawn_tasks(tasks);
+        let scheduler = admission.scheduler.clone();
+        scheduler.spawn_tasks(member.clone(), tasks);
 
         let zookeeper = ZooKeeperAdapter::new(member.clone(), config.clone(), access.clone());
         catalog.add_source(Arc::downgrade(&zookeeper) as _);
@@ -75,7 +77,7 @@ impl Adapters {
         );
         let dubbo = DubboAdapter::new(member.clone(), config.clone(), access.clone());
         catalog.add_source(Arc::downgrade(&dubbo) as _);
-        let nacos = NacosAdapter::start(catalog.clone(), access.clone(), config.clone(), tasks);
+        let nacos = NacosAdapter::start(catalog.clone(), access.clone(), config.clone(), scheduler, tasks);
         let eureka = EurekaAdapter::start(catalog.clone(), tasks);
         let streams = Arc::<OpenStreams>::default();
         catalog.add_source(Arc::downgrade(&streams) as _);

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use orana_catalog::full_record;
 use orana_member::peer::{PeerTransport, TcpTransport};
 use orana_member::{
-    ClientDescription, ClusterConfig, EventWindows, MassExpiryConfig, MemberConfig, MemberHandle, StartError,
-    StartProgress,
+    ClientDescription, ClusterConfig, MassExpiryConfig, MemberConfig, MemberHandle, StartError, StartProgress,
 };
 use orana_state::{ClientProtocol, RegistrationRef};
 use orana_tls::TlsIdentity;
@@ -101,10 +100,7 @@ pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
         dir: config.data.clone(),
         // The shortest session must get several confirmations from the leader within its timeout.
         tick: config.tick_time.min(config.min_session_timeout() / 2),
-        event_windows: EventWindows {
-            normal: config.event_window,
-            storm: config.event_storm_window,
-        },
+        max_push_delay: config.max_push_delay,
         max_outstanding_bytes: config.max_outstanding_bytes,
         disk_reserve: config.disk_reserve as u64,
         snapshot_log_bytes: config.snapshot_log_bytes as u64,

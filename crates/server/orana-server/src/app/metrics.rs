@@ -20,6 +20,7 @@ use prometheus_client::registry::{Registry, Unit};
 use super::adapters::ConnectedAdapters;
 use crate::admission::{Admission, PortKind};
 use crate::protocol::dubbo;
+use crate::scheduler::Scheduler;
 
 /// Blocks, because it counts all instances and clients.
 pub(super) fn render(
@@ -142,6 +143,9 @@ pub(super) fn render(
         .seconds("zookeeper_latency_highest", highest as f64 / 1000.0);
     page.add_dubbo(&server.dubbo);
     page.add_admission(&server.admission);
+    page.add_scheduler(&server.admission.scheduler);
+    page.about("Bytes of the instance lists that were pushed to Nacos gRPC clients, after compression")
+        .counter("nacos_pushed_bytes", &server.nacos.grpc.traffic.sent_list_bytes);
     page.add_protocols(server, access);
     page.add_clients(catalog);
     page.add_inventory(catalog);
@@ -203,6 +207,15 @@ impl MetricsPage<'_> {
             .gauge("provisional_deregistrations", deregistrations as u64);
         self.about("Provisional changes that this member has written to the log after an outage")
             .total("provisional_changes_merged", member.merged_changes());
+    }
+
+    fn add_scheduler(&mut self, scheduler: &Scheduler) {
+        self.about("How long tasks have lately waited for a thread; at half a second the member counts as overloaded")
+            .seconds("scheduling_delay", scheduler.delay().as_secs_f64());
+        self.about("Requests and gRPC connections rejected because they could not be answered in time")
+            .total("client_requests_shed", scheduler.shed_requests());
+        self.about("Pushes to Nacos gRPC clients that are due and wait for a slot")
+            .gauge("pushes_waiting", scheduler.waiting_pushes() as u64);
     }
 
     fn add_admission(&mut self, admission: &Admission) {

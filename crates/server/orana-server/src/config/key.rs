@@ -219,7 +219,7 @@ pub(super) fn variable(name: &str) -> String {
 
 const ANY_DURATION: RangeInclusive<Duration> = Duration::ZERO..=Duration::MAX;
 const POSITIVE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::MAX;
-const EVENT_DELAY: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(60);
+const PUSH_DELAY: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(60);
 
 /// An application that pauses briefly must not lose its registrations.
 const MIN_DUBBO_SESSION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -530,8 +530,9 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-connections",
-        doc: "Maximum number of connections over all client ports; the open file limit can lower it",
-        field: SettingField::Count(|c| &mut c.max_connections, 1),
+        doc: "Maximum number of connections over all client ports; 0 means one for every 64 KiB of memory. The open \
+              file limit can lower it",
+        field: SettingField::Count(|c| &mut c.max_connections, 0),
     },
     SettingKey {
         name: "max-connections-per-address",
@@ -607,16 +608,10 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Flag(|c| &mut c.dubbo_directories),
     },
     SettingKey {
-        name: "event-window",
-        doc: "How long child events of a busy directory may be delayed to merge them, except during a storm \
-         (see `event-storm-window`); 0 disables both delays",
-        field: SettingField::Duration(|c| &mut c.event_window, EVENT_DELAY),
-    },
-    SettingKey {
-        name: "event-storm-window",
-        doc: "How long these events may be delayed while a member sends more than 10,000 of them per second; \
-         with 0, `event-window` also applies then",
-        field: SettingField::Duration(|c| &mut c.event_storm_window, EVENT_DELAY),
+        name: "max-push-delay",
+        doc: "How long changes of a busy service may be held back to coalesce them, for ZooKeeper, Nacos and Eureka \
+              clients; the first change is never delayed, and 0 turns coalescing off",
+        field: SettingField::Duration(|c| &mut c.max_push_delay, PUSH_DELAY),
     },
     SettingKey {
         name: "reap-interval",

@@ -11,7 +11,12 @@ pub(super) fn or_quarter(bytes: usize) -> usize {
     if bytes > 0 {
         return bytes;
     }
-    lowest_limit(|path| fs::read_to_string(path).ok()).unwrap_or(ASSUMED_BYTES) / 4
+    usable_bytes() / 4
+}
+
+/// The memory that this process may use.
+pub(super) fn usable_bytes() -> usize {
+    lowest_limit(|path| fs::read_to_string(path).ok()).unwrap_or(ASSUMED_BYTES)
 }
 
 /// The lowest of the size of the host and the limits of the control groups of this process, in bytes.

@@ -42,7 +42,7 @@ fn the_defaults_are_valid_and_match_the_documentation() {
     assert_eq!(config.min_session_timeout(), Duration::from_secs(4));
     assert_eq!(config.max_session_timeout(), Duration::from_secs(40));
     assert_eq!(config.max_request_bytes, 1_048_575);
-    assert_eq!(config.event_window, Duration::from_millis(50));
+    assert_eq!(config.max_push_delay, Duration::from_secs(1));
     assert_eq!(config.super_digest, None);
 }
 
@@ -186,8 +186,8 @@ fn an_invalid_value_is_rejected_with_the_accepted_values() {
         ("max-request-bytes", "3GiB", "at most"),
         ("max-request-bytes", "12", "at least"),
         ("max-request-bytes", "1MX", "`64MiB`"),
-        ("max-connections", "0", "at least 1"),
-        ("max-connections", "-1", "at least 1"),
+        ("max-requests-per-connection", "0", "at least 1"),
+        ("max-requests-per-connection", "-1", "at least 1"),
         ("log-level", "loud", "`trace`"),
         ("log-format", "xml", "`text`, `json`"),
         ("four-letter-words", "ruok,rm", "`ruok`"),

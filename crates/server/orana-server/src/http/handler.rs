@@ -11,6 +11,7 @@ use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderValue, StatusCode, Uri, Version, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use http_body::Body as _;
+use orana_access::Role;
 use orana_member::panic_policy::{Mutex, isolate_future};
 use tower::ServiceExt;
 
@@ -20,7 +21,8 @@ use super::probe::Probe;
 use super::request_guard::{forbid_embedding, is_of_browser};
 use super::stream::ReadProgress;
 use super::{ApiError, HttpConnection, HttpSite, access};
-use crate::admission::{AdmittedClient, ClientRoute, OpenedConnection};
+use crate::admission::{AdmittedClient, OpenedConnection, RequestPermit};
+use crate::scheduler::RequestPriority;
 
 /// What the requests of one connection share.
 pub(super) struct ConnectionHandler {
@@ -52,12 +54,18 @@ impl ConnectionHandler {
         let probe = Probe::find(request.method(), request.uri());
         let is_of_monitor = probe.is_some() || path.starts_with("/health/") || path == "/metrics";
         let counted = self.site.protocol_of(path).filter(|_| !is_of_monitor);
+        let is_for_operators = self
+            .site
+            .protocol_of(path)
+            .is_some_and(|one| (one.is_for_operators)(path));
         let mut response = match (self.client.admit_request(route), self.client.rejection()) {
             (Err(limit), _) => retry_later(StatusCode::TOO_MANY_REQUESTS, limit),
-            // A full server is not dead, and its operators need the metrics most now.
-            (_, Some(limit)) if !is_of_monitor => retry_later(StatusCode::SERVICE_UNAVAILABLE, limit),
+            // A full server is not dead, and its operators need metrics and console most now.
+            (_, Some(limit)) if !is_of_monitor && !is_for_operators => {
+                retry_later(StatusCode::SERVICE_UNAVAILABLE, limit)
+            }
             (Ok(permit), _) => {
-                let response = self.handle_admitted(request, route, probe).await;
+                let response = self.handle_admitted(request, &permit, probe).await;
                 response.map(|body| Body::new(ResponseBody::new(body, permit)))
             }
         };
@@ -77,7 +85,8 @@ impl ConnectionHandler {
         response
     }
 
-    async fn handle_admitted(&self, mut request: Request, route: ClientRoute, probe: Option<Probe>) -> Response {
+    async fn handle_admitted(&self, mut request: Request, permit: &RequestPermit, probe: Option<Probe>) -> Response {
+        let route = permit.route;
         let mut head_claim = self.client.claim_received();
         head_claim.set(head_bytes(&request));
         if let Err(rejection) = self.site.guard.check_request(&request) {
@@ -125,6 +134,7 @@ impl ConnectionHandler {
         let required = (protocol.access)(method, uri.path());
         let certificate = self.certificate_name.as_deref();
         let only_reads = (protocol.only_reads)(method, uri.path());
+        let priority = (protocol.priority)(method, uri.path());
         let mut buffered = self.client.claim_received();
         let found = access::find_credentials(protocol.kind, required, &mut request, |bytes| {
             // On an open port, the smaller budget for clients without a login does not apply.
@@ -147,6 +157,18 @@ impl ConnectionHandler {
         let has_role = caller.role().is_some();
         if has_role {
             self.client.note_login();
+        }
+        // An operator on a reserved connection gets more time for its request.
+        if self.client.rejection().is_some() && caller.role().is_some_and(|role| role != Role::Client) {
+            permit.waive_login_deadline();
+        }
+        // The route rejects a caller without a role, who must not take a place in a queue.
+        if let Some(priority) = priority.filter(|_| has_role)
+            && let Err(overloaded) = self.client.scheduler().wait_for_turn(priority).await
+            && (protocol.retries_shed_requests || priority == RequestPriority::OperatorQuery)
+        {
+            self.client.scheduler().record_shed(priority);
+            return retry_later(StatusCode::SERVICE_UNAVAILABLE, overloaded);
         }
         // A write holds its body until it is done. A read, such as a long poll, is done with it at its end.
         let mut _body_claim = None;

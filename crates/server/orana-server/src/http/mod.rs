@@ -28,6 +28,7 @@ use orana_member::{MemberHandle, StartProgress};
 use orana_rpc::dubbo::ConnectionServer;
 use tokio::sync::watch;
 
+use crate::scheduler::RequestPriority;
 use crate::traffic::HttpTraffic;
 
 pub(crate) use access::is_read;
@@ -52,6 +53,12 @@ pub(crate) struct HttpProtocol {
     pub(crate) access: fn(&Method, &str) -> PathAccess,
     /// Whether a request changes no data.
     pub(crate) only_reads: fn(&Method, &str) -> bool,
+    /// `None` for a request that never waits, and is never shed.
+    pub(crate) priority: fn(&Method, &str) -> Option<RequestPriority>,
+    /// Whether applications repeat a request after status 503. Otherwise their requests are delayed, but not shed.
+    pub(crate) retries_shed_requests: bool,
+    /// Whether a path is served on the connections that are reserved beyond `max-connections`.
+    pub(crate) is_for_operators: fn(&str) -> bool,
     /// A rejection in the form that its clients understand.
     pub(crate) reject: fn(AccessDenied, &Uri) -> Response,
     /// The answer to a path while the server starts or stops, with the reason.

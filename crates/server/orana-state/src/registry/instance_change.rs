@@ -93,8 +93,8 @@ pub trait InstanceObserver: Send + Sync {
     /// A node or record that is no instance has changed, or the ACL of any node. `revision` is the latest command
     /// of the log that the state contains.
     fn path_changed(&self, _path: &str, _revision: Zxid) {}
-    /// A snapshot has replaced the whole state.
-    fn state_replaced(&self) {}
+    /// A snapshot has replaced the whole state, which now contains the commands up to `_revision`.
+    fn state_replaced(&self, _revision: Zxid) {}
     /// The member has made its fork again, or has dropped it. Any list can differ from the reported changes.
     fn fork_replaced(&self) {}
 }

@@ -31,6 +31,15 @@ impl MessageEncoding {
         }
     }
 
+    /// Whether a request names gzip in its header `grpc-accept-encoding`.
+    pub(super) fn is_gzip_accepted(headers: &http::HeaderMap) -> bool {
+        let values = headers.get_all("grpc-accept-encoding").into_iter();
+        let mut names = values
+            .filter_map(|value| value.to_str().ok())
+            .flat_map(|value| value.split(','));
+        names.any(|name| name.trim() == "gzip")
+    }
+
     /// The name in headers, unless messages are not compressed.
     pub(super) fn header(self) -> Option<&'static str> {
         match self {

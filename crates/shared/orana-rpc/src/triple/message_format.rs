@@ -21,6 +21,8 @@ pub(super) struct MessageFormat {
 pub(super) enum WrapperKind {
     /// The value is a protobuf message.
     None,
+    /// The value is a complete message with its prefix, and is compressed if that prefix says so.
+    Framed,
     /// `TripleRequestWrapper`, with the classes of the parameters.
     Request(Vec<String>),
     /// `TripleResponseWrapper`, with the class of the result.
@@ -32,6 +34,7 @@ impl MessageFormat {
     pub(super) fn encode(&self, value: Bytes) -> Result<Bytes, RpcError> {
         match &self.wrapper {
             WrapperKind::None => self.frame(value.len(), |out| out.extend_from_slice(&value)),
+            WrapperKind::Framed => Ok(value),
             WrapperKind::Request(_) => self.encode_arguments(vec![value]),
             WrapperKind::Response(class) => self.encode_message(&ResponseWrapper {
                 serialize_type: "hessian4".to_owned(),
@@ -45,7 +48,7 @@ impl MessageFormat {
     pub(super) fn encode_arguments(&self, arguments: Vec<Bytes>) -> Result<Bytes, RpcError> {
         let classes = match &self.wrapper {
             WrapperKind::Request(classes) => classes.clone(),
-            WrapperKind::None | WrapperKind::Response(_) => Vec::new(),
+            WrapperKind::None | WrapperKind::Framed | WrapperKind::Response(_) => Vec::new(),
         };
         self.encode_message(&RequestWrapper::hessian(arguments, classes))
     }

@@ -41,7 +41,7 @@ pub(super) async fn handle_request(
     send_budget: Arc<SendBudget>,
 ) {
     let shared = Arc::clone(arriving.shared());
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     if !is_grpc(&parts.headers) {
         return Box::pin(handle_plain_request(
             arriving,
@@ -88,6 +88,9 @@ pub(super) async fn handle_request(
             let permit = supervised.as_ref().map(|call| Arc::clone(&call.permit));
             let context =
                 Context::with_permit(call.invocation.clone(), peer, permit).with_certificate_name(certificate_name);
+            context.set_accepts_gzip(supervised.is_some() && MessageEncoding::is_gzip_accepted(&parts.headers));
+            // A stream can stay open for days.
+            parts.headers = http::HeaderMap::new();
             serve_call(
                 *call,
                 context,
@@ -194,7 +197,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
         let (result, attachments) = task.run().await;
-        sender.headers = context.take_response_headers();
+        sender.follow(&context);
         return sender.send_result(result, &attachments).await;
     }
     // A stream can compute for a long time, so it leaves the task of the connection.
@@ -212,7 +215,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
             return Err(cancelled.map_or_else(|error| error, h2::Error::from));
         }
     };
-    sender.headers = context.take_response_headers();
+    sender.follow(&context);
     match result.and_then(|reply| check_reply(reply, kind)) {
         Ok((_, Some(messages))) => {
             let messages = MessageStream::new(ServedMessages::new(messages, context.clone()));

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 use super::config::NacosConfigKey;
 use super::payload::Payload;
@@ -55,21 +54,39 @@ pub struct QueriedConfig<'a> {
     pub tag: Option<&'a str>,
 }
 
-/// The fields of a response or push with the instances of a service.
-#[derive(Clone, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct EncodedService<'a> {
-    service_info: &'a RawValue,
+/// The bytes around the JSON object of a service in a response or push. A server can then encode and compress a large
+/// list once, and put it into many messages.
+#[derive(Clone, Debug)]
+pub struct ServiceEnvelope {
+    /// The beginning of the protobuf message, up to the value of the field `serviceInfo`.
+    pub head: Vec<u8>,
 }
 
-impl<'a> EncodedService<'a> {
-    /// Wraps the JSON object of a service.
-    ///
-    /// # Errors
-    /// The bytes are not JSON.
-    pub fn new(json: &'a [u8]) -> Result<EncodedService<'a>, serde_json::Error> {
-        let service_info = serde_json::from_slice(json)?;
-        Ok(EncodedService { service_info })
+impl ServiceEnvelope {
+    /// What follows the value of the field `serviceInfo`.
+    pub const TAIL: &[u8] = b"}";
+
+    /// Adds the field `serviceInfo`, with a value of `service_bytes`, to a result of [`encode_success`] or
+    /// [`encode_push`].
+    pub fn new(mut message: Payload, service_bytes: usize) -> ServiceEnvelope {
+        const FIELD: &[u8] = br#","serviceInfo":"#;
+        // The protobuf keys of `Payload.body` and `Any.value`: the field number, and the wire type 2.
+        const BODY_KEY: u8 = 3 << 3 | 2;
+        const VALUE_KEY: u8 = 2 << 3 | 2;
+
+        let body = message.body.take().unwrap_or_default().value;
+        let other_fields = body.strip_suffix(Self::TAIL).unwrap_or(&body);
+        let value_bytes = other_fields.len() + FIELD.len() + service_bytes + Self::TAIL.len();
+        let body_bytes = 1 + prost::length_delimiter_len(value_bytes) + value_bytes;
+        let mut head = message.write();
+        for (key, length) in [(BODY_KEY, body_bytes), (VALUE_KEY, value_bytes)] {
+            head.push(key);
+            // A vector always has room.
+            let _ = prost::encode_length_delimiter(length, &mut head);
+        }
+        head.extend_from_slice(other_fields);
+        head.extend_from_slice(FIELD);
+        ServiceEnvelope { head }
     }
 }
 
@@ -179,11 +196,16 @@ mod tests {
         let changed: ConfigChangeBatchListenResponse = decode_response(&changed).unwrap();
         assert_eq!(changed.changed_configs, keys);
 
-        let service = EncodedService::new(br#"{"name":"shop","hosts":[]}"#).unwrap();
-        let response = encode_success("SubscribeServiceResponse", service.clone());
+        let with_service = |message| {
+            // Long enough for lengths of two bytes.
+            let service = format!(r#"{{"name":"shop","hosts":[]{}}}"#, " ".repeat(200));
+            let envelope = ServiceEnvelope::new(message, service.len());
+            Payload::read(&[&envelope.head, service.as_bytes(), ServiceEnvelope::TAIL].concat()).unwrap()
+        };
+        let response = with_service(encode_success("SubscribeServiceResponse", NoFields {}));
         let response: SubscribeServiceResponse = decode_response(&response).unwrap();
         assert_eq!(response.service_info.unwrap().name, "shop");
-        let push = encode_push("NotifySubscriberRequest", "naming", "7", service);
+        let push = with_service(encode_push("NotifySubscriberRequest", "naming", "7", NoFields {}));
         let push = PushRequest::read(&push).unwrap().unwrap();
         assert_eq!(push.request_id, "7");
         assert!(matches!(push.push, ServerPush::Service(info) if info.hosts.is_some()));

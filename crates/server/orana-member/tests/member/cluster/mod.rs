@@ -355,6 +355,24 @@ fn a_lease_lives_while_any_member_renews_it() {
 }
 
 #[test]
+fn no_lease_expires_while_a_follower_is_overloaded() {
+    let members = start_all(3);
+    let follower = members.iter().find(|member| !member.is_leader()).expect("a follower");
+    follower.handle().note_overload(Instant::now());
+    let silent = follower.lease(Duration::from_secs(2));
+    let created = follower.propose(Some(silent), create("/silent", NodeLifetime::Ephemeral));
+    assert!(created.result.is_ok());
+
+    for _ in 0..50 {
+        follower.handle().note_overload(Instant::now());
+        std::thread::sleep(Duration::from_millis(100));
+    }
+
+    assert!(follower.has("/silent"));
+    eventually("the lease expires after the overload", || !follower.has("/silent"));
+}
+
+#[test]
 fn acknowledged_writes_survive_the_end_of_all_members_and_a_returned_member_catches_up() {
     let mut members = start_all(3);
     let peers: Vec<_> = members.iter().map(|member| member.address.clone()).collect();

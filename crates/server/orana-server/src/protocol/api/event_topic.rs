@@ -222,7 +222,7 @@ fn show_as_listener(
         &server.caller,
         share,
         &config,
-        Some(listener),
+        listener,
         || {},
     )?))
 }

@@ -41,6 +41,7 @@ use orana_operations::Operations;
 use utoipa_axum::routes;
 
 use crate::http::{ApiError, HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
+use crate::scheduler::RequestPriority;
 use routing::{ApiRouter, RouteAccess, RouteContext, route};
 
 pub(crate) use imports::CopyTranslators;
@@ -57,6 +58,10 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: false,
     access: path_access,
     only_reads: |method, _| is_read(method),
+    priority,
+    // The SDK passes a failed read to its caller.
+    retries_shed_requests: false,
+    is_for_operators,
     reject,
     respond_when_down,
 };
@@ -87,6 +92,34 @@ fn path_access(_: &Method, path: &str) -> PathAccess {
         PathAccess::CheckedByRoute
     } else {
         PathAccess::Role(Viewer)
+    }
+}
+
+/// The first part of a path below `/v1/`.
+fn resource_of(path: &str) -> Option<&str> {
+    path.strip_prefix("/v1/")?.split('/').next()
+}
+
+/// Applications register and subscribe through the other paths, and streams would keep a reserved connection.
+fn is_for_operators(path: &str) -> bool {
+    let is_for_applications = matches!(
+        resource_of(path),
+        Some("instances" | "leases" | "documents" | "interfaces" | "events")
+    );
+    !is_for_applications && path != "/v1/audit/stream"
+}
+
+/// Writes never wait, because they include heartbeats, deregistrations and an operator's remedies. Neither do the cheap
+/// reads that probes, deployments and an operator need during an incident.
+fn priority(method: &Method, path: &str) -> Option<RequestPriority> {
+    match resource_of(path) {
+        Some("events") if method == Method::POST => Some(RequestPriority::Resubscription),
+        _ if !is_read(method) => None,
+        Some("status" | "cluster" | "members" | "drains" | "session") => None,
+        Some("documents") => Some(RequestPriority::Startup),
+        Some("instances" | "interfaces" | "events" | "imports") => Some(RequestPriority::Normal),
+        Some(_) => Some(RequestPriority::OperatorQuery),
+        None => orana_console::is_page(path).then_some(RequestPriority::OperatorQuery),
     }
 }
 

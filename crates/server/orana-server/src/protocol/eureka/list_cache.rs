@@ -1,8 +1,8 @@
 //! The encoded lists, which thousands of clients poll. A list is encoded once per change.
 //!
 //! With many instances this takes longer than the changes leave time, for example while all applications of a
-//! company start. Then clients get the same answer for a while, at most a second, so that encoding uses a
-//! tenth of the time of one processor core.
+//! company start. Then clients get the same response for as long as the member's pacing policy would hold back
+//! a push of that cost.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use ahash::RandomState;
 use bytes::Bytes;
 use orana_catalog::Catalog;
 use orana_member::panic_policy::Mutex;
-use orana_member::wall_time;
+use orana_member::{PushCost, PushPacer, TopicPace, wall_time};
 
 use super::application_list::{ApplicationList, DocumentStyle};
 use super::error::EurekaError;
@@ -21,9 +21,6 @@ use crate::protocol::gzip::compress;
 
 /// Answers that took less are never reused after a change, so that clients read what they have written.
 const MIN_REUSED_COST: Duration = Duration::from_millis(5);
-/// How long an answer is reused after a change, as a multiple of the time that it took.
-const REUSE_FACTOR: u32 = 9;
-const MAX_REUSE: Duration = Duration::from_secs(1);
 /// Changes leave their list after a while, even if there are no further ones.
 const MAX_CHANGES_AGE: Duration = Duration::from_secs(30);
 /// Time after which a list that no client reads is forgotten.
@@ -59,7 +56,7 @@ struct EncodedList {
     /// The answer contains all changes up to this revision.
     revision: i64,
     encoded_at: Instant,
-    cost: Duration,
+    pace: TopicPace,
 }
 
 /// An answer.
@@ -70,14 +67,23 @@ pub(super) struct ListDocument {
 }
 
 impl EncodedList {
-    fn is_valid(&self, key: ListKey, generation: u64, now: Instant) -> bool {
+    fn is_valid(&self, key: ListKey, generation: u64, pacer: &PushPacer, now: Instant) -> bool {
         let age = now.saturating_duration_since(self.encoded_at);
         if self.generation == generation {
             !key.only_changes || age < MAX_CHANGES_AGE
         } else {
-            self.cost >= MIN_REUSED_COST && age < (self.cost * REUSE_FACTOR).min(MAX_REUSE)
+            pacer.is_within_window(&self.pace, now)
         }
     }
+}
+
+/// Decides for how long a response that took `cost` is reused after a change.
+fn pace_after(cost: Duration, pacer: &PushPacer, now: Instant) -> TopicPace {
+    let mut pace = TopicPace::default();
+    if cost >= MIN_REUSED_COST {
+        pacer.record(&mut pace, PushCost::measured(cost), now, now);
+    }
+    pace
 }
 
 impl ListCache {
@@ -112,8 +118,9 @@ impl ListCache {
         let name = format!("eureka {key:?}");
         let revision = self.catalog.revision();
         let generation = self.catalog.generation();
+        let pacer = self.catalog.member().push_pacer();
         let started = Instant::now();
-        if let Some(encoded) = slot.filter(|encoded| encoded.is_valid(key, generation, started))
+        if let Some(encoded) = slot.filter(|encoded| encoded.is_valid(key, generation, pacer, started))
             && let Some(bytes) = self.catalog.cached_document(&name, encoded.serial)
         {
             let is_current = encoded.generation == generation;
@@ -124,12 +131,13 @@ impl ListCache {
         let list = self.current().await?;
         let encode = move |catalog: &Catalog| catalog.encoded_document(&name, serial, || key.encode(catalog, &list));
         let bytes = self.catalog.blocking(encode).await?;
+        let encoded_at = Instant::now();
         *slot = Some(EncodedList {
             serial,
             generation,
             revision,
-            encoded_at: Instant::now(),
-            cost: started.elapsed(),
+            encoded_at,
+            pace: pace_after(encoded_at - started, pacer, encoded_at),
         });
         Ok(ListDocument { bytes, revision })
     }
@@ -180,20 +188,21 @@ mod tests {
             },
             is_compressed: true,
         };
-        let encoded = |cost| EncodedList {
+        let encoded = |cost, pacer: &PushPacer| EncodedList {
             generation: 1,
             encoded_at: t0,
-            cost: Duration::from_millis(cost),
+            pace: pace_after(Duration::from_millis(cost), pacer, t0),
             serial: 0,
             revision: 0,
         };
         let is_valid = |cost, only_changes, generation, age| {
-            encoded(cost).is_valid(key(only_changes), generation, t0 + Duration::from_millis(age))
+            let pacer = PushPacer::new(Duration::from_secs(1));
+            encoded(cost, &pacer).is_valid(key(only_changes), generation, &pacer, t0 + Duration::from_millis(age))
         };
         assert!(is_valid(1, false, 1, 1_000_000));
         assert!(is_valid(1, true, 1, 29_000) && !is_valid(1, true, 1, 31_000));
         assert!(!is_valid(1, false, 2, 0), "a client may read its own write");
-        assert!(is_valid(20, false, 2, 179) && !is_valid(20, false, 2, 181));
+        assert!(is_valid(20, false, 2, 99) && !is_valid(20, false, 2, 101));
         assert!(!is_valid(1000, false, 2, 1001));
     }
 }

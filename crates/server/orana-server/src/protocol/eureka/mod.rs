@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::extract::{Request, State};
+use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::{Extension, Router};
@@ -36,6 +37,7 @@ use self::handler::RequestHandler;
 use self::list_cache::ListCache;
 use self::request::EurekaRequest;
 use crate::http::{ApiError, HttpProtocol, PathAccess, is_read, unavailable};
+use crate::scheduler::RequestPriority;
 
 /// The paths below `/eureka`, on the port for Eureka clients and on the port of the HTTP API.
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
@@ -44,9 +46,25 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: false,
     access: |method, _| PathAccess::Role(if is_read(method) { Role::Viewer } else { Role::Client }),
     only_reads: |method, _| is_read(method),
+    priority,
+    retries_shed_requests: true,
+    is_for_operators: |_| false,
     reject: |denial, uri| ApiError::from(denial).at(uri.path()).into_response(),
     respond_when_down: |_, reason| unavailable(reason),
 };
+
+/// A client keeps its list when a read fails, and repeats a failed registration with its next heartbeat.
+fn priority(method: &Method, path: &str) -> Option<RequestPriority> {
+    if is_read(method) && path.trim_end_matches('/').ends_with("/apps/delta") {
+        Some(RequestPriority::Resubscription)
+    } else if is_read(method) {
+        Some(RequestPriority::Normal)
+    } else if method == Method::POST && !path.contains("/peerreplication") {
+        Some(RequestPriority::Startup)
+    } else {
+        None
+    }
+}
 
 /// The protocol adapter of one member.
 pub(crate) struct EurekaAdapter {

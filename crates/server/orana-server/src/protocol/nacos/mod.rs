@@ -30,6 +30,7 @@ use self::http::UdpPushes;
 use self::naming::NamingService;
 use crate::config::ServerConfig;
 use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read};
+use crate::scheduler::{RequestPriority, Scheduler};
 
 /// Limits the memory that large config requests hold. Further requests wait.
 const MAX_CONCURRENT_LARGE_FORMS: usize = 16;
@@ -51,6 +52,10 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     ignores_final_slash: true,
     access,
     only_reads,
+    priority,
+    // Several SDKs for HTTP treat any failed registration or config read as final.
+    retries_shed_requests: false,
+    is_for_operators: |_| false,
     reject: |denial, _| reject(&denial),
     respond_when_down: |_, reason| http::server_down(reason).into_response(),
 };
@@ -62,6 +67,7 @@ pub(crate) struct NacosAdapter {
     naming: Arc<NamingService>,
     udp_pushes: UdpPushes,
     large_form_permits: Arc<Semaphore>,
+    long_polls: Arc<config::LongPolls>,
     stopping: watch::Receiver<bool>,
     pub(crate) grpc: Arc<NacosGrpcAdapter>,
 }
@@ -72,12 +78,12 @@ impl NacosAdapter {
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: Arc<ServerConfig>,
+        scheduler: Arc<Scheduler>,
         tasks: &Supervisor,
     ) -> Arc<NacosAdapter> {
         let naming = NamingService::new(catalog.clone());
-        let grpc = NacosGrpcAdapter::new(catalog.clone(), config, access.clone(), naming.clone());
-        let budget = catalog.member().subscription_budget().clone();
-        let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), budget, grpc.traffic.clone());
+        let grpc = NacosGrpcAdapter::new(catalog.clone(), config, access.clone(), naming.clone(), scheduler);
+        let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), catalog.member().clone(), grpc.traffic.clone());
         let adapter = Arc::new(NacosAdapter {
             grpc,
             catalog,
@@ -85,6 +91,7 @@ impl NacosAdapter {
             naming,
             udp_pushes,
             large_form_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LARGE_FORMS)),
+            long_polls: Arc::default(),
             stopping: tasks.stopping(),
         });
         tasks.spawn_graceful("nacos-udp-push", push_task.run(tasks.stopping()));
@@ -115,6 +122,21 @@ fn reject(denial: &AccessDenied) -> Response {
 
 fn only_reads(method: &Method, path: &str) -> bool {
     is_read(method) || path == LONG_POLL
+}
+
+fn priority(method: &Method, path: &str) -> Option<RequestPriority> {
+    const OPERATOR_PARTS: [&str; 5] = ["/catalog", "/history", "/admin/", "/ns/client", "/searchDetail"];
+    let is_config = path.ends_with("/cs/configs") || path.ends_with("/cs/config");
+    // Writes include heartbeats and deregistrations.
+    if http::is_public(path) || !only_reads(method, path) {
+        None
+    } else if OPERATOR_PARTS.iter().any(|part| path.contains(part)) {
+        Some(RequestPriority::OperatorQuery)
+    } else if is_config {
+        Some(RequestPriority::Startup)
+    } else {
+        Some(RequestPriority::Normal)
+    }
 }
 
 fn access(method: &Method, path: &str) -> PathAccess {
@@ -153,6 +175,25 @@ mod tests {
         let access = AccessControl::new(member, config.access_policy());
         let caller = access.anonymous(config.origin(ProtocolKind::Nacos, ([127, 0, 0, 1], 1).into(), false));
         (catalog, access, caller)
+    }
+
+    #[test]
+    fn heartbeats_and_deregistrations_never_wait_and_console_queries_wait_longest() {
+        for (method, path, expected) in [
+            (Method::PUT, "/nacos/v1/ns/instance/beat", None),
+            (Method::DELETE, "/nacos/v1/ns/instance", None),
+            (Method::POST, "/nacos/v1/auth/login", None),
+            (Method::GET, "/nacos/v1/cs/configs", Some(RequestPriority::Startup)),
+            (Method::GET, "/nacos/v1/ns/instance/list", Some(RequestPriority::Normal)),
+            (Method::POST, LONG_POLL, Some(RequestPriority::Normal)),
+            (
+                Method::GET,
+                "/nacos/v1/ns/catalog/services",
+                Some(RequestPriority::OperatorQuery),
+            ),
+        ] {
+            assert_eq!(priority(&method, path), expected, "{method} {path}");
+        }
     }
 
     #[test]

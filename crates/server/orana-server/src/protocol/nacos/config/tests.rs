@@ -261,7 +261,7 @@ async fn listeners_hear_of_changes_of_all_protocols() {
         let on_change = move || _ = heard.fetch_add(1, Ordering::Relaxed);
         service
             .catalog
-            .listen(&service.caller, &share, id, None, on_change)
+            .listen(&service.caller, &share, id, Arc::new(NoListeners), on_change)
             .expect("a subscription")
     };
     let subscriptions = [listen(&public, &heard[0]), listen(&other, &heard[1])];
@@ -303,4 +303,12 @@ async fn listeners_hear_of_changes_of_all_protocols() {
     wait([2, 4]).await;
     drop(subscriptions);
     assert_eq!(service.catalog.listened_config_count(), 0);
+}
+
+struct NoListeners;
+
+impl orana_catalog::ListenerSource for NoListeners {
+    fn listeners(&self, _: &ConfigId) -> Vec<orana_catalog::ConfigListener> {
+        Vec::new()
+    }
 }

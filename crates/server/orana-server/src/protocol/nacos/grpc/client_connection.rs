@@ -1,6 +1,7 @@
 //! One client: what it has told about itself, its subscriptions, and the lease of its instances.
 
 use std::collections::HashMap;
+use std::hash::BuildHasher;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -16,11 +17,14 @@ use orana_member::{
 use orana_state::LeaseId;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
+use xxhash_rust::xxh3::Xxh3DefaultBuilder;
 
+use super::NacosGrpcAdapter;
 use super::connection_lease::{ConnectionLease, LeaseError};
 use super::fuzzy_watch::FuzzyWatch;
 use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
+use crate::scheduler::{PushKey, Scheduler};
 
 /// Time without a message after which the client is asked for a sign of life.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -30,6 +34,8 @@ const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which a shed client is disconnected if it has ignored the request to move.
 const SHED_TIMEOUT: Duration = Duration::from_secs(3);
+/// A client has repeated its subscriptions within this time after it reconnected, even under overload.
+const RESUBSCRIPTION_TIME: Duration = Duration::from_secs(60);
 /// The labels from the settings of an application start like this.
 const LABEL_PREFIX: &str = "app_";
 /// Of a key with its value.
@@ -38,6 +44,7 @@ const MAX_LABEL_BYTES: usize = 256;
 /// An open connection after its setup.
 pub(super) struct ClientConnection {
     member: MemberHandle,
+    scheduler: Arc<Scheduler>,
     pub(super) peer: SocketAddr,
     proxy: Option<IpAddr>,
     /// The address that the client has named, or else that of the connection.
@@ -51,7 +58,7 @@ pub(super) struct ClientConnection {
     /// Dropping an entry ends the interest.
     pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
     /// Dropping an entry ends the subscription.
-    pub(super) services: Mutex<HashMap<TopicId, TopicSubscription, RandomState>>,
+    pub(super) services: Mutex<HashMap<Arc<TopicId>, TopicSubscription, RandomState>>,
     pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
     /// The sender of the latest request with a token.
     pub(super) caller: Mutex<Option<orana_access::Caller>>,
@@ -66,7 +73,9 @@ pub(super) struct ClientConnection {
     pub(super) has_withheld_changes: AtomicBool,
     /// Set if the client has ended its stream, as it does when it shuts down.
     has_said_goodbye: AtomicBool,
-    lease: ConnectionLease,
+    /// Set if the client has repeated a registration of its previous connection.
+    has_reconnected: AtomicBool,
+    pub(super) lease: ConnectionLease,
     liveness: Mutex<Liveness>,
     /// The client registers its instances on another connection, which replaces them.
     keeps_instances: AtomicBool,
@@ -93,13 +102,14 @@ impl ClientConnection {
     }
 
     pub(super) fn new(
-        member: MemberHandle,
+        adapter: &NacosGrpcAdapter,
         peer: SocketAddr,
         proxy: Option<IpAddr>,
         address: &str,
         setup: ConnectionSetup,
         pushes: Arc<PushQueue>,
     ) -> Arc<ClientConnection> {
+        let member = adapter.member.clone();
         let label = |name| setup.labels.get(name).cloned();
         let client = ("nacos-grpc", peer.ip(), label("module"), label("AppName"));
         Arc::new_cyclic(|connection| ClientConnection {
@@ -125,6 +135,8 @@ impl ClientConnection {
             services: Mutex::default(),
             fuzzy_watches: Mutex::default(),
             lease: ConnectionLease::new(member.clone()),
+            has_reconnected: AtomicBool::new(false),
+            scheduler: adapter.scheduler.clone(),
             member,
             liveness: Mutex::new(Liveness {
                 last_contact_at: Instant::now(),
@@ -164,6 +176,22 @@ impl ClientConnection {
     pub(super) fn fingerprint(&self) -> ClientFingerprint {
         let application = self.setup.labels.get("AppName").map_or("", String::as_str);
         ClientFingerprint::new(&self.address, application)
+    }
+
+    /// Whether the client repeats a request that was shed. The other SDKs register and subscribe only once after a
+    /// reconnect, and would lose that registration or subscription for good.
+    pub(super) fn retries_shed_requests(&self) -> bool {
+        self.setup.client_version.starts_with("Nacos-Java-Client")
+    }
+
+    pub(super) fn note_reconnect(&self) {
+        self.has_reconnected.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether its subscriptions most likely repeat those of its previous connection. The protocol does not say so, but
+    /// the SDKs repeat their registrations first.
+    pub(super) fn is_resubscribing(&self) -> bool {
+        self.has_reconnected.load(Ordering::Relaxed) && self.connected_at.elapsed() < RESUBSCRIPTION_TIME
     }
 
     /// Asks the client for a sign of life, unless such a probe is already pending.
@@ -221,12 +249,20 @@ impl ClientConnection {
     }
 
     /// Tells the client that a config has changed, or does so once this member has quorum.
-    pub(super) fn notify_listener(&self, key: &NacosConfigKey) {
+    pub(super) fn notify_listener(&self, key: &Arc<NacosConfigKey>) {
         if self.member.has_other_members() && !self.member.has_quorum() {
             self.has_withheld_changes.store(true, Ordering::Relaxed);
-        } else {
-            self.pushes.push(Push::Config(key.clone()));
+            return;
         }
+        let hasher = Xxh3DefaultBuilder::new();
+        let push_key = PushKey {
+            topic: hasher.hash_one(key),
+            subscriber: hasher.hash_one((self.peer, self.connected_at)),
+        };
+        let pushes = self.pushes.clone();
+        let push = Push::Config(key.clone());
+        self.scheduler
+            .schedule_push(push_key, move |slot| pushes.push_in_slot(push, slot));
     }
 
     /// A client that is asked to move connects first and disconnects afterward, so none of its requests fails.

@@ -16,11 +16,12 @@ use tokio::time::Sleep;
 use super::NacosGrpcAdapter;
 use super::client_connection::ClientConnection;
 use super::push_queue::{Push, PushQueue};
+use super::response::AcceptedEncoding;
 
 /// Time in which a client describes itself.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Both directions of the stream.
+/// Both directions of the stream. Its messages for the client have their gRPC prefix.
 pub(super) struct ClientStream {
     adapter: Arc<NacosGrpcAdapter>,
     peer: SocketAddr,
@@ -42,10 +43,11 @@ impl ClientStream {
         adapter: Arc<NacosGrpcAdapter>,
         peer: SocketAddr,
         proxy: Option<IpAddr>,
+        encoding: AcceptedEncoding,
         messages: MessageStream,
     ) -> ClientStream {
         ClientStream {
-            pushes: Arc::new(PushQueue::new(adapter.traffic.clone())),
+            pushes: Arc::new(PushQueue::new(adapter.traffic.clone(), encoding)),
             adapter,
             peer,
             proxy,
@@ -73,9 +75,14 @@ impl ClientStream {
                     self.pushes.push(Push::Abilities);
                 }
                 let address = payload.metadata.map(|metadata| metadata.client_ip).unwrap_or_default();
-                let member = self.adapter.member.clone();
-                let connection =
-                    ClientConnection::new(member, self.peer, self.proxy, &address, setup, self.pushes.clone());
+                let connection = ClientConnection::new(
+                    &self.adapter,
+                    self.peer,
+                    self.proxy,
+                    &address,
+                    setup,
+                    self.pushes.clone(),
+                );
                 tracing::debug!(peer = %self.peer, client = connection.setup.client_version, "a Nacos client has connected");
                 self.adapter.connections.insert(connection.clone());
                 self.state = StreamState::Open(connection);

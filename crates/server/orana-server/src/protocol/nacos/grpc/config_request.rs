@@ -1,14 +1,16 @@
 //! Answers requests for the configuration service.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 
-use orana_catalog::{Audience, ConfigId};
+use orana_access::ProtocolKind;
+use orana_catalog::{Audience, ConfigId, ConfigListener, ListenerSource};
 use orana_member::simulation::{Bug, has_bug};
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
 use orana_wire::nacos::server_response::{ChangedConfigs, NoFields, QueriedConfig, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
 
+use super::client_connection::ClientConnection;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
 use crate::protocol::nacos::config::{self, ConfigError, Publisher, config_id_of_key, find_release, format_of};
 
@@ -19,6 +21,31 @@ const MAX_LISTENED: usize = 20_000;
 const QUERIED: &str = "ConfigQueryResponse";
 const LISTENED: &str = "ConfigChangeBatchListenResponse";
 const NOT_FOUND: i64 = 300;
+
+/// Describes a client among the listeners of a configuration.
+struct ListeningConnection(Weak<ClientConnection>);
+
+impl ListenerSource for ListeningConnection {
+    fn listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
+        let Some(connection) = self.0.upgrade() else {
+            return Vec::new();
+        };
+        let client = connection.config_client(connection.config_tag.lock().clone());
+        let configs = connection.configs.lock();
+        let listener = configs.get(config).map(|subscription| ConfigListener {
+            protocol: ProtocolKind::Nacos,
+            address: connection.peer,
+            label: connection.label(),
+            is_current: subscription.is_current(&client),
+            client: Some(client),
+        });
+        Vec::from_iter(listener)
+    }
+
+    fn is_listed_by_adapter(&self) -> bool {
+        true
+    }
+}
 
 /// Returns the request if it belongs to another service.
 pub(super) async fn respond(
@@ -131,7 +158,7 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
     };
     changed.retain(differs);
     // The client may have a newer version than this member.
-    if !changed.is_empty() && !context.adapter.catalog.confirm_configs().await {
+    if !changed.is_empty() && !context.adapter.catalog.confirm_current().await {
         connection.has_withheld_changes.store(true, Ordering::Relaxed);
         changed.clear();
     }
@@ -149,14 +176,16 @@ fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> R
             let message = format!("one connection can listen to {MAX_LISTENED} configurations");
             return Err(encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message).into());
         }
-        let (connection, key) = (Arc::downgrade(context.connection), key.clone());
+        let connection = Arc::downgrade(context.connection);
+        let source = Arc::new(ListeningConnection(connection.clone()));
+        let key = Arc::new(key.clone());
         let on_change = move || {
             if let Some(connection) = connection.upgrade() {
                 connection.notify_listener(&key);
             }
         };
         let catalog = &context.adapter.catalog;
-        let listening = catalog.listen(&context.caller, &context.connection.share, &id, None, on_change);
+        let listening = catalog.listen(&context.caller, &context.connection.share, &id, source, on_change);
         configs.insert(id.clone(), listening.map_err(|error| failure(LISTENED, &error.into()))?);
     }
     if let Some(subscription) = configs.get_mut(&id) {

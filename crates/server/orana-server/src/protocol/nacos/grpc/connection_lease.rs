@@ -12,6 +12,8 @@ use orana_member::panic_policy::Mutex;
 use orana_member::{LeaseDeadline, LeaseHolder, MemberError, MemberHandle, UnknownOutcome};
 use orana_state::{Command, CommandEffect, LeaseId};
 
+use crate::protocol::nacos::naming::EarlierWrites;
+
 /// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
 /// register again within a few seconds.
 const LEASE_PERIOD: Duration = Duration::from_secs(30);
@@ -39,6 +41,8 @@ pub(super) struct ConnectionLease {
 struct LeaseState {
     granted: Option<GrantedLease>,
     is_closed: bool,
+    /// The registrations and deregistrations that have started and not succeeded.
+    unsettled_writes: usize,
 }
 
 struct GrantedLease {
@@ -90,6 +94,22 @@ impl ConnectionLease {
         }
         state.granted = Some(GrantedLease { id, deadline });
         Ok(id)
+    }
+
+    /// Starts a registration or deregistration. Unless [`ConnectionLease::settle_write`] follows, its outcome stays unknown.
+    pub(super) fn begin_write(&self) -> EarlierWrites {
+        let mut state = self.state.lock();
+        state.unsettled_writes += 1;
+        if state.unsettled_writes == 1 {
+            EarlierWrites::Settled
+        } else {
+            EarlierWrites::Unknown
+        }
+    }
+
+    /// A registration or deregistration has succeeded.
+    pub(super) fn settle_write(&self) {
+        self.state.lock().unsettled_writes -= 1;
     }
 
     /// Renews the lease, if there is one.

@@ -20,8 +20,9 @@ use orana_wire::nacos::{FuzzyNotice, FuzzyPattern, FuzzyTarget, FuzzyWatchReques
 
 use super::NacosGrpcAdapter;
 use super::client_connection::ClientConnection;
-use super::push_queue::{Push, PushMessage};
+use super::push_queue::Push;
 use super::request::{BAD_REQUEST, FAILURE, RequestContext};
+use super::response::PushMessage;
 use crate::protocol::nacos::config::config_ids;
 use crate::protocol::nacos::naming::NamingError;
 

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ catalog
-//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ ServiceTopics, listeners of the catalog, FuzzyWatch, …
+//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ Scheduler ◀─ ServiceTopic, listeners of the catalog
 //! ```
 //!
 //! Both methods of a client use one TCP connection, so its address identifies the client. The first instance
@@ -21,6 +21,7 @@ mod client_stream;
 mod config_request;
 mod connection_lease;
 mod connection_table;
+mod cursor;
 mod fuzzy_watch;
 mod listener;
 mod naming_request;
@@ -28,16 +29,20 @@ mod previous_connections;
 mod push_queue;
 mod rebalancing;
 mod request;
+mod response;
 mod rpc_service;
+mod service_topic;
 mod service_topics;
 #[cfg(test)]
 mod tests;
+mod topic_publisher;
 
 use std::collections::{BTreeMap, HashMap};
+use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
 use orana_access::{AccessControl, ProtocolKind};
-use orana_catalog::{Catalog, ClientSubscriptions, ConfigId, ConfigListener, ServiceId, Subscriber, SubscriberSource};
+use orana_catalog::{Catalog, ClientSubscriptions, ServiceId, Subscriber, SubscriberSource};
 use orana_catalog::{ClientCollector, SubscriptionTarget};
 use orana_member::{MemberHandle, MemberQueryHandler};
 use orana_state::{LeaseId, ServiceDirectory};
@@ -45,11 +50,11 @@ use tokio::sync::Semaphore;
 
 use super::naming::NamingService;
 use crate::config::ServerConfig;
+use crate::scheduler::Scheduler;
 use crate::traffic::TrafficCounters;
 use connection_table::ConnectionTable;
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
 use previous_connections::PreviousConnections;
-use push_queue::Push;
 pub(crate) use request::connection_id;
 use service_topics::ServiceTopics;
 
@@ -63,6 +68,7 @@ pub(crate) struct NacosGrpcAdapter {
     access: Arc<AccessControl>,
     catalog: Arc<Catalog>,
     naming: Arc<NamingService>,
+    scheduler: Arc<Scheduler>,
     previous: PreviousConnections,
     connections: Arc<ConnectionTable>,
     topics: Arc<ServiceTopics>,
@@ -91,11 +97,12 @@ impl NacosGrpcAdapter {
         config: Arc<ServerConfig>,
         access: Arc<AccessControl>,
         naming: Arc<NamingService>,
+        scheduler: Arc<Scheduler>,
     ) -> Arc<NacosGrpcAdapter> {
         let member = catalog.member().clone();
         let adapter = Arc::new(NacosGrpcAdapter {
             connections: Arc::new(ConnectionTable::new(member.clone())),
-            topics: ServiceTopics::new(naming.clone()),
+            topics: ServiceTopics::new(catalog.clone(), naming.clone(), scheduler.clone()),
             previous: PreviousConnections::default(),
             fuzzy_list_permits: Semaphore::new(MAX_CONCURRENT_FUZZY_LISTS),
             traffic: Arc::default(),
@@ -104,6 +111,7 @@ impl NacosGrpcAdapter {
             access,
             catalog,
             naming,
+            scheduler,
         });
         rebalancing::handle_members(&adapter.connections);
         let weak = Arc::downgrade(&adapter);
@@ -142,79 +150,68 @@ impl NacosGrpcAdapter {
 impl SubscriberSource for NacosGrpcAdapter {
     fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
         let now = orana_member::wall_time();
+        let mut serials = HashMap::new();
         for connection in self.connections.all() {
             let age = connection.connected_at.elapsed();
             let mut client = collector.client(ProtocolKind::Nacos, connection.peer);
             client.set_connection(now - age, connection.lease());
             client.describe(&connection.label());
-            let unacknowledged = connection.pushes.unacknowledged();
-            for topic in connection.services.lock().keys() {
+            if !client.wants_all() {
+                let services = connection.services.lock().len();
+                client.count(services + connection.configs.lock().len());
+                continue;
+            }
+            for subscription in connection.services.lock().values() {
                 client.add_subscription(|| {
+                    let topic = &subscription.topic;
+                    let directory = topic.id.service.directory();
+                    let serial = serials.entry(directory.clone());
+                    let serial = *serial.or_insert_with(|| self.catalog.listing_serial(directory));
                     let list = SubscriptionTarget::List {
-                        directory: topic.service.directory().clone(),
-                        service: Some(topic.service.name.clone()),
+                        directory: directory.clone(),
+                        service: Some(topic.id.service.name.clone()),
                     };
-                    (list, unacknowledged.topics.contains(topic).then_some(0))
+                    (list, topic.revision_of(subscription.number, serial))
                 });
             }
-            for id in connection.configs.lock().keys() {
-                let is_behind = || unacknowledged.config_keys.contains(&*id.data_id);
+            let config_client = connection.config_client(connection.config_tag.lock().clone());
+            for (id, subscription) in connection.configs.lock().iter() {
+                let is_behind = || !subscription.is_current(&config_client);
                 client.add_subscription(|| (SubscriptionTarget::Config(id.clone()), is_behind().then_some(0)));
             }
         }
     }
 
-    /// A subscriber has the present list once it has acknowledged all pushes of it.
+    /// A subscriber holds a list once it has acknowledged its push.
     fn subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
-        let mut positions: HashMap<&ServiceDirectory, Vec<usize>> = HashMap::new();
-        for (position, directory) in directories.iter().enumerate() {
-            positions.entry(directory).or_default().push(position);
-        }
         let mut found = Vec::new();
-        for connection in self.connections.all() {
-            let mut watched: BTreeMap<ServiceId, &Vec<usize>> = BTreeMap::new();
-            for topic in connection.services.lock().keys() {
-                watched.extend(
-                    positions
-                        .get(topic.service.directory())
-                        .map(|at| (topic.service.clone(), at)),
-                );
+        for (position, directory) in directories.iter().enumerate() {
+            // A client that subscribes to several sets of clusters is as far behind as the oldest of its lists.
+            let mut by_client: BTreeMap<(SocketAddr, Arc<str>), Subscriber> = BTreeMap::new();
+            for topic in self.topics.of_directory(directory) {
+                let name = &topic.id.service.name;
+                for (connection, revision) in topic.subscribers(self.catalog.listing_serial(directory)) {
+                    let Some(connection) = connection.upgrade() else {
+                        continue;
+                    };
+                    let entry = by_client.entry((connection.peer, name.clone()));
+                    let subscriber = entry.or_insert_with(|| Subscriber {
+                        protocol: ProtocolKind::Nacos,
+                        address: connection.peer,
+                        label: connection.label(),
+                        revision: i64::MAX,
+                        lease: connection.lease(),
+                        service: Some(name.clone()),
+                        selector: None,
+                    });
+                    subscriber.revision = subscriber.revision.min(revision.unwrap_or(i64::MAX));
+                }
             }
-            for (service, directories) in watched {
-                let is_of_service = |push: &Push| matches!(push, Push::Service(topic) if topic.id.service == service);
-                let is_behind = connection.pushes.has_unacknowledged(is_of_service);
-                let subscriber = Subscriber {
-                    protocol: ProtocolKind::Nacos,
-                    address: connection.peer,
-                    label: connection.label(),
-                    revision: if is_behind { 0 } else { i64::MAX },
-                    lease: connection.lease(),
-                    service: Some(service.name.clone()),
-                    selector: None,
-                };
-                found.push(ClientSubscriptions {
-                    subscriber,
-                    directories: directories.clone(),
-                });
-            }
+            found.extend(by_client.into_values().map(|subscriber| ClientSubscriptions {
+                subscriber,
+                directories: vec![position],
+            }));
         }
         found
-    }
-
-    fn listeners(&self, id: &ConfigId) -> Vec<ConfigListener> {
-        let connections = self.connections.all();
-        let listeners = connections.iter().filter_map(|connection| {
-            let configs = connection.configs.lock();
-            let subscription = configs.get(id)?;
-            let client = connection.config_client(connection.config_tag.lock().clone());
-            Some(ConfigListener {
-                protocol: ProtocolKind::Nacos,
-                address: connection.peer,
-                label: connection.label(),
-                is_current: subscription.is_current(&client),
-                client: Some(client),
-            })
-        });
-        listeners.collect()
     }
 }

@@ -7,14 +7,16 @@ use orana_catalog::{Requester, ServiceId};
 use orana_state::LeaseId;
 use orana_wire::nacos::naming::{NacosServiceKey, RegisterOp};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
-use orana_wire::nacos::{ClientRequest, Instance, Payload};
+use orana_wire::nacos::{ClientRequest, Instance};
 use serde::Serialize;
 
-use super::connection_lease::LeaseError;
+use super::connection_lease::{LeaseError, was_granted_to};
 use super::previous_connections::abandoned_leases;
+use super::push_queue::Push;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
-use super::service_topics::{TopicId, encode_list};
-use crate::protocol::nacos::naming::{InstanceFilter, NameStyle, NamingError, service_id};
+use super::response::{ListMessage, Response};
+use super::service_topics::TopicId;
+use crate::protocol::nacos::naming::{EarlierWrites, InstanceFilter, NameStyle, NamingError, service_id};
 
 /// Maximum number of services that one connection subscribes to.
 const MAX_SUBSCRIPTIONS: usize = 20_000;
@@ -58,7 +60,7 @@ impl From<LeaseError> for RequestFailure {
 }
 
 /// Answers a request. Those for other services were answered before.
-pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
+pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest) -> Response {
     let (kind, result) = match request {
         ClientRequest::ChangeInstances {
             service,
@@ -73,7 +75,7 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest
             let changed = change_instances(context, &service, operation, &instances, is_persistent).await;
             (
                 kind,
-                changed.map(|()| encode_success(kind, ChangedInstances { operation })),
+                changed.map(|()| encode_success(kind, ChangedInstances { operation }).into()),
             )
         }
         ClientRequest::QueryService {
@@ -111,13 +113,13 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest
             (
                 kind,
                 fields
-                    .map(|fields| encode_success(kind, fields))
+                    .map(|fields| encode_success(kind, fields).into())
                     .map_err(RequestFailure::from),
             )
         }
-        _ => ("ErrorResponse", Ok(encode_success("ErrorResponse", NoFields {}))),
+        _ => ("ErrorResponse", Ok(encode_success("ErrorResponse", NoFields {}).into())),
     };
-    result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message))
+    result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message).into())
 }
 
 /// The service, if the patterns of the client include it.
@@ -155,15 +157,25 @@ async fn change_instances(
         }
         return Ok(());
     }
+    let connection = context.connection;
+    let earlier_writes = connection.lease.begin_write();
     if operation == RegisterOp::DeregisterInstance {
         for instance in instances {
             // Boxed, so that the futures of all other requests stay small.
             Box::pin(deregister(context, &service, instance)).await?;
         }
+        connection.lease.settle_write();
         return Ok(());
     }
-    let lease = context.connection.get_or_grant_lease().await?;
-    let other_leases = naming.publish(caller, &service, instances, lease).await?;
+    let lease = connection.get_or_grant_lease().await?;
+    let other_leases = naming
+        .publish(caller, &service, instances, lease, earlier_writes)
+        .await?;
+    connection.lease.settle_write();
+    let is_own = |other: &LeaseId| was_granted_to(&context.adapter.member, *other, connection.fingerprint());
+    if other_leases.iter().any(is_own) {
+        connection.note_reconnect();
+    }
     if operation == RegisterOp::BatchRegisterInstance && !other_leases.is_empty() {
         Box::pin(replace_abandoned_batches(context, &service, lease, &other_leases)).await?;
     }
@@ -203,7 +215,9 @@ async fn replace_abandoned_batches(
     let mut candidates: BTreeSet<LeaseId> = other_leases.iter().copied().collect();
     candidates.retain(|other| !names_of(*other).is_subset(&remaining));
     for abandoned in abandoned_leases(context, service, candidates).await {
-        naming.publish(&context.caller, service, &[], abandoned).await?;
+        naming
+            .publish(&context.caller, service, &[], abandoned, EarlierWrites::Unknown)
+            .await?;
     }
     Ok(())
 }
@@ -213,14 +227,17 @@ fn query(
     service: &NacosServiceKey,
     filter: &InstanceFilter,
     kind: &str,
-) -> Result<Payload, RequestFailure> {
+) -> Result<Response, RequestFailure> {
     let service = permitted_service(context, service)?;
     let list = context
         .adapter
         .naming
         .query(&context.caller, &service, filter, NameStyle::Plain)?;
-    let fields = encode_list(&service, &list).map_err(|message| RequestFailure { code: FAILURE, message })?;
-    Ok(encode_success(kind, fields))
+    let message = ListMessage::response(kind, &service, list).map_err(|error| RequestFailure {
+        code: FAILURE,
+        message: error.to_string(),
+    })?;
+    Ok(Response::List(message))
 }
 
 fn change_subscription(
@@ -229,30 +246,34 @@ fn change_subscription(
     clusters: String,
     subscribe: bool,
     kind: &str,
-) -> Result<Payload, RequestFailure> {
+) -> Result<Response, RequestFailure> {
     let id = TopicId {
         service: permitted_service(context, service)?,
         clusters,
     };
     let filter = id.filter();
     let mut services = context.connection.services.lock();
-    if !subscribe {
-        services.remove(&id);
-    } else if !services.contains_key(&id) {
-        if services.len() >= MAX_SUBSCRIPTIONS {
+    let ended = if subscribe {
+        if services.len() >= MAX_SUBSCRIPTIONS && !services.contains_key(&id) {
             return Err(RequestFailure {
                 code: OVER_LIMIT,
                 message: format!("one connection can subscribe to {MAX_SUBSCRIPTIONS} services"),
             });
         }
-        let pushes = context.connection.pushes.clone();
+        // A repeated subscription replaces the first one, so that it gets its own push.
         let subscription = context
             .adapter
             .topics
-            .subscribe(&context.caller, &context.connection.share, &id, pushes)?;
-        services.insert(id, subscription);
-    }
+            .subscribe(&context.caller, context.connection, &id)?;
+        services.insert(subscription.topic.id.clone(), subscription)
+    } else {
+        services.remove(&id)
+    };
     drop(services);
+    if let Some(ended) = ended {
+        let push = Push::Service(ended.topic.clone(), ended.number);
+        context.connection.pushes.remove(&push);
+    }
     // After subscribing, so that no change is missed.
     query(context, service, &filter, kind)
 }

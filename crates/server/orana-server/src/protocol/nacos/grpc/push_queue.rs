@@ -3,9 +3,10 @@
 //! more memory than one entry per subscription.
 
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
@@ -13,11 +14,13 @@ use ahash::RandomState;
 use bytes::Bytes;
 use orana_member::panic_policy::Mutex;
 use orana_wire::nacos::config::NacosConfigKey;
-use orana_wire::nacos::server_response::{NoFields, encode_push};
+use orana_wire::nacos::server_response::NoFields;
 use serde::Serialize;
 
 use super::fuzzy_watch::FuzzyWatch;
-use super::service_topics::{ServiceTopic, TopicId};
+use super::response::{AcceptedEncoding, PushMessage};
+use super::service_topic::ServiceTopic;
+use crate::scheduler::PushSlot;
 use crate::traffic::TrafficCounters;
 
 /// Time in which a client acknowledges a request.
@@ -35,127 +38,108 @@ pub(super) enum Push {
     /// Asks the client to connect to another member.
     Reset,
     /// A configuration has changed. The key is as the client has written it.
-    Config(NacosConfigKey),
-    /// The instances of a service.
-    Service(Arc<ServiceTopic>),
+    Config(Arc<NacosConfigKey>),
+    /// The instances of a service, for the subscriber with this number.
+    Service(Arc<ServiceTopic>, u64),
     /// The names that have begun or ceased to match a pattern.
     Fuzzy(Arc<FuzzyWatch>),
 }
 
-/// An encoded request with its id.
-#[derive(Clone, Debug)]
-pub(super) struct PushMessage {
-    pub(super) id: u64,
-    pub(super) message: Bytes,
-}
-
 /// The queue of one connection.
-#[derive(Default)]
 pub(super) struct PushQueue {
+    pub(super) encoding: AcceptedEncoding,
     state: Mutex<QueueState>,
     traffic: Arc<TrafficCounters>,
-}
-
-/// The subjects whose latest change a client has not acknowledged.
-#[derive(Default)]
-pub(super) struct UnacknowledgedPushes {
-    pub(super) topics: HashSet<TopicId, RandomState>,
-    pub(super) config_keys: HashSet<String, RandomState>,
 }
 
 #[derive(Default)]
 struct QueueState {
     waiting: VecDeque<Push>,
-    /// The entries of `waiting`, with the time of their cause.
-    queued: HashMap<Push, Instant, RandomState>,
-    /// Requests without an acknowledgment, by id.
-    sent: HashMap<u64, (Push, Instant), RandomState>,
+    /// The entries of `waiting`.
+    queued: HashMap<Push, QueuedPush, RandomState>,
+    /// Requests without an acknowledgment, in the order of sending. Clients answer in about that order.
+    sent: VecDeque<SentPush>,
     /// Since the last acknowledgment.
     failures: u32,
     is_closed: bool,
     waker: Option<Waker>,
 }
 
-impl PushMessage {
-    /// Encodes a request. Its id is unique in this process, so that one message can have many receivers.
-    pub(super) fn new(kind: &str, module: &'static str, fields: impl Serialize) -> PushMessage {
-        static NEXT_ID: AtomicU64 = AtomicU64::new(1);
-        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
-        PushMessage {
-            id,
-            message: encode_push(kind, module, &id.to_string(), fields).write().into(),
-        }
+struct QueuedPush {
+    queued_at: Instant,
+    slot: Option<PushSlot>,
+}
+
+struct SentPush {
+    id: u64,
+    push: Push,
+    deadline: Instant,
+    _slot: Option<PushSlot>,
+}
+
+impl PartialEq for ServiceTopic {
+    fn eq(&self, other: &ServiceTopic) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+impl Eq for ServiceTopic {}
+
+impl Hash for ServiceTopic {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        std::ptr::hash(self, state);
     }
 }
 
 impl Push {
-    /// `None` if there is nothing to tell.
-    fn encode(&self) -> Option<PushMessage> {
+    /// The message, and the time of the change that it reports. `None` if there is nothing to tell.
+    fn encode(&self, queued_at: Instant) -> Option<(PushMessage, Instant)> {
         #[derive(Serialize)]
         #[serde(rename_all = "camelCase")]
         struct Abilities {
-            ability_table: HashMap<&'static str, bool>,
+            ability_table: BTreeMap<&'static str, bool>,
         }
-        Some(match self {
+        let message = match self {
             Push::Abilities => {
-                let ability_table = HashMap::from([("supportPersistentInstanceByGrpc", true), ("fuzzyWatch", true)]);
+                let ability_table = BTreeMap::from([("supportPersistentInstanceByGrpc", true), ("fuzzyWatch", true)]);
                 PushMessage::new("SetupAckRequest", "internal", Abilities { ability_table })
             }
             Push::Detection => PushMessage::new("ClientDetectionRequest", "internal", NoFields {}),
             Push::Reset => PushMessage::new("ConnectResetRequest", "internal", NoFields {}),
-            Push::Config(key) => PushMessage::new("ConfigChangeNotifyRequest", "config", key),
-            Push::Service(topic) => topic.message(),
+            Push::Config(key) => PushMessage::new("ConfigChangeNotifyRequest", "config", key.as_ref()),
+            Push::Service(topic, subscriber) => return topic.take_message(*subscriber),
             Push::Fuzzy(watch) => watch.next_message()?,
-        })
+        };
+        Some((message, queued_at))
     }
 }
 
 impl PushQueue {
-    pub(super) fn new(traffic: Arc<TrafficCounters>) -> PushQueue {
+    pub(super) fn new(traffic: Arc<TrafficCounters>, encoding: AcceptedEncoding) -> PushQueue {
         PushQueue {
+            encoding,
             state: Mutex::default(),
             traffic,
         }
     }
 
-    pub(super) fn unacknowledged(&self) -> UnacknowledgedPushes {
-        let state = self.state.lock();
-        let mut found = UnacknowledgedPushes::default();
-        for push in state.waiting.iter().chain(state.sent.values().map(|(push, _)| push)) {
-            match push {
-                Push::Service(topic) => _ = found.topics.insert(topic.id.clone()),
-                Push::Config(key) => _ = found.config_keys.insert(String::from(&*key.data_id)),
-                _ => {}
-            }
-        }
-        found
-    }
-
-    pub(super) fn has_unacknowledged(&self, is_wanted: impl Fn(&Push) -> bool) -> bool {
-        let state = self.state.lock();
-        state
-            .waiting
-            .iter()
-            .chain(state.sent.values().map(|(push, _)| push))
-            .any(is_wanted)
-    }
-
-    /// Queues a request, unless it is waiting already.
+    /// Queues a request, unless it is waiting already. For requests that go to one client only.
     pub(super) fn push(&self, push: Push) {
-        self.push_change(push, Instant::now());
+        self.state.lock().push(push, None);
     }
 
-    /// Like [`PushQueue::push`], for a change at an earlier time.
-    pub(super) fn push_change(&self, push: Push, changed_at: Instant) {
-        self.state.lock().push(push, changed_at);
+    /// As [`PushQueue::push`], for a request that the scheduler has released. It keeps its slot until it is answered.
+    pub(super) fn push_in_slot(&self, push: Push, slot: PushSlot) {
+        self.state.lock().push(push, Some(slot));
     }
 
     /// Removes a request that is no longer needed.
     pub(super) fn remove(&self, push: &Push) {
         let mut state = self.state.lock();
-        state.queued.remove(push);
-        state.waiting.retain(|waiting| waiting != push);
-        state.sent.retain(|_, (sent, _)| sent != push);
+        if state.queued.remove(push).is_some() {
+            state.waiting.retain(|waiting| waiting != push);
+        }
+        state.sent.retain(|sent| sent.push != *push);
     }
 
     /// Ends the stream of the client after the queued requests.
@@ -167,92 +151,118 @@ impl PushQueue {
 
     /// The next request. `None` after [`PushQueue::close`].
     pub(super) fn poll_next(&self, context: &mut Context<'_>, now: Instant) -> Poll<Option<Bytes>> {
-        let (next, PushMessage { id, message }) = loop {
+        loop {
             let mut state = self.state.lock();
-            let Some(next) = state.waiting.pop_front() else {
+            let Some((push, queued)) = state.pop() else {
                 if state.is_closed {
                     return Poll::Ready(None);
                 }
                 state.waker = Some(context.waker().clone());
                 return Poll::Pending;
             };
-            let changed_at = state.queued.remove(&next).unwrap_or(now);
-            // The instances of a service may have to be encoded first.
+            // The instances of a service may have to be compressed first.
             drop(state);
-            if let Some(message) = next.encode() {
-                if matches!(next, Push::Config(_) | Push::Service(_) | Push::Fuzzy(_)) {
-                    self.traffic.record_push(now.saturating_duration_since(changed_at));
-                }
-                break (next, message);
+            let Some((PushMessage { id, message }, caused_at)) = push.encode(queued.queued_at) else {
+                continue;
+            };
+            if matches!(push, Push::Config(_) | Push::Service(..) | Push::Fuzzy(_)) {
+                self.traffic.record_push(now.saturating_duration_since(caused_at));
             }
-        };
-        let mut state = self.state.lock();
-        match next {
-            Push::Fuzzy(_) => state.push(next.clone(), now),
-            Push::Service(_) => _ = self.traffic.sent_lists.fetch_add(1, Ordering::Relaxed),
-            _ => {}
+            let mut state = self.state.lock();
+            if matches!(push, Push::Service(..)) {
+                self.traffic.sent_lists.fetch_add(1, Ordering::Relaxed);
+                self.traffic
+                    .sent_list_bytes
+                    .fetch_add(message.len() as u64, Ordering::Relaxed);
+            } else {
+                // An older request about the same thing needs no acknowledgment any more.
+                state.sent.retain(|sent| sent.push != push);
+            }
+            if matches!(push, Push::Fuzzy(_)) {
+                state.push(push.clone(), None);
+            }
+            state.sent.push_back(SentPush {
+                id,
+                push,
+                deadline: now + ACKNOWLEDGE_TIMEOUT,
+                _slot: queued.slot,
+            });
+            return Poll::Ready(Some(message));
         }
-        // An older request about the same thing needs no acknowledgment any more.
-        if !state.sent.is_empty() {
-            state.sent.retain(|_, (sent, _)| *sent != next);
-        }
-        state.sent.insert(id, (next, now + ACKNOWLEDGE_TIMEOUT));
-        Poll::Ready(Some(message))
     }
 
     /// The client has answered a request.
     pub(super) fn acknowledge(&self, id: &str, is_success: bool) {
+        let Ok(id) = id.parse::<u64>() else { return };
         let mut state = self.state.lock();
-        let Some((push, _)) = id.parse().ok().and_then(|id: u64| state.sent.remove(&id)) else {
+        let position = state.sent.iter().position(|sent| sent.id == id);
+        let Some(answered) = position.and_then(|position| state.sent.remove(position)) else {
             return;
         };
-        if is_success && matches!(push, Push::Service(_)) {
-            self.traffic.acknowledged_lists.fetch_add(1, Ordering::Relaxed);
-        }
         if is_success {
-            state.failures = 0
-        } else {
-            state.repeat(push)
+            state.failures = 0;
+        }
+        drop(state);
+        if !is_success {
+            self.repeat(answered.push);
+        } else if let Push::Service(topic, subscriber) = answered.push {
+            self.traffic.acknowledged_lists.fetch_add(1, Ordering::Relaxed);
+            topic.note_outcome(subscriber, true);
         }
     }
 
     /// Repeats the requests that were not acknowledged in time.
     pub(super) fn repeat_overdue(&self, now: Instant) {
         let mut state = self.state.lock();
-        if state.sent.values().all(|(_, deadline)| *deadline > now) {
-            return;
+        let overdue = state.sent.partition_point(|sent| sent.deadline <= now);
+        let overdue = Vec::from_iter(state.sent.drain(..overdue));
+        state.release_unused_memory();
+        drop(state);
+        overdue.into_iter().for_each(|sent| self.repeat(sent.push));
+    }
+
+    fn repeat(&self, push: Push) {
+        let mut state = self.state.lock();
+        state.failures += 1;
+        if state.failures > MAX_FAILURES {
+            state.is_closed = true;
+            return state.wake();
         }
-        let sent = std::mem::take(&mut state.sent);
-        for (id, (push, deadline)) in sent {
-            if deadline > now {
-                drop(state.sent.insert(id, (push, deadline)))
-            } else {
-                state.repeat(push)
+        match push {
+            // A client that does not answer the first two is recognized by its silence. Not all clients know the third.
+            Push::Abilities | Push::Detection | Push::Reset => {}
+            Push::Config(_) | Push::Fuzzy(_) => state.push(push, None),
+            Push::Service(topic, subscriber) => {
+                drop(state);
+                topic.note_outcome(subscriber, false);
             }
         }
     }
 }
 
 impl QueueState {
-    fn push(&mut self, push: Push, changed_at: Instant) {
+    fn push(&mut self, push: Push, slot: Option<PushSlot>) {
         // A watch queues itself again, so a closed stream would not end.
         let is_endless = self.is_closed && matches!(push, Push::Fuzzy(_));
         if !is_endless && let Entry::Vacant(entry) = self.queued.entry(push.clone()) {
-            entry.insert(changed_at);
+            let queued_at = Instant::now();
+            entry.insert(QueuedPush { queued_at, slot });
             self.waiting.push_back(push);
             self.wake();
         }
     }
 
-    fn repeat(&mut self, push: Push) {
-        self.failures += 1;
-        if self.failures > MAX_FAILURES {
-            self.is_closed = true;
-            return self.wake();
-        }
-        // A client that does not answer the first two is recognized by its silence. Not all clients know the third.
-        if !matches!(push, Push::Abilities | Push::Detection | Push::Reset) {
-            self.push(push, Instant::now());
+    fn pop(&mut self) -> Option<(Push, QueuedPush)> {
+        let next = self.waiting.pop_front()?;
+        self.queued.remove_entry(&next)
+    }
+
+    /// Most connections are idle most of the time.
+    fn release_unused_memory(&mut self) {
+        if self.waiting.is_empty() && self.sent.is_empty() {
+            self.waiting.shrink_to_fit();
+            self.queued.shrink_to_fit();
+            self.sent.shrink_to_fit();
         }
     }
 
@@ -265,16 +275,17 @@ impl QueueState {
 
 #[cfg(test)]
 mod tests {
-    use orana_wire::nacos::{Payload, PushRequest};
+    use orana_wire::nacos::PushRequest;
 
+    use super::super::response::unframe;
     use super::*;
 
     fn config(data_id: &str) -> Push {
-        Push::Config(NacosConfigKey {
+        Push::Config(Arc::new(NacosConfigKey {
             data_id: data_id.into(),
             group: "g".into(),
             tenant: String::new(),
-        })
+        }))
     }
 
     /// The ids of all requests that are ready.
@@ -282,7 +293,7 @@ mod tests {
         let mut context = Context::from_waker(Waker::noop());
         let mut ids = Vec::new();
         while let Poll::Ready(Some(message)) = queue.poll_next(&mut context, now) {
-            let payload = Payload::read(&message).expect("a payload");
+            let payload = unframe(&message);
             ids.push(
                 PushRequest::read(&payload)
                     .expect("a request")
@@ -295,7 +306,10 @@ mod tests {
 
     #[test]
     fn a_request_is_repeated_until_it_is_acknowledged() {
-        let (queue, start) = (PushQueue::default(), Instant::now());
+        let (queue, start) = (
+            PushQueue::new(Arc::default(), AcceptedEncoding::Identity),
+            Instant::now(),
+        );
         queue.push(config("a"));
         queue.push(config("a"));
         queue.push(config("b"));
@@ -314,7 +328,10 @@ mod tests {
 
     #[test]
     fn a_client_that_never_acknowledges_is_disconnected() {
-        let (queue, mut now) = (PushQueue::default(), Instant::now());
+        let (queue, mut now) = (
+            PushQueue::new(Arc::default(), AcceptedEncoding::Identity),
+            Instant::now(),
+        );
         queue.push(config("a"));
         for _ in 0..MAX_FAILURES {
             assert_eq!(sent(&queue, now).len(), 1);

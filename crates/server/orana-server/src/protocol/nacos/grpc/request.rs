@@ -6,14 +6,18 @@ use std::sync::Arc;
 use orana_access::{AccessDenied, Caller, ProtocolKind, Role};
 use orana_catalog::ConfigClient;
 use orana_member::panic_policy::isolate_future;
+use orana_wire::nacos::naming::RegisterOp;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
 use serde::Serialize;
+use tokio::time::{Instant, sleep_until};
 
 use super::client_connection::ClientConnection;
+use super::response::Response;
 use super::{NacosGrpcAdapter, config_request, fuzzy_watch, naming_request};
 use crate::admission::RequestPermit;
 use crate::http::NacosCredentials;
+use crate::scheduler::{MIN_REJECTION_TIME, Overloaded, RequestPriority, RunningWrite, Scheduler};
 
 /// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
 const SERVER_NOT_READY: i64 = 300;
@@ -25,7 +29,7 @@ const NO_RIGHT: i64 = 403;
 
 /// The result code of most failures.
 pub(super) const FAILURE: i64 = 500;
-/// More subscriptions than one connection may have.
+/// More subscriptions than one connection may have, or more requests than the server can answer.
 pub(super) const OVER_LIMIT: i64 = 503;
 
 /// A request with its client.
@@ -50,10 +54,10 @@ pub(crate) fn connection_id(peer: SocketAddr) -> String {
 }
 
 /// Answers a request of the client at `peer`.
-pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
+pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Response {
     let error = |code, message: &str| {
         let result = if code == BAD_REQUEST { BAD_REQUEST } else { FAILURE };
-        encode_failure("ErrorResponse", result, code, message)
+        Response::from(encode_failure("ErrorResponse", result, code, message))
     };
     if let Some(removal) = adapter.member.removal() {
         return error(SERVER_NOT_READY, &removal);
@@ -64,7 +68,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
                 connection_id: connection_id(peer),
                 support_ability_negotiation: true,
             };
-            return encode_success("ServerCheckResponse", fields);
+            return encode_success("ServerCheckResponse", fields).into();
         }
         Err(unknown @ ClientRequestError::UnknownKind(_)) => return error(NO_HANDLER, &unknown.to_string()),
         request => request,
@@ -74,13 +78,18 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     };
     connection.hear();
     let request = match request {
-        Ok(ClientRequest::HealthCheck) => return encode_success("HealthCheckResponse", NoFields {}),
+        Ok(ClientRequest::HealthCheck) => return encode_success("HealthCheckResponse", NoFields {}).into(),
         Ok(request) => request,
         Err(invalid) => return error(BAD_REQUEST, &invalid.to_string()),
     };
     let caller = match admit(adapter, &connection, payload, &request).await {
         Ok(caller) => caller,
         Err(denial) => return error(NO_RIGHT, &denial.to_string()),
+    };
+    // After the login, so that strangers take no place in a queue.
+    let _running_write = match wait_for_turn(&adapter.scheduler, &connection, &request).await {
+        Ok(running_write) => running_write,
+        Err(rejection) => return rejection.into(),
     };
     let context = RequestContext {
         adapter,
@@ -107,13 +116,66 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     response.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
 }
 
-async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Payload {
+async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Response {
     if let ClientRequest::FuzzyWatch(request) = request {
-        return Box::pin(fuzzy_watch::respond(context, request)).await;
+        return Box::pin(fuzzy_watch::respond(context, request)).await.into();
     }
     match config_request::respond(context, request).await {
-        Ok(response) => response,
+        Ok(response) => response.into(),
         Err(request) => naming_request::respond(context, *request).await,
+    }
+}
+
+/// `None` for a request that never waits.
+fn priority(request: &ClientRequest, is_resubscribing: bool) -> Option<RequestPriority> {
+    match request {
+        ClientRequest::ChangeInstances {
+            operation: RegisterOp::DeregisterInstance,
+            ..
+        }
+        | ClientRequest::SubscribeService { subscribe: false, .. }
+        | ClientRequest::ListenToConfigs { listen: false, .. } => None,
+        // A client deregisters part of a batch by registering the rest.
+        ClientRequest::ChangeInstances {
+            operation: RegisterOp::BatchRegisterInstance,
+            ..
+        } => None,
+        // A write that waited here could overtake the one that its client has sent after a timeout.
+        ClientRequest::ChangeInstances { .. }
+        | ClientRequest::QueryConfig { .. }
+        | ClientRequest::PublishConfig(_)
+        | ClientRequest::RemoveConfig { .. } => Some(RequestPriority::Startup),
+        ClientRequest::SubscribeService { .. } if is_resubscribing => Some(RequestPriority::Resubscription),
+        _ => Some(RequestPriority::Normal),
+    }
+}
+
+/// Waits until a request may start. The error is the response to a request that is shed.
+async fn wait_for_turn<'s>(
+    scheduler: &'s Scheduler,
+    connection: &ClientConnection,
+    request: &ClientRequest,
+) -> Result<Option<RunningWrite<'s>>, Payload> {
+    let Some(priority) = priority(request, connection.is_resubscribing()) else {
+        return Ok(None);
+    };
+    let arrived_at = Instant::now();
+    let turn = scheduler.wait_for_turn(priority).await;
+    let turn = turn.and_then(|()| (!only_reads(request)).then(|| scheduler.start_write()).transpose());
+    match turn {
+        Ok(running_write) => Ok(running_write),
+        Err(Overloaded) if !connection.retries_shed_requests() => Ok(None),
+        Err(Overloaded) => {
+            scheduler.record_shed(priority);
+            sleep_until(arrived_at + MIN_REJECTION_TIME).await;
+            // The Java client repeats a request only after a response of this class (`RpcClient.request`).
+            Err(encode_failure(
+                "ErrorResponse",
+                FAILURE,
+                OVER_LIMIT,
+                &Overloaded.to_string(),
+            ))
+        }
     }
 }
 

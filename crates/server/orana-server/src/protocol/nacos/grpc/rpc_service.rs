@@ -9,11 +9,11 @@ use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, MethodKind, RpcError, 
 use orana_rpc::messages::request_stream;
 use orana_rpc::{Context, MethodDefinition, Service, ServiceDefinition};
 use orana_wire::nacos::Payload;
-use orana_wire::nacos::server_response::is_error;
 
 use super::NacosGrpcAdapter;
 use super::client_stream::ClientStream;
 use super::request;
+use super::response::AcceptedEncoding;
 use crate::admission::RequestPermit;
 
 /// The name of the only message type.
@@ -71,10 +71,18 @@ pub(super) fn service_url(service: &dyn Service, port: u16) -> ServiceUrl {
         .build()
 }
 
-/// The client of the current call.
-fn caller() -> Result<SocketAddr, RpcError> {
-    let caller = Context::current().and_then(|context| context.caller());
-    caller.ok_or_else(|| RpcError::from_status(GrpcStatus::UNAVAILABLE, "the call has no connection"))
+/// Declares that this adapter frames the responses of the current call. Returns its client, and what that can read.
+fn begin_call() -> Result<(SocketAddr, AcceptedEncoding), RpcError> {
+    let no_connection = || RpcError::from_status(GrpcStatus::UNAVAILABLE, "the call has no connection");
+    let context = Context::current().ok_or_else(no_connection)?;
+    let caller = context.caller().ok_or_else(no_connection)?;
+    context.use_framed_responses();
+    let encoding = if context.accepts_gzip() {
+        AcceptedEncoding::Gzip
+    } else {
+        AcceptedEncoding::Identity
+    };
+    Ok((caller, encoding))
 }
 
 impl Service for RequestService {
@@ -84,14 +92,14 @@ impl Service for RequestService {
 
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
-            let caller = caller()?;
+            let (caller, encoding) = begin_call()?;
             let traffic = &self.adapter.traffic;
             let payload = Payload::read(arguments.bytes())
                 .inspect_err(|_| traffic.record_request(true))
                 .map_err(|error| RpcError::from_status(GrpcStatus::INVALID_ARGUMENT, error))?;
             let response = request::respond(&self.adapter, caller, &payload).await;
-            traffic.record_request(is_error(&response));
-            Ok(RpcReply::protobuf(response.write().into()))
+            traffic.record_request(response.is_error());
+            Ok(RpcReply::protobuf(response.frame(encoding)))
         })
     }
 }
@@ -105,7 +113,14 @@ impl Service for StreamService {
         Box::pin(async move {
             RequestPermit::of_current_call(|permit| self.admit_stream(permit));
             let proxy = RequestPermit::of_current_call(|permit| permit.route.proxy).flatten();
-            let stream = ClientStream::new(self.adapter.clone(), caller()?, proxy, request_stream(arguments)?);
+            let (caller, encoding) = begin_call()?;
+            let stream = ClientStream::new(
+                self.adapter.clone(),
+                caller,
+                proxy,
+                encoding,
+                request_stream(arguments)?,
+            );
             Ok(RpcReply::stream(ValueEncoding::Protobuf, MessageStream::new(stream)))
         })
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
+use orana_catalog::SubscriberSource;
 use orana_core::MessageStream;
 use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigPublishRequest, NacosConfigKey};
 use orana_wire::nacos::naming::{
@@ -23,10 +24,12 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::client_stream::ClientStream;
+use super::response::{AcceptedEncoding, unframe};
 use super::{NacosGrpcAdapter, request};
 use crate::config::ServerConfig;
 use crate::protocol::nacos::naming::{NamingService, service_id};
 use crate::protocol::nacos::tests::start_catalog;
+use crate::scheduler::Scheduler;
 
 async fn adapter(dir: &Path) -> Arc<NacosGrpcAdapter> {
     adapter_with(dir, ServerConfig::default()).await
@@ -36,7 +39,17 @@ async fn adapter_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcAdapter>
     let (catalog, ..) = start_catalog(dir).await;
     let access = orana_access::AccessControl::new(catalog.member().clone(), config.access_policy());
     let naming = NamingService::new(catalog.clone());
-    NacosGrpcAdapter::new(catalog, Arc::new(config), access, naming)
+    let scheduler = Arc::<Scheduler>::default();
+    tokio::spawn(scheduler.clone().run());
+    NacosGrpcAdapter::new(catalog, Arc::new(config), access, naming, scheduler)
+}
+
+async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
+    unframe(
+        &request::respond(adapter, peer, payload)
+            .await
+            .frame(AcceptedEncoding::Gzip),
+    )
 }
 
 fn caller(adapter: &NacosGrpcAdapter) -> orana_access::Caller {
@@ -57,12 +70,21 @@ struct TestClient {
 impl TestClient {
     /// Connects and waits for the abilities of the server.
     async fn connect(adapter: &Arc<NacosGrpcAdapter>, port: u16) -> TestClient {
+        TestClient::connect_with(adapter, port, AcceptedEncoding::Gzip, "Nacos-Java-Client:v3.0.3").await
+    }
+
+    async fn connect_with(
+        adapter: &Arc<NacosGrpcAdapter>,
+        port: u16,
+        encoding: AcceptedEncoding,
+        version: &str,
+    ) -> TestClient {
         let peer = SocketAddr::from(([127, 0, 0, 1], port));
         let (messages, received) = mpsc::unbounded_channel();
         let received = stream::unfold(received, async |mut received| {
             Some((Ok(received.recv().await?), received))
         });
-        let stream = ClientStream::new(adapter.clone(), peer, None, MessageStream::new(received));
+        let stream = ClientStream::new(adapter.clone(), peer, None, encoding, MessageStream::new(received));
         let adapter = adapter.clone();
         let mut client = TestClient {
             adapter,
@@ -70,7 +92,9 @@ impl TestClient {
             messages,
             stream,
         };
-        let setup = serde_json::to_vec(&ConnectionSetupRequest::new(ConnectionPurpose::Naming, ""));
+        let mut setup = serde_json::json!(ConnectionSetupRequest::new(ConnectionPurpose::Naming, ""));
+        setup["clientVersion"] = version.into();
+        let setup = serde_json::to_vec(&setup);
         client.send(&Payload::new(
             ConnectionSetupRequest::KIND,
             setup.expect("JSON"),
@@ -84,14 +108,41 @@ impl TestClient {
         self.messages.send(payload.write().into()).expect("the stream is open");
     }
 
+    /// The next request of the server, as it is sent.
+    async fn message(&mut self) -> Bytes {
+        let next = timeout(Duration::from_secs(60), self.stream.next()).await;
+        next.expect("a push in time")
+            .expect("an open stream")
+            .expect("a message")
+    }
+
     /// The next request of the server, which is acknowledged.
     async fn push(&mut self) -> ServerPush {
-        let next = timeout(Duration::from_secs(60), self.stream.next()).await;
-        let message = next
-            .expect("a push in time")
-            .expect("an open stream")
-            .expect("a message");
-        let payload = Payload::read(&message).expect("a payload");
+        let message = self.message().await;
+        self.acknowledge(&message)
+    }
+
+    /// The ports in the next push, which is acknowledged.
+    async fn pushed_ports(&mut self) -> Vec<u16> {
+        match self.push().await {
+            ServerPush::Service(list) => ports(&list),
+            other => panic!("not a service: {other:?}"),
+        }
+    }
+
+    /// Lets the server read the acknowledgments, and checks that it has nothing to send.
+    async fn expect_no_push(&mut self) {
+        let next = timeout(Duration::from_millis(200), self.stream.next()).await;
+        assert!(next.is_err(), "{next:?}");
+    }
+
+    async fn subscribe(&self) {
+        let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+        self.call(subscribe).await.expect("subscribed");
+    }
+
+    fn acknowledge(&self, message: &[u8]) -> ServerPush {
+        let payload = unframe(message);
         let push = PushRequest::read(&payload).expect("valid").expect("a request");
         self.send(&acknowledge(payload.kind(), &push.request_id).expect("a request"));
         push.push
@@ -99,7 +150,7 @@ impl TestClient {
 
     async fn call<R: NacosRequest>(&self, request: R) -> Result<R::Response, ResponseError> {
         let payload = encode_request(&request, HashMap::new()).expect("JSON");
-        decode_response(&request::respond(&self.adapter, self.peer, &payload).await)
+        decode_response(&respond(&self.adapter, self.peer, &payload).await)
     }
 
     async fn register(&self, port: u16) {
@@ -142,7 +193,7 @@ async fn only_connected_clients_are_answered() {
     let rejected = client.call(HealthCheckRequest {}).await;
     assert!(matches!(rejected, Err(ResponseError::Rejected { code: 301, .. })));
     let unknown = Payload::new("LockOperationRequest", "{}", HashMap::new());
-    let response = request::respond(&adapter, client.peer, &unknown).await;
+    let response = respond(&adapter, client.peer, &unknown).await;
     assert_eq!(response.kind(), "ErrorResponse");
     assert!(std::str::from_utf8(response.body()).is_ok_and(|body| body.contains("302")));
 }
@@ -227,6 +278,154 @@ async fn each_new_subscriber_gets_the_list_as_a_push() {
 }
 
 #[tokio::test]
+async fn a_provider_that_reconnects_causes_no_push_but_a_repeated_subscription_gets_one() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let first = TestClient::connect(&adapter, 1).await;
+    first.register(8080).await;
+    let other = TestClient::connect(&adapter, 2).await;
+    other.register(8081).await;
+    let mut subscriber = TestClient::connect(&adapter, 3).await;
+    subscriber.subscribe().await;
+    assert_eq!(subscriber.pushed_ports().await, [8080, 8081]);
+
+    let reconnected = TestClient::connect(&adapter, 4).await;
+    reconnected.register(8080).await;
+    let instance = Instance::new("10.0.0.1", 8080, BTreeMap::new());
+    let request = InstanceRequest::new(service(), RegisterOp::DeregisterInstance, instance);
+    first.call(request).await.expect("deregistered");
+    subscriber.expect_no_push().await;
+
+    subscriber.subscribe().await;
+    assert_eq!(subscriber.pushed_ports().await, [8080, 8081]);
+}
+
+#[tokio::test]
+async fn a_slow_subscriber_gets_only_the_newest_list_and_counts_as_behind_until_then() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let directories = [service_id("", "", "shop").expect("valid").directory().clone()];
+    let is_current = || {
+        Vec::from_iter(
+            adapter
+                .subscribers(&directories)
+                .iter()
+                .map(|one| one.subscriber.revision == i64::MAX),
+        )
+    };
+    let provider = TestClient::connect(&adapter, 1).await;
+    provider.register(8080).await;
+    let mut slow = TestClient::connect(&adapter, 2).await;
+    slow.subscribe().await;
+    let unanswered = slow.message().await;
+    let mut fast = TestClient::connect(&adapter, 3).await;
+    fast.subscribe().await;
+
+    for port in 8081..=8085 {
+        provider.register(port).await;
+        while fast.pushed_ports().await != [port] {}
+    }
+    fast.expect_no_push().await;
+    assert_eq!(is_current(), [false, true]);
+
+    slow.acknowledge(&unanswered);
+    assert_eq!(slow.pushed_ports().await, [8085]);
+    slow.expect_no_push().await;
+    assert_eq!(is_current(), [true, true]);
+}
+
+#[tokio::test]
+async fn subscribers_share_one_message_which_is_compressed_for_those_that_accept_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let mut subscribers = Vec::new();
+    let encodings = [
+        AcceptedEncoding::Gzip,
+        AcceptedEncoding::Gzip,
+        AcceptedEncoding::Identity,
+    ];
+    for (port, encoding) in (1..).zip(encodings) {
+        subscribers.push(TestClient::connect_with(&adapter, port, encoding, "").await);
+        subscribers[usize::from(port) - 1].subscribe().await;
+    }
+    subscribers[0].expect_no_push().await;
+
+    let metadata = BTreeMap::from([("routes".to_owned(), "/orders ".repeat(2_000))]);
+    let instance = Instance::new("10.0.0.1", 8080, metadata);
+    let request = InstanceRequest::new(service(), RegisterOp::RegisterInstance, instance);
+    subscribers[0].call(request).await.expect("registered");
+
+    let mut messages = Vec::new();
+    for subscriber in &mut subscribers {
+        messages.push(subscriber.message().await);
+    }
+    assert_eq!(messages[0].as_ptr(), messages[1].as_ptr());
+    assert!(messages[0].len() < messages[2].len() / 10);
+    assert_eq!(unframe(&messages[0]), unframe(&messages[2]));
+    assert!(matches!(subscribers[0].acknowledge(&messages[0]), ServerPush::Service(list) if ports(&list) == [8080]));
+}
+
+#[tokio::test]
+async fn a_repeated_registration_costs_no_write_unless_an_earlier_one_may_still_take_effect() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let provider = TestClient::connect(&adapter, 1).await;
+    provider.register(8080).await;
+    let revision = adapter.catalog.revision();
+
+    provider.register(8080).await;
+    assert_eq!(adapter.catalog.revision(), revision);
+
+    let connection = adapter.connections.get(provider.peer).expect("connected");
+    connection.lease.begin_write();
+    provider.register(8080).await;
+    assert!(adapter.catalog.revision() > revision);
+}
+
+#[tokio::test]
+async fn an_overloaded_server_sheds_only_what_the_client_retries_and_never_a_heartbeat_or_deregistration() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let previous = TestClient::connect(&adapter, 1).await;
+    previous.register(8080).await;
+    let reconnected = TestClient::connect(&adapter, 2).await;
+    reconnected.register(8080).await;
+    let starting = TestClient::connect(&adapter, 3).await;
+    let go = TestClient::connect_with(&adapter, 4, AcceptedEncoding::Identity, "Nacos-Go-Client:v2.3.2").await;
+    let change =
+        |operation| InstanceRequest::new(service(), operation, Instance::new("10.0.0.1", 8080, BTreeMap::new()));
+    let register = encode_request(&change(RegisterOp::RegisterInstance), HashMap::new()).expect("JSON");
+    let deregister = encode_request(&change(RegisterOp::DeregisterInstance), HashMap::new()).expect("JSON");
+    let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+    let subscribe = encode_request(&subscribe, HashMap::new()).expect("JSON");
+    let heartbeat = encode_request(&HealthCheckRequest {}, HashMap::new()).expect("JSON");
+
+    for (delay_ms, client, request, kind, code) in [
+        (1_600, &reconnected, &subscribe, "ErrorResponse", 503),
+        (1_600, &starting, &subscribe, "SubscribeServiceResponse", 0),
+        (2_100, &starting, &subscribe, "ErrorResponse", 503),
+        (2_100, &reconnected, &register, "InstanceResponse", 0),
+        (9_000, &starting, &register, "ErrorResponse", 503),
+        (9_000, &starting, &heartbeat, "HealthCheckResponse", 0),
+        (9_000, &previous, &deregister, "InstanceResponse", 0),
+        (9_000, &go, &subscribe, "SubscribeServiceResponse", 0),
+        (9_000, &go, &register, "InstanceResponse", 0),
+    ] {
+        adapter.scheduler.set_delay(Duration::from_millis(delay_ms));
+        let response = respond(&adapter, client.peer, request).await;
+        let body: serde_json::Value = serde_json::from_slice(response.body()).expect("JSON");
+        let case = format!("{} of {} after {delay_ms} ms", request.kind(), client.peer);
+        assert_eq!((response.kind(), &body["errorCode"]), (kind, &code.into()), "{case}");
+        assert_eq!(
+            body.get("serviceInfo").is_some(),
+            code == 0 && *request == subscribe,
+            "{case}"
+        );
+    }
+    assert_eq!(adapter.scheduler.shed_requests(), 3);
+}
+
+#[tokio::test]
 async fn each_server_counts_only_its_own_pushes() {
     let dirs = [tempfile::tempdir(), tempfile::tempdir()].map(|dir| dir.expect("a directory"));
     for dir in &dirs {
@@ -253,7 +452,7 @@ async fn an_empty_list_is_pushed_to_a_new_subscriber_only_after_a_delay() {
     let pushed = subscriber.push().await;
 
     assert!(matches!(pushed, ServerPush::Service(list) if ports(&list).is_empty()));
-    assert!(started.elapsed() >= super::service_topics::EMPTY_LIST_DELAY);
+    assert!(started.elapsed() >= super::topic_publisher::EMPTY_LIST_DELAY);
 }
 
 #[tokio::test]
@@ -307,7 +506,7 @@ async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
     let watch = async |pattern: &str, watch_type: &str| {
         let body = serde_json::json!({"groupKeyPattern": pattern, "watchType": watch_type, "initializing": true});
         let payload = Payload::new("NamingFuzzyWatchRequest", body.to_string(), HashMap::new());
-        let response = request::respond(&adapter, peer, &payload).await;
+        let response = respond(&adapter, peer, &payload).await;
         serde_json::from_slice::<serde_json::Value>(response.body()).expect("JSON")["errorCode"].take()
     };
     let mut sent = || {
@@ -415,7 +614,7 @@ async fn every_kind_of_request_needs_a_user() {
                 body.to_string().into_bytes(),
                 [(name.to_owned(), value.to_owned())].into(),
             );
-            let response = request::respond(&adapter, client.peer, &payload).await.write();
+            let response = respond(&adapter, client.peer, &payload).await.write();
             let response = String::from_utf8_lossy(&response);
             assert!(response.contains("\"errorCode\":403"), "{kind} with {name}: {response}");
         }

@@ -100,20 +100,15 @@ pub(super) async fn beat(request: NamingRequest) -> HandlerResult {
 /// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks
 /// to about a twentieth.
 pub(super) fn list_v1(request: &NamingRequest) -> Response {
+    /// A shorter list needs one packet anyway.
+    const PACKET_BYTES: usize = 1400;
     let response = || {
         let (service, filter, style) = list_query(request)?;
-        let naming = request.naming();
-        if gzip::is_accepted(&request.parameters.headers)
-            && let Some(list) = naming.query_compressed(&request.caller, &service, &filter, style)?
-        {
-            return Ok(compressed(list));
+        let list = request.naming().query(&request.caller, &service, &filter, style)?;
+        if list.len() > PACKET_BYTES && gzip::is_accepted(&request.parameters.headers) {
+            return Ok(compressed(list.gzip_between(&[], &[]).into()));
         }
-        Ok(plain(Ok(Reply::Encoded(naming.query(
-            &request.caller,
-            &service,
-            &filter,
-            style,
-        )?))))
+        Ok(plain(Ok(Reply::Encoded(list.to_bytes()))))
     };
     response().unwrap_or_else(|error| plain(Err(error)))
 }
@@ -121,12 +116,8 @@ pub(super) fn list_v1(request: &NamingRequest) -> Response {
 /// The object `ServiceInfo`.
 pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let (service, filter, style) = list_query(&request)?;
-    Ok(Reply::Encoded(request.naming().query(
-        &request.caller,
-        &service,
-        &filter,
-        style,
-    )?))
+    let list = request.naming().query(&request.caller, &service, &filter, style)?;
+    Ok(Reply::Encoded(list.to_bytes()))
 }
 
 /// Reads the request for a list, and subscribes its client to pushes if it asks for them.
@@ -168,7 +159,8 @@ pub(super) async fn list_array(request: NamingRequest) -> HandlerResult {
     let info = request
         .naming()
         .query(&request.caller, &service, &filter, NameStyle::Grouped)?;
-    let mut info: Value = serde_json::from_slice(&info).map_err(|error| NamingError::Failed(error.to_string()))?;
+    let mut info: Value =
+        serde_json::from_slice(&info.to_bytes()).map_err(|error| NamingError::Failed(error.to_string()))?;
     Ok(Reply::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))
 }
 

@@ -9,13 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::RandomState;
-use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use orana_access::Caller;
 use orana_catalog::ServiceId;
-use orana_member::{Reservation, SubscriptionBudget};
+use orana_member::{MemberHandle, PushCost, PushPacer, Reservation, TopicPace};
 use serde::Serialize;
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
@@ -27,8 +26,6 @@ use crate::traffic::TrafficCounters;
 
 /// A subscription ends this time after the last question. Clients ask every 10 s.
 const SUBSCRIPTION_TIME: Duration = Duration::from_secs(25);
-/// Changes during this time are pushed together.
-const PUSH_DELAY: Duration = Duration::from_millis(200);
 /// Maximum number of questions that wait. Further clients only ask.
 const MAX_PENDING: usize = 1024;
 /// Longer packets are compressed.
@@ -61,7 +58,7 @@ pub(crate) struct UdpPushes {
 pub(crate) struct UdpPushTask {
     naming: Arc<NamingService>,
     subscriptions: mpsc::Receiver<PushRequest>,
-    budget: Arc<SubscriptionBudget>,
+    member: MemberHandle,
     traffic: Arc<TrafficCounters>,
     /// The clients of each list.
     clients: HashMap<PushTopic, HashMap<SocketAddr, PushClient, RandomState>, RandomState>,
@@ -86,7 +83,7 @@ impl UdpPushes {
     /// The caller must run the task.
     pub(crate) fn new(
         naming: Arc<NamingService>,
-        budget: Arc<SubscriptionBudget>,
+        member: MemberHandle,
         traffic: Arc<TrafficCounters>,
     ) -> (UdpPushes, UdpPushTask) {
         let (sender, receiver) = mpsc::channel(MAX_PENDING);
@@ -94,7 +91,7 @@ impl UdpPushes {
             naming,
             subscriptions: receiver,
             clients: HashMap::default(),
-            budget,
+            member,
             traffic,
         };
         (UdpPushes { subscriptions: sender }, task)
@@ -129,24 +126,28 @@ impl UdpPushes {
 }
 
 /// Returns the subscription after a change, or after a while.
-fn wait_for_change(topic: PushTopic, mut subscription: NamingSubscription) -> BoxFuture<'static, TopicChange> {
+fn wait_for_change(mut watched: WatchedTopic, pacer: Arc<PushPacer>) -> BoxFuture<'static, TopicChange> {
     Box::pin(async move {
-        let changed = timeout(SUBSCRIPTION_TIME, subscription.changed()).await;
+        let changed = timeout(SUBSCRIPTION_TIME, watched.subscription.changed()).await;
         let changed_at = changed.is_ok().then(Instant::now);
         if changed_at.is_some() {
-            sleep(PUSH_DELAY).await;
+            let now = std::time::Instant::now();
+            sleep(pacer.due(&watched.pace, now) - now).await;
         }
-        TopicChange {
-            topic,
-            subscription,
-            changed_at,
-        }
+        TopicChange { watched, changed_at }
     })
 }
 
-struct TopicChange {
+struct WatchedTopic {
     topic: PushTopic,
     subscription: NamingSubscription,
+    pace: TopicPace,
+    /// The content of the latest push.
+    pushed: Option<u64>,
+}
+
+struct TopicChange {
+    watched: WatchedTopic,
     /// `None` if the service has not changed.
     changed_at: Option<Instant>,
 }
@@ -160,6 +161,7 @@ impl UdpPushTask {
         });
         let mut changes = FuturesUnordered::new();
         let mut socket = None;
+        let pacer = self.member.push_pacer().clone();
         loop {
             tokio::select! {
                 Some(PushRequest { topic, caller, port }) = self.subscriptions.recv() => {
@@ -167,33 +169,51 @@ impl UdpPushTask {
                         socket = open_socket().await;
                     }
                     if let Some(subscription) = self.add(&topic, &caller, port) {
-                        changes.push(wait_for_change(topic, subscription));
+                        let watched = WatchedTopic { topic, subscription, pace: TopicPace::default(), pushed: None };
+                        changes.push(wait_for_change(watched, pacer.clone()));
                     }
                 }
                 Some(change) = changes.next() => {
-                    let TopicChange { topic, mut subscription, changed_at } = change;
-                    let clients = self.live_clients(&topic);
+                    let TopicChange { mut watched, changed_at } = change;
+                    let clients = self.live_clients(&watched.topic);
                     if clients.is_empty() {
-                        self.clients.remove(&topic);
+                        self.clients.remove(&watched.topic);
                         continue;
                     }
                     if let Some(changed_at) = changed_at && let Some(socket) = &socket {
-                        let filter = InstanceFilter { clusters: topic.clusters.clone(), healthy_only: false };
-                        push(socket, &subscription.current(&filter, NameStyle::Grouped), &clients).await;
-                        clients.iter().for_each(|_| self.traffic.record_push(changed_at.elapsed()));
+                        self.push_change(socket, &mut watched, &clients, changed_at).await;
                     }
-                    changes.push(wait_for_change(topic, subscription));
+                    changes.push(wait_for_change(watched, pacer.clone()));
                 }
                 () = &mut stopped => return,
             }
         }
     }
 
+    async fn push_change(&self, socket: &UdpSocket, watched: &mut WatchedTopic, clients: &[SocketAddr], at: Instant) {
+        let filter = InstanceFilter {
+            clusters: watched.topic.clusters.clone(),
+            healthy_only: false,
+        };
+        let list = watched.subscription.current(&filter, NameStyle::Grouped);
+        let content = list.content_hash();
+        let mut cost = PushCost::of_encoding(list.len());
+        if watched.pushed.replace(content) != Some(content)
+            && let Some(packet) = encode(&list.to_bytes())
+        {
+            send(socket, &packet, clients).await;
+            clients.iter().for_each(|_| self.traffic.record_push(at.elapsed()));
+            cost = cost + PushCost::of_sending(clients.len(), packet.len());
+        }
+        let now = std::time::Instant::now();
+        self.member.push_pacer().record(&mut watched.pace, cost, now, now);
+    }
+
     /// Returns the subscription of a new topic.
     fn add(&mut self, topic: &PushTopic, caller: &Caller, port: u16) -> Option<NamingSubscription> {
         let address = SocketAddr::new(caller.origin().address, port);
         // A client beyond its share only asks.
-        let share = self.budget.share(address.ip());
+        let share = self.member.subscription_budget().share(address.ip());
         let name_bytes = topic.service.directory().path.len() + topic.clusters.len();
         let client = PushClient {
             end: Instant::now() + SUBSCRIPTION_TIME,
@@ -234,15 +254,14 @@ async fn open_socket() -> Option<UdpSocket> {
         .ok()
 }
 
-async fn push(socket: &UdpSocket, list: &Bytes, clients: &[SocketAddr]) {
-    let Some(packet) = encode(list) else { return };
+async fn send(socket: &UdpSocket, packet: &[u8], clients: &[SocketAddr]) {
     let is_ipv6 = socket.local_addr().is_ok_and(|address| address.is_ipv6());
     for client in clients {
         let address = match client.ip().to_canonical() {
             IpAddr::V4(ip) if is_ipv6 => IpAddr::V6(ip.to_ipv6_mapped()),
             ip => ip,
         };
-        if let Err(error) = socket.send_to(&packet, (address, client.port())).await {
+        if let Err(error) = socket.send_to(packet, (address, client.port())).await {
             tracing::debug!(%client, %error, "cannot push a list of instances");
         }
     }

@@ -3,6 +3,7 @@
 
 mod beat;
 mod deregistration;
+mod encoded_list;
 mod error;
 mod names;
 mod publication;
@@ -12,7 +13,6 @@ mod service_list;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
@@ -21,24 +21,18 @@ use orana_member::wall_time;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::{Instance, ServiceName};
 
-use crate::protocol::gzip;
-
 pub(super) use beat::HeartbeatSchedule;
 pub(crate) use beat::heartbeat_interval;
+pub(super) use encoded_list::EncodedList;
 pub(super) use error::NamingError;
 pub(super) use names::{check_group, namespace_id, service_id};
 pub(super) use publication::PublishedInstance;
 pub(crate) use registration::imported_registration;
-pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id, with_time};
+pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
 
 use names::group_or_default;
 use registration::InstanceLifetime;
 
-/// A list with fewer instances fits into one packet.
-const MIN_COMPRESSED_INSTANCES: usize = 5;
-
-/// How long a compressed list is reused, although its `lastRefTime` falls behind.
-const COMPRESSED_LIST_SECONDS: u64 = 10;
 /// Limits the retries for a list that keeps changing. Its next push corrects the order anyway.
 const MAX_READS: usize = 3;
 
@@ -52,6 +46,15 @@ pub(super) struct NamingSubscription {
     naming: Arc<NamingService>,
     service: ServiceId,
     listings: ListingSubscription,
+}
+
+/// What is known about the earlier registrations and deregistrations of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EarlierWrites {
+    /// All have succeeded, so the state shows whether a registration only repeats one of them.
+    Settled,
+    /// One is still running or has failed, and may yet take effect.
+    Unknown,
 }
 
 /// One page of a list of services.
@@ -137,13 +140,20 @@ impl NamingService {
         service: &ServiceId,
         instances: &[Instance],
         lease: LeaseId,
+        earlier_writes: EarlierWrites,
     ) -> Result<Vec<LeaseId>, NamingError> {
         let translate = |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
         let registrations: Vec<NewRegistration> = instances.iter().cloned().map(translate).collect::<Result<_, _>>()?;
         let keys: Vec<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
         let mut previous = self.published_keys(service, lease);
         previous.retain(|key| !keys.contains(key));
-        for registered in join_all(registrations.into_iter().map(|one| self.catalog.register(caller, one))).await {
+        let register = |registration| async move {
+            match earlier_writes {
+                EarlierWrites::Settled => self.catalog.register_unless_stored(caller, registration).await,
+                EarlierWrites::Unknown => self.catalog.register(caller, registration).await,
+            }
+        };
+        for registered in join_all(registrations.into_iter().map(register)).await {
             registered?;
         }
         let remove = |key| self.catalog.deregister(Author::Client(caller), key, false);
@@ -157,42 +167,30 @@ impl NamingService {
             .collect())
     }
 
-    /// The instances of a service, as the JSON object `ServiceInfo`. An unknown service has no instances.
+    /// The instances of a service. An unknown service has no instances.
     pub(super) fn query(
         &self,
         caller: &Caller,
         service: &ServiceId,
         filter: &InstanceFilter,
         style: NameStyle,
-    ) -> Result<Bytes, NamingError> {
+    ) -> Result<EncodedList, NamingError> {
         let (listing, time) = read_with_time(|| self.catalog.listing(caller, service.directory()))?;
-        Ok(with_time(&self.encoded(service, &listing, filter, style), time))
+        Ok(self.encoded(service, &listing, filter, style, time))
     }
 
-    /// The same in the format gzip, compressed once for all clients. `None` for a short list.
-    pub(super) fn query_compressed(
+    fn encoded(
         &self,
-        caller: &Caller,
         service: &ServiceId,
+        listing: &Listing,
         filter: &InstanceFilter,
         style: NameStyle,
-    ) -> Result<Option<Bytes>, NamingError> {
-        let (listing, time) = read_with_time(|| self.catalog.listing(caller, service.directory()))?;
-        if listing.instances_of(service.key()).len() < MIN_COMPRESSED_INSTANCES {
-            return Ok(None);
-        }
-        let compress = || gzip::compress(&with_time(&self.encode(service, &listing, filter, style), time));
-        let period = time.as_secs().unsigned_abs() / COMPRESSED_LIST_SECONDS;
-        let format = filter.format_name(service, style, "gzip");
-        Ok(Some(
-            self.catalog.encoded_for_period(&listing, &format, period, compress),
-        ))
-    }
-
-    fn encoded(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Bytes {
+        time: Timestamp,
+    ) -> EncodedList {
         let format = filter.format_name(service, style, "json");
-        self.catalog
-            .encoded(listing, &format, || self.encode(service, listing, filter, style))
+        let encode = || self.encode(service, listing, filter, style);
+        let timeless = self.catalog.encoded(listing, &format, encode);
+        EncodedList::new(self.catalog.clone(), listing, &format, timeless, time)
     }
 
     fn encode(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
@@ -318,15 +316,9 @@ impl NamingSubscription {
     }
 
     /// As [`NamingService::query`].
-    pub(super) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> Bytes {
-        let (list, time) = self.current_without_time(filter, style);
-        with_time(&list, time)
-    }
-
-    /// The arguments of [`with_time`]. Unlike its result, the list stays equal while the service does not change.
-    pub(super) fn current_without_time(&mut self, filter: &InstanceFilter, style: NameStyle) -> (Bytes, Timestamp) {
+    pub(super) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> EncodedList {
         let Ok((listing, time)) = read_with_time(|| Ok::<_, Infallible>(self.listings.listing()));
-        (self.naming.encoded(&self.service, &listing, filter, style), time)
+        self.naming.encoded(&self.service, &listing, filter, style, time)
     }
 }
 

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use orana_catalog::{
     DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ProtectThreshold, ServiceId, listed,
 };
-use orana_core::{Address, Timestamp};
+use orana_core::Address;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
 use super::registration::is_cluster_name;
@@ -120,12 +119,14 @@ impl NamedInstance {
 }
 
 impl ServiceList<'_> {
-    /// The object `ServiceInfo`, still without its time; see [`with_time`].
+    /// The object `ServiceInfo`, still without its time; see [`EncodedList`](super::EncodedList).
     pub(super) fn encode(self, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
         let service = self.service;
         let grouped_name = service.grouped_name();
         let mut selected = self.instances;
         selected.retain(|instance| instance.is_sent_to_consumers && filter.accepts(instance));
+        // A client that reconnects moves to the end of the listing, which must not look like a change.
+        selected.sort_by(|one, other| (&one.ip, one.port, &one.cluster).cmp(&(&other.ip, other.port, &other.cluster)));
         let healthy = selected.iter().filter(|instance| instance.healthy).count();
         let is_protected = self
             .protect_threshold
@@ -162,18 +163,6 @@ impl ServiceList<'_> {
         };
         // All keys are texts, and writing to memory cannot fail.
         serde_json::to_vec(&message).unwrap_or_default()
-    }
-}
-
-/// Sets the `lastRefTime` of an encoded list. Clients ignore a list whose time is lower than that of their previous one,
-/// which another member may have sent, so this must be the time of sending and not that of the last change.
-pub(crate) fn with_time(list: &[u8], time: Timestamp) -> Bytes {
-    const FIELD: &[u8] = br#""lastRefTime":"#;
-    // From the end, because the metadata of an instance can have the same key.
-    let position = list.windows(FIELD.len()).rposition(|bytes| bytes == FIELD);
-    match position.map(|position| list.split_at(position + FIELD.len())) {
-        Some((head, [b'0', tail @ ..])) => [head, time.to_string().as_bytes(), tail].concat().into(),
-        _ => Bytes::copy_from_slice(list),
     }
 }
 

@@ -1,0 +1,131 @@
+//! What one subscriber holds of one service, and how far its next push has come. A subscriber has no queue of lists: it
+//! gets the newest one whenever it is ready for another, so at most one push per subscription is in flight.
+//!
+//! ```text
+//!  New ─▶ Idle ── its list differs ──▶ Queued ── the stream takes the newest list ──▶ Sent
+//!          ▲                                                                            │
+//!          └───────────────────────── acknowledged, refused or timed out ───────────────┘
+//! ```
+
+/// One version of the list of a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ListVersion {
+    /// Equal for lists that look the same to a subscriber.
+    pub(super) content: u64,
+    /// The list contains all changes up to this revision.
+    pub(super) revision: i64,
+}
+
+/// The position of one subscriber.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Cursor {
+    /// The content that the client is known to hold.
+    content: Option<u64>,
+    /// The client has acknowledged a list with all changes up to this revision.
+    revision: i64,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    /// Waits for a list that was read after it subscribed. An older one would undo the response to its request.
+    #[default]
+    New,
+    Idle,
+    Queued,
+    Sent(ListVersion),
+}
+
+impl Cursor {
+    /// The topic has a list that is recent enough for this subscriber.
+    pub(super) fn activate(&mut self) {
+        if self.stage == Stage::New {
+            self.stage = Stage::Idle;
+        }
+    }
+
+    /// Whether the subscriber is ready for a push, and would see a difference.
+    pub(super) fn needs(&self, latest: ListVersion) -> bool {
+        self.stage == Stage::Idle && self.content != Some(latest.content)
+    }
+
+    pub(super) fn note_queued(&mut self) {
+        self.stage = Stage::Queued;
+    }
+
+    pub(super) fn note_sent(&mut self, version: ListVersion) {
+        // From now on, the client can hold either list.
+        self.content = None;
+        self.stage = Stage::Sent(version);
+    }
+
+    /// The push in flight was acknowledged, or else refused or not answered in time.
+    pub(super) fn note_outcome(&mut self, is_acknowledged: bool) {
+        let Stage::Sent(version) = self.stage else { return };
+        if is_acknowledged {
+            self.content = Some(version.content);
+            self.revision = version.revision;
+        }
+        self.stage = Stage::Idle;
+    }
+
+    /// The revision up to which the client has all changes; `None` if it has the present list. `is_fresh` says that the
+    /// service has not changed since `latest` was read.
+    pub(super) fn revision(&self, latest: Option<ListVersion>, is_fresh: bool) -> Option<i64> {
+        match latest.filter(|latest| self.content == Some(latest.content)) {
+            Some(_) if is_fresh => None,
+            Some(latest) => Some(latest.revision),
+            None => Some(self.revision),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn version(content: u64, revision: i64) -> ListVersion {
+        ListVersion { content, revision }
+    }
+
+    fn holding(version: ListVersion) -> Cursor {
+        let mut cursor = Cursor::default();
+        cursor.note_sent(version);
+        cursor.note_outcome(true);
+        cursor
+    }
+
+    #[test]
+    fn a_subscriber_needs_a_push_only_if_it_is_ready_and_may_hold_another_list() {
+        let held = version(1, 10);
+        let mut activated = Cursor::default();
+        activated.activate();
+        let mut in_flight = holding(held);
+        in_flight.note_sent(version(2, 11));
+        let mut timed_out = in_flight;
+        timed_out.note_outcome(false);
+        for (case, cursor, latest, expected) in [
+            ("new", Cursor::default(), held, false),
+            ("activated", activated, held, true),
+            ("same content at a later revision", holding(held), version(1, 12), false),
+            ("other content", holding(held), version(2, 11), true),
+            ("a push is in flight", in_flight, version(3, 12), false),
+            ("the unanswered push may have arrived", timed_out, version(1, 12), true),
+        ] {
+            assert_eq!(cursor.needs(latest), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_subscriber_is_current_only_if_no_change_is_held_back_or_unacknowledged() {
+        let cursor = holding(version(1, 10));
+        for (case, latest, is_fresh, expected) in [
+            ("nothing has changed", version(1, 10), true, None),
+            ("a change is being coalesced", version(1, 12), false, Some(12)),
+            ("a push is due", version(2, 12), true, Some(10)),
+        ] {
+            assert_eq!(cursor.revision(Some(latest), is_fresh), expected, "{case}");
+        }
+        assert_eq!(Cursor::default().revision(None, false), Some(0));
+    }
+}
