@@ -28,6 +28,9 @@ const STANDALONE_SOCKETS: usize = 400;
 /// For logs, `/proc`, the runtimes and the HTTP API.
 const OTHER_FILES: usize = 100;
 
+/// A member inherits the limit of open files, and keeps this many of them from its clients.
+const SERVER_FILES: usize = 1024;
+
 pub(super) struct Testbed<'a> {
     pub(super) arguments: &'a ApplicationArguments,
     pub(super) population: Population,
@@ -44,7 +47,7 @@ impl Testbed<'_> {
     /// Prepares the server and publishes the configs. No process runs yet.
     pub(super) async fn prepare(arguments: &ApplicationArguments) -> Result<Testbed<'_>> {
         let process_sockets = raise_open_file_limit()?.saturating_sub(STANDALONE_SOCKETS + OTHER_FILES);
-        let max_processes = process_sockets.saturating_sub(SPARE_SOCKETS) / SOCKETS_PER_PROCESS;
+        let max_processes = process_sockets.saturating_sub(SPARE_SOCKETS + SERVER_FILES) / SOCKETS_PER_PROCESS;
         ensure!(
             arguments.processes <= max_processes,
             "the limit of open files allows only {max_processes} processes; raise it with `ulimit -n`"

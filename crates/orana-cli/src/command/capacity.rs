@@ -242,8 +242,8 @@ mod tests {
     #[test]
     fn the_estimates_for_spring_cloud_fleets_are_within_a_factor_of_one_and_a_half() {
         for (protocol, applications, measured) in [
-            (Protocol::Nacos, 200, 0.28),
-            (Protocol::Nacos, 900, 0.85),
+            (Protocol::Nacos, 200, 0.27),
+            (Protocol::Nacos, 900, 0.94),
             (Protocol::Eureka, 200, 0.124),
             (Protocol::Eureka, 900, 0.386),
         ] {

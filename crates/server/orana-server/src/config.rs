@@ -232,8 +232,8 @@ impl ServerConfig {
 
     /// `max-connections`, or by default as many as fit into half of the memory.
     pub(crate) fn connection_limit(&self) -> usize {
-        /// A gRPC connection, which is the most expensive kind.
-        const CONNECTION_BYTES: usize = 32 << 10;
+        /// A gRPC connection with its subscriptions, which is the most expensive kind.
+        const CONNECTION_BYTES: usize = 48 << 10;
         match self.max_connections {
             0 => memory::usable_bytes() / 2 / CONNECTION_BYTES,
             given => given,

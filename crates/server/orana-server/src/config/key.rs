@@ -530,7 +530,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "max-connections",
-        doc: "Maximum number of connections over all client ports; 0 means one for every 64 KiB of memory. The open \
+        doc: "Maximum number of connections over all client ports; 0 means one for every 96 KiB of memory. The open \
               file limit can lower it",
         field: SettingField::Count(|c| &mut c.max_connections, 0),
     },
