@@ -105,9 +105,9 @@ fn all_ports_share_the_limits_of_connections() {
             status == 503 && reason.contains("`max-connections`"),
             "{status} {reason}"
         );
-        // Applications that keep reconnecting to their own port cannot take the connections for operators and probes.
-        let reconnecting = (0..100).map(|_| PortClient::connect(TestedPort::Nacos, server.ports, 4));
-        let _reconnecting = reconnecting.collect::<Result<Vec<_>>>()?;
+        // Silent connections cannot take the connections for operators and probes.
+        let silent = (0..40).map(|number| PortClient::connect(TestedPort::Http, server.ports, 4 + number % 4));
+        let _silent = silent.collect::<Result<Vec<_>>>()?;
         for probe in [
             "/health/live",
             "/nacos/actuator/health",

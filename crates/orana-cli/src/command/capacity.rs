@@ -101,7 +101,7 @@ impl Fleet {
 
     fn nacos_load(&self) -> FleetLoad {
         let registrations = self.services * self.instances;
-        let connections = 2.0 * self.processes;
+        let connections = 2.0 * self.processes.max(self.consumers);
         let subscriptions = self.services * self.consumers;
         let pushes = self.interfaces * self.consumers;
         let list_bytes = self.instances * self.instance_bytes;

@@ -100,6 +100,10 @@ impl AdmittedClient {
         self.has_sent_request.store(true, Relaxed);
     }
 
+    pub(super) fn has_sent_request(&self) -> bool {
+        self.has_sent_request.load(Relaxed)
+    }
+
     /// The client has a role. Its connection has no deadline any more, and does not give way to others.
     pub(crate) fn note_login(&self) {
         if !self.is_logged_in() && self.rejection.is_none() && !self.is_logged_in.swap(true, Relaxed) {

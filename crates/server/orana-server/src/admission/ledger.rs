@@ -42,13 +42,20 @@ impl Admission {
         }
         let room = ledger.make_room(&self.limits, group, is_proxy);
         let rejection = room.as_ref().err().copied();
-        let is_served =
-            rejection.is_none_or(|limit| port.speaks_http1() && ledger.has_spare(&self.limits, port, group, limit));
+        let needs_spare = rejection.filter(|_| port.speaks_http1());
+        let has_spare = needs_spare.is_some_and(|limit| ledger.has_spare(&self.limits, port, group, limit));
+        let silent = needs_spare
+            .filter(|_| !has_spare)
+            .and_then(|_| ledger.silent_spare(&self.limits, port));
+        let is_served = rejection.is_none() || has_spare || silent.is_some();
         let client = is_served.then(|| AdmittedClient::new(self.clone(), port, route, rejection, now));
         if let Some(client) = &client {
             ledger.insert(client.clone());
         }
         drop(ledger);
+        if let Some(silent) = silent {
+            silent.close("it has sent no request on a reserved connection");
+        }
         match room {
             Ok(None) => {}
             Ok(Some((displaced, limit))) => displaced.close(format_args!("it has not logged in, and {limit}")),
@@ -115,6 +122,18 @@ impl ConnectionLedger {
             _ => limits.spare,
         };
         of_port().count() < places && of_port().filter(|client| client.group() == group).count() < limits.spare / 2
+    }
+
+    /// The oldest connection in a spare place that has sent no request, and so gives way to a new one.
+    fn silent_spare(&self, limits: &AdmissionLimits, port: PortKind) -> Option<Arc<AdmittedClient>> {
+        let mut of_port = self.rejected.values().filter(|client| client.port == port);
+        // Those that are closing still hold a file.
+        if of_port.clone().count() >= 2 * limits.spare {
+            return None;
+        }
+        of_port
+            .find(|client| !client.has_sent_request() && !client.is_closed())
+            .cloned()
     }
 
     fn insert(&mut self, client: Arc<AdmittedClient>) {

@@ -41,6 +41,9 @@ const LABEL_PREFIX: &str = "app_";
 /// Of a key with its value.
 const MAX_LABEL_BYTES: usize = 256;
 
+/// The services that one client subscribes to.
+pub(super) type Subscriptions = HashMap<Arc<TopicId>, TopicSubscription, RandomState>;
+
 /// An open connection after its setup.
 pub(super) struct ClientConnection {
     member: MemberHandle,
@@ -58,7 +61,7 @@ pub(super) struct ClientConnection {
     /// Dropping an entry ends the interest.
     pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
     /// Dropping an entry ends the subscription.
-    pub(super) services: Mutex<HashMap<Arc<TopicId>, TopicSubscription, RandomState>>,
+    pub(super) services: Mutex<Subscriptions>,
     pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
     /// The sender of the latest request with a token.
     pub(super) caller: Mutex<Option<orana_access::Caller>>,

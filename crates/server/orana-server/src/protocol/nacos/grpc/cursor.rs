@@ -49,6 +49,16 @@ impl Cursor {
         self.stage == Stage::Idle && self.content != Some(latest.content)
     }
 
+    /// Whether the cursor is still right if the client takes this content from the response to a query.
+    pub(super) fn agrees_with(&self, content: u64) -> bool {
+        match self.stage {
+            Stage::New => true,
+            Stage::Idle => self.content == Some(content),
+            Stage::Queued => false,
+            Stage::Sent(version) => version.content == content,
+        }
+    }
+
     pub(super) fn note_queued(&mut self) {
         self.stage = Stage::Queued;
     }

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_catalog::{Requester, ServiceId};
+use orana_member::panic_policy::MutexGuard;
 use orana_state::LeaseId;
 use orana_wire::nacos::naming::{NacosServiceKey, RegisterOp};
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, Instance};
 use serde::Serialize;
 
+use super::client_connection::Subscriptions;
 use super::connection_lease::{LeaseError, was_granted_to};
 use super::previous_connections::abandoned_leases;
 use super::push_queue::Push;
@@ -228,12 +230,21 @@ fn query(
     filter: &InstanceFilter,
     kind: &str,
 ) -> Result<Response, RequestFailure> {
-    let service = permitted_service(context, service)?;
-    let list = context
-        .adapter
-        .naming
-        .query(&context.caller, &service, filter, NameStyle::Plain)?;
-    let message = ListMessage::response(kind, &service, list).map_err(|error| RequestFailure {
+    let id = TopicId {
+        service: permitted_service(context, service)?,
+        clusters: filter.clusters.clone(),
+    };
+    let naming = &context.adapter.naming;
+    let list = naming.query(&context.caller, &id.service, filter, NameStyle::Plain)?;
+    // A subscriber that also polls keeps the response. If that has a change which is being coalesced and is then undone,
+    // no push would ever correct it.
+    let services = context.connection.services.lock();
+    let subscription = services.get(&id).filter(|_| !filter.healthy_only);
+    let has_left_cursor = subscription.is_some_and(|one| !one.topic.agrees_with(one.number, list.content_hash()));
+    if has_left_cursor {
+        replace_subscription(context, services, &id, true)?;
+    }
+    let message = ListMessage::response(kind, &id.service, list).map_err(|error| RequestFailure {
         code: FAILURE,
         message: error.to_string(),
     })?;
@@ -251,29 +262,35 @@ fn change_subscription(
         service: permitted_service(context, service)?,
         clusters,
     };
-    let filter = id.filter();
-    let mut services = context.connection.services.lock();
+    replace_subscription(context, context.connection.services.lock(), &id, subscribe)?;
+    // After subscribing, so that no change is missed.
+    query(context, service, &id.filter(), kind)
+}
+
+/// Ends the client's subscription to a topic, if it has one. With `subscribe`, it gets a new one with its own push.
+fn replace_subscription(
+    context: &RequestContext<'_>,
+    mut services: MutexGuard<'_, Subscriptions>,
+    id: &TopicId,
+    subscribe: bool,
+) -> Result<(), RequestFailure> {
     let ended = if subscribe {
-        if services.len() >= MAX_SUBSCRIPTIONS && !services.contains_key(&id) {
+        if services.len() >= MAX_SUBSCRIPTIONS && !services.contains_key(id) {
             return Err(RequestFailure {
                 code: OVER_LIMIT,
                 message: format!("one connection can subscribe to {MAX_SUBSCRIPTIONS} services"),
             });
         }
-        // A repeated subscription replaces the first one, so that it gets its own push.
-        let subscription = context
-            .adapter
-            .topics
-            .subscribe(&context.caller, context.connection, &id)?;
+        let topics = &context.adapter.topics;
+        let subscription = topics.subscribe(&context.caller, context.connection, id)?;
         services.insert(subscription.topic.id.clone(), subscription)
     } else {
-        services.remove(&id)
+        services.remove(id)
     };
     drop(services);
     if let Some(ended) = ended {
         let push = Push::Service(ended.topic.clone(), ended.number);
         context.connection.pushes.remove(&push);
     }
-    // After subscribing, so that no change is missed.
-    query(context, service, &filter, kind)
+    Ok(())
 }

@@ -174,6 +174,15 @@ impl ServiceTopic {
         state.revision_of(state.subscribers.get(&number)?, serial)
     }
 
+    /// See [`Cursor::agrees_with`].
+    pub(super) fn agrees_with(&self, number: u64, content: u64) -> bool {
+        let state = self.state.lock();
+        state
+            .subscribers
+            .get(&number)
+            .is_none_or(|subscriber| subscriber.cursor.agrees_with(content))
+    }
+
     fn schedule_if_needed(self: &Arc<Self>, number: u64, cursor: &Cursor, latest: ListVersion) {
         if cursor.needs(latest) {
             let topic = self.clone();

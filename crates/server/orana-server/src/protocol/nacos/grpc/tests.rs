@@ -426,6 +426,28 @@ async fn an_overloaded_server_sheds_only_what_the_client_retries_and_never_a_hea
 }
 
 #[tokio::test]
+async fn a_subscriber_that_polls_a_change_which_is_then_undone_gets_a_push() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let provider = TestClient::connect(&adapter, 1).await;
+    provider.register(8080).await;
+    let mut subscriber = TestClient::connect(&adapter, 2).await;
+    subscriber.subscribe().await;
+    let unanswered = subscriber.message().await;
+
+    // The push in flight holds back both changes.
+    provider.register(8081).await;
+    assert_eq!(subscriber.ports().await, [8081]);
+    provider.register(8080).await;
+    subscriber.acknowledge(&unanswered);
+
+    while subscriber.pushed_ports().await != [8080] {}
+    subscriber.expect_no_push().await;
+    assert_eq!(subscriber.ports().await, [8080]);
+    subscriber.expect_no_push().await;
+}
+
+#[tokio::test]
 async fn each_server_counts_only_its_own_pushes() {
     let dirs = [tempfile::tempdir(), tempfile::tempdir()].map(|dir| dir.expect("a directory"));
     for dir in &dirs {
