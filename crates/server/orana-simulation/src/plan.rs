@@ -27,6 +27,8 @@ pub(crate) struct Plan {
     pub(crate) has_lock: bool,
     pub(crate) has_browser: bool,
     pub(crate) faults: Vec<Fault>,
+    /// Follows each of the `faults` within seconds, and so meets the requests that the first one has left waiting.
+    pub(crate) second_fault: Option<Fault>,
     /// The longest time from the start of one fault to the start of the next.
     pub(crate) max_fault_interval: Duration,
 }
@@ -78,6 +80,10 @@ impl Plan {
             Fault::BalancerRestart => has_balancer,
             _ => true,
         });
+        let mut second_faults = vec![Fault::Crash, Fault::Pause];
+        if has_balancer {
+            second_faults.extend([Fault::BalancerRestart; 2]);
+        }
         Plan {
             sites,
             has_auth: !one_in(3),
@@ -92,6 +98,7 @@ impl Plan {
             has_browser: one_in(3),
             faults: sample(&faults, pick(&[0, 1, 1, 1, 2, 2, 3, 4])),
             max_fault_interval: Duration::from_secs(pick(&[10, 25, 60])),
+            second_fault: one_in(4).then(|| pick(&second_faults)),
         }
     }
 

@@ -13,21 +13,22 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 14] = [
-    (Bug::DroppedOverlay, 2738),
+const PLANTED_BUGS: [(Bug, u64); 15] = [
+    (Bug::BlindMerge, 301_160),
+    (Bug::LingeringConnection, 141_148),
+    (Bug::DroppedOverlay, 3930),
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
     (Bug::StaleSiteCopy, 49),
-    (Bug::UnwrittenConfig, 18),
+    (Bug::UnwrittenConfig, 321),
     (Bug::ErasedDescription, 21),
     (Bug::VolatileVote, 3),
-    (Bug::EarlyAcknowledgement, 59),
-    (Bug::DeposedRevocation, 195),
+    (Bug::EarlyAcknowledgement, 163),
+    (Bug::DeposedRevocation, 579),
     (Bug::UnfencedLock, 99),
     (Bug::RevivedSession, 23),
     (Bug::ResentTimedOutWrite, 7),
     (Bug::AcceptedDelayedWrite, 7),
-    (Bug::BlindMerge, 1474),
 ];
 const MAX_ATTEMPTS: usize = 200;
 
@@ -61,12 +62,24 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
     let has_only_partitions = plan.sites == [(SiteId::East, 3)] && plan.faults == [Fault::MemberPartition];
     match bug {
         Bug::DroppedOverlay => has_only_partitions && plan.has_pinned_clients,
-        Bug::BlindMerge => has_only_partitions && !plan.has_balancer,
+        Bug::BlindMerge => {
+            has_only_partitions
+                && !plan.has_balancer
+                && plan.second_fault.is_none()
+                && plan.max_fault_interval.as_secs() < 60
+        }
         // With auth, the intruder would catch it first, which says nothing about the durability invariant.
         Bug::UnwrittenConfig => !plan.has_auth && !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),
         Bug::LostPush => plan.faults.is_empty() && plan.protocols.contains(&Protocol::NacosGrpc),
         Bug::StaleSiteCopy => plan.faults.is_empty() && plan.sites.len() > 1,
+        Bug::LingeringConnection => {
+            let protocols = [Protocol::NacosGrpc, Protocol::ZooKeeper];
+            plan.sites == [(SiteId::East, 3)]
+                && plan.faults == [Fault::Crash]
+                && plan.second_fault == Some(Fault::BalancerRestart)
+                && protocols.iter().all(|protocol| plan.protocols.contains(protocol))
+        }
         // The other kinds of worlds have no plan.
         _ => true,
     }

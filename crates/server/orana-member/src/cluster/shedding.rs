@@ -276,10 +276,18 @@ impl TrackedConnection {
             table.has_rejected_writes = true;
         }
     }
-}
 
-impl Drop for TrackedConnection {
-    fn drop(&mut self) {
+    /// Records that the socket has closed.
+    ///
+    /// A request that waits for quorum can keep this guard alive for seconds. Until then, the connection would count as
+    /// evidence that its proxy is still running, and the other clients of that proxy as crashed.
+    pub fn note_closed(&self) {
+        if !crate::simulation::has_bug(crate::simulation::Bug::LingeringConnection) {
+            self.untrack();
+        }
+    }
+
+    fn untrack(&self) {
         let mut table = self.connections.table.lock();
         table.closed_at = Some(Instant::now());
         let Some(tracked) = table.connections.remove(&self.number) else {
@@ -289,6 +297,12 @@ impl Drop for TrackedConnection {
         if let Some((now, backoff)) = table.shed_at.zip(tracked.backoff) {
             table.expect(tracked.client, backoff, now);
         }
+    }
+}
+
+impl Drop for TrackedConnection {
+    fn drop(&mut self) {
+        self.untrack();
     }
 }
 

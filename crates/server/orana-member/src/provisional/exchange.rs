@@ -8,7 +8,7 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use orana_core::Timestamp;
-use orana_state::{LeaseId, State, Zxid};
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, Registration, RegistrationKey, State, Zxid};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -164,7 +164,13 @@ impl Overlay {
 
     /// Returns false if the update renews something that this fork does not have.
     pub(super) fn receive_update(&mut self, update: Update, actions: &RecentActions, observers: &Observers) -> bool {
+        let mut unseen = Vec::new();
         for change in update.changes {
+            if let CommandAction::Register(Registration { key, .. }) = &change.command.action
+                && self.state.registration(key).is_none()
+            {
+                unseen.push(key.clone());
+            }
             self.receive(change, actions, observers);
         }
         let mut has_all = true;
@@ -177,7 +183,20 @@ impl Overlay {
                 }
             }
         }
+        for key in &unseen {
+            self.end_if_left_behind(key, observers);
+        }
         has_all
+    }
+
+    /// Ends the lease of a connection at another minority, if its client has since deregistered the instance at this one.
+    /// Should the connection be alive after all, the loss of its lease makes its client register again.
+    fn end_if_left_behind(&mut self, key: &RegistrationKey, observers: &Observers) -> Option<CommandOutcome> {
+        let lease = key.client?;
+        let deregistered_at = self.changed_at(&Subject::Instance(self.state.client_instance(key)?))?;
+        let revocation = Command::of_server(CommandAction::Revoke(lease));
+        let is_left_behind = self.renewed_at(lease) < Some(deregistered_at) && self.accepts(&revocation.action);
+        is_left_behind.then(|| self.write(&revocation, deregistered_at, observers))
     }
 }
 

@@ -24,6 +24,8 @@ pub enum Bug {
     UnfencedLock,
     /// A merge ignores what the same clients did later on the quorum side.
     BlindMerge,
+    /// A closed connection counts as open while one of its requests is waiting.
+    LingeringConnection,
     /// A member drops its provisional registrations when quorum is restored.
     DroppedOverlay,
     /// A merge restores a ZooKeeper session that has expired.

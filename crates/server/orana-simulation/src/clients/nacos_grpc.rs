@@ -2,11 +2,13 @@
 //! or subscription.
 
 use std::collections::HashMap;
+use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use flate2::read::GzDecoder;
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use orana_wire::nacos::Payload;
@@ -28,6 +30,7 @@ use crate::model::history::{ConfigView, Contact, ListView, Version};
 use crate::model::instances::HEARTBEAT_INTERVAL;
 use crate::model::names::Service;
 use crate::os::host::current_ip;
+use crate::os::random::one_in;
 
 /// The time between two checks whether the server has registered a new connection.
 const SETUP_DELAY: Duration = Duration::from_millis(100);
@@ -233,6 +236,11 @@ impl Registrar for NacosGrpcClient {
 impl Subscriber for NacosGrpcClient {
     async fn next_list(&mut self, service: Service) -> Reply<ListView> {
         match self.next_event().await? {
+            // With `namingAsyncQuerySubscribeService`, and in other SDKs, a subscriber also polls.
+            Event::Keepalive if one_in(3) => {
+                let mut response = self.call("ServiceQueryRequest", service_key(service)).await?;
+                self.services.update(response["serviceInfo"].take());
+            }
             Event::Keepalive => {}
             Event::Push(mut push) => self.services.update(push["serviceInfo"].take()),
             Event::Disconnected => {
@@ -335,8 +343,10 @@ async fn acknowledge_pushes(
 }
 
 async fn start_call(requests: &SendRequest<Bytes>, path: &str) -> Option<(ResponseFuture, SendStream<Bytes>)> {
+    let encoding = if one_in(2) { "gzip" } else { "identity" };
     let head = http::Request::post(format!("http://nacos{path}"))
         .header("content-type", "application/grpc")
+        .header("grpc-accept-encoding", encoding)
         .header("te", "trailers");
     requests
         .clone()
@@ -366,6 +376,17 @@ fn frame(kind: &str, body: &Value, access_token: Option<&str>) -> Bytes {
     frame.freeze()
 }
 
+fn unframe(frame: &[u8]) -> Vec<u8> {
+    let (is_compressed, message) = (frame[0] == 1, &frame[PREFIX_BYTES..]);
+    if !is_compressed {
+        return message.to_vec();
+    }
+    let mut plain = Vec::new();
+    let result = GzDecoder::new(message).read_to_end(&mut plain);
+    result.expect("the server sends valid gzip");
+    plain
+}
+
 /// Returns the type and the body of a message, or `None` at the end of the stream.
 async fn next_message(stream: &mut RecvStream, buffer: &mut BytesMut) -> Option<(String, Value)> {
     loop {
@@ -373,8 +394,7 @@ async fn next_message(stream: &mut RecvStream, buffer: &mut BytesMut) -> Option<
             .get(1..PREFIX_BYTES)
             .map(|mut length| PREFIX_BYTES + length.get_u32() as usize);
         if let Some(length) = length.filter(|length| buffer.len() >= *length) {
-            let payload =
-                Payload::read(&buffer.split_to(length)[PREFIX_BYTES..]).expect("the server sends valid Protobuf");
+            let payload = Payload::read(&unframe(&buffer.split_to(length))).expect("the server sends valid Protobuf");
             let body = serde_json::from_slice(&payload.body.as_ref()?.value).expect("the server sends valid JSON");
             return Some((payload.kind().to_owned(), body));
         }

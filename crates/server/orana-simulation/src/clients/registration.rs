@@ -42,6 +42,11 @@ impl Registration {
         }
     }
 
+    /// Makes each list with this instance large enough to be compressed.
+    pub(crate) fn add_long_description(&mut self) {
+        self.metadata.insert("description", "x".repeat(4_096));
+    }
+
     pub(super) fn port(&self) -> u16 {
         self.instance.address().port()
     }

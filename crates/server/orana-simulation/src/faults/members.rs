@@ -13,6 +13,7 @@ use crate::clients::{Reply, elements};
 use crate::cluster::member::{Member, peer_address};
 use crate::cluster::{Site, balancer};
 use crate::model::names::{Team, Topic};
+use crate::os::clock::now;
 use crate::os::disk::ProcessExit;
 use crate::os::host::Host;
 use crate::os::network::Partition;
@@ -63,6 +64,17 @@ pub(super) async fn pause(site: &Site) {
     let duration = fault_duration();
     pick(&site.members).pause(duration);
     wait(duration).await;
+}
+
+/// Lets a member run only for moments, so that each of its tasks waits long for a thread.
+pub(super) async fn starve(site: &Site) {
+    let member = pick(&site.members);
+    let end = now() + fault_duration();
+    while now() < end {
+        let stall = millis(300..1_200);
+        member.pause(stall);
+        wait(stall + millis(1..20)).await;
+    }
 }
 
 pub(super) async fn restart_in_turn(site: &Site) {

@@ -23,6 +23,10 @@ pub(crate) async fn run(sites: Vec<Rc<Site>>, end: Time) {
     wait(millis(5_000..20_000)).await;
     while now() < end && !plan.faults.is_empty() {
         script::spawn(inject(pick(&plan.faults), sites.clone()));
+        if let Some(second) = plan.second_fault {
+            wait(millis(100..4_000)).await;
+            script::spawn(inject(second, sites.clone()));
+        }
         wait(millis(100..plan.max_fault_interval.as_millis() as u64)).await;
     }
 }
@@ -46,6 +50,7 @@ async fn inject(fault: Fault, sites: Vec<Rc<Site>>) {
     match fault {
         Fault::Crash => members::crash(&site).await,
         Fault::PowerFailure => members::cut_power(&site).await,
+        Fault::Pause if one_in(2) => members::starve(&site).await,
         Fault::Pause => members::pause(&site).await,
         Fault::LeaderTransfer => members::transfer_leadership(&site).await,
         Fault::RollingRestart => members::restart_in_turn(&site).await,

@@ -20,6 +20,7 @@ pub(crate) enum Fault {
     Crash,
     /// Like a crash, but unflushed data is lost and connections are not closed.
     PowerFailure,
+    /// A member stands still, or gets so little CPU time that it is overloaded.
     Pause,
     /// Members cannot reach each other, but clients still reach them all.
     MemberPartition,

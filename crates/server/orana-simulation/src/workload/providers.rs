@@ -93,6 +93,9 @@ fn start_provider(site: &Rc<Site>, service: Service, slot: Slot, end: Time) {
     if let Some(index) = index {
         let mut registration = Registration::new(instance);
         registration.is_persistent = protocol == Protocol::NacosPersistent;
+        if protocol == Protocol::NacosGrpc && one_in(4) {
+            registration.add_long_description();
+        }
         let provider = ProviderProcess {
             index,
             instance,

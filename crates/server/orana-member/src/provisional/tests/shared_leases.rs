@@ -109,3 +109,30 @@ fn each_member_of_a_minority_retains_a_provisional_lease_until_it_ends() {
         assert_eq!(overlay.take_ended_retained(), [lease()]);
     }
 }
+
+#[test]
+fn a_connection_at_another_minority_ends_if_its_client_has_since_deregistered_here() {
+    let mut registration = add(1);
+    let CommandAction::Register(Registration { key, .. }) = &mut registration.action else {
+        unreachable!("`add` registers");
+    };
+    key.protocol = ClientProtocol::Nacos;
+    let key = key.clone();
+    let cases: [(u64, &[&str]); 2] = [(500, &[]), (1500, &["shared:1"])];
+    for (last_heard_ms, expected) in cases {
+        let mut quorum = Quorum::default();
+        let mut former = quorum.isolate();
+        former.write(&grant(), CUT, &[]);
+        former.write(&registration, CUT, &[]);
+        former.renew(lease(), after_cut(last_heard_ms), &[]);
+
+        let mut current = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+        let instance = former.state.client_instance(&key).unwrap();
+        let note = Command::of_server(CommandAction::NoteDeregistration(Box::new(instance)));
+        current.write(&note, after_cut(1000), &[]);
+        current.receive_update(former.update_after(Cursor::default()), &quorum.actions, &[]);
+        assert_eq!(listed(&current.state), expected, "last heard at {last_heard_ms} ms");
+        quorum.merge(&current, after_cut(2000));
+        assert_eq!(listed(&quorum.state), expected, "last heard at {last_heard_ms} ms");
+    }
+}

@@ -384,6 +384,7 @@ impl ClientSession {
     }
 
     async fn close(&self, is_unresponsive: bool) {
+        self.tracked.note_closed();
         let subscriptions = {
             let mut state = self.state.lock();
             state.closed = true;

@@ -123,6 +123,9 @@ impl ClientConnection {
     /// its end. `end_stream` is explained at [`SocketWriter::close`].
     pub(super) fn disconnect(&self, end_stream: bool) {
         self.writer.lock().close(end_stream);
+        if let Some(tracked) = self.tracked.get() {
+            tracked.note_closed();
+        }
         let watcher = self.watcher.lock().take();
         let missing_directories = self.missing_directories.lock().take();
         drop((watcher, missing_directories));

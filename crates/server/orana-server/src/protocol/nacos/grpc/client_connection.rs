@@ -300,6 +300,7 @@ impl ClientConnection {
 
     /// The connection has ended. If this server is the cause, its instances stay until the lease expires.
     pub(super) fn close(&self, server_stops: bool) {
+        self.tracked.note_closed();
         self.configs.lock().clear();
         self.services.lock().clear();
         let has_moved = self.asked_to_move.lock().is_some_and(|at| at.elapsed() < MOVE_TIMEOUT);
