@@ -14,7 +14,7 @@ use crate::cluster::synchronizer::Synchronizer;
 use crate::error::{MemberError, SizeViolation, UnknownOutcome};
 use crate::health::StateCheck;
 use crate::leases::lost_connections::{LossContext, LostConnections};
-use crate::limits::disk_reserve::DiskReserve;
+use crate::limits::disk_reserve::{DiskPriority, DiskReserve};
 use crate::limits::state_limit::StateGuard;
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::peer::MemberId;
@@ -252,7 +252,7 @@ impl LocalMember {
         if used >= limit {
             return Err(MemberError::StateFull { used, limit });
         }
-        self.disk.admit(false, 0)
+        self.disk.admit(DiskPriority::Ordinary, 0)
     }
 
     pub(crate) async fn stop(&self, timeout: Duration) {

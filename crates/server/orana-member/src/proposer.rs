@@ -33,7 +33,7 @@ pub(crate) use self::forwarded::ForwardRequest;
 use self::forwarded::{ForwardedBatch, drain_forwarded};
 use self::timeouts::TimedOutCallers;
 use crate::error::{LeaderError, MemberError, UnknownOutcome};
-use crate::limits::disk_reserve::DiskReserve;
+use crate::limits::disk_reserve::{DiskPriority, DiskReserve};
 use crate::peer::{CallError, MemberId};
 use crate::proposer::forward_permit::{ForwardPermit, PermitHolder, PermitIssuer};
 use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
@@ -135,7 +135,12 @@ impl Proposer {
                     | CommandAction::Reap(_)
                     | CommandAction::Checkpoint
             );
-        if let Err(error) = self.disk.admit(is_essential, bytes) {
+        let priority = if is_essential {
+            DiskPriority::Essential
+        } else {
+            DiskPriority::of(&command)
+        };
+        if let Err(error) = self.disk.admit(priority, bytes) {
             return fail_completions(vec![waiter], &error);
         }
         if let CommandAction::GrantWithId {

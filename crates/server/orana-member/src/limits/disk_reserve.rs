@@ -5,6 +5,8 @@
 //! Clients must be able to open a session and read in the meantime, and expired sessions must be removed.
 //! Such essential commands may use three quarters of the reserve. If other programs have filled the disk
 //! completely, they are written into the journal reserve of the store, which is allocated in advance.
+//! Registrations may use half of the reserve: an application exits if its first one is rejected, and a load
+//! balancer needs some seconds to notice that this member should get no more clients.
 //!
 //! Free space is measured periodically by the caller of [`DiskReserve::update`], and on demand when the
 //! writes admitted since the last measurement could have used it up.
@@ -12,12 +14,35 @@
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use orana_state::growth::GrowthKind;
+use orana_state::{Command, CommandAction};
 use parking_lot::Mutex;
 
 use crate::error::{EngineError, MemberError};
 
 /// Upper bound for the size of a log entry with one small command, besides the command itself.
 const ENTRY_OVERHEAD_BYTES: u64 = 512;
+
+/// How much of the reserve a write may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DiskPriority {
+    Ordinary,
+    Registration,
+    Essential,
+}
+
+impl DiskPriority {
+    /// The priority of a command that is not essential.
+    pub(crate) fn of(command: &Command) -> DiskPriority {
+        let growth = command.growth(|_| 0).map(|growth| growth.kind);
+        let is_registration = matches!(growth, Some(GrowthKind::Directory | GrowthKind::Leased));
+        if is_registration || matches!(command.action, CommandAction::Deregister { .. }) {
+            DiskPriority::Registration
+        } else {
+            DiskPriority::Ordinary
+        }
+    }
+}
 
 pub(crate) struct DiskReserve {
     dir: PathBuf,
@@ -90,7 +115,8 @@ impl DiskReserve {
     }
 
     /// Checks whether a write of this size may be accepted.
-    pub(crate) fn admit(&self, is_essential: bool, bytes: usize) -> Result<(), MemberError> {
+    pub(crate) fn admit(&self, priority: DiskPriority, bytes: usize) -> Result<(), MemberError> {
+        let is_essential = priority == DiskPriority::Essential;
         if self.has_failed() {
             // Essential commands wait in memory.
             return match self.failure().filter(|_| !is_essential) {
@@ -99,7 +125,11 @@ impl DiskReserve {
             };
         }
         let admitted = self.admitted.load(Ordering::Relaxed);
-        let limit = if is_essential { self.reserve / 4 } else { self.reserve };
+        let limit = match priority {
+            DiskPriority::Ordinary => self.reserve,
+            DiskPriority::Registration => self.reserve / 2,
+            DiskPriority::Essential => self.reserve / 4,
+        };
         // Every write goes to a journal first and to a table later, hence twice the size.
         let mut free = self.free.load(Ordering::Relaxed).saturating_sub(2 * admitted);
         if free < limit && !self.is_low() {
@@ -136,34 +166,38 @@ impl DiskReserve {
 
 #[cfg(test)]
 mod tests {
+    use super::DiskPriority::{Essential, Ordinary, Registration};
     use super::*;
 
     #[test]
     fn writes_are_rejected_below_the_reserve_and_accepted_above_it() {
         let disk = DiskReserve::new("d".into(), 1000);
-        assert!(disk.admit(false, 0).is_ok());
+        assert!(disk.admit(Ordinary, 0).is_ok());
         disk.update(999, 0);
         assert!(matches!(
-            disk.admit(false, 0),
+            disk.admit(Ordinary, 0),
             Err(MemberError::DiskReserve { free: 999, .. })
         ));
-        assert!(disk.admit(true, 0).is_ok() && disk.is_low());
+        assert!(disk.admit(Essential, 0).is_ok() && disk.is_low());
+        assert!(disk.admit(Registration, 0).is_ok());
+        disk.update(499, 0);
+        assert!(disk.admit(Registration, 0).is_err() && disk.admit(Essential, 0).is_ok());
         disk.update(249, 0);
-        assert!(disk.admit(true, 0).is_err());
+        assert!(disk.admit(Essential, 0).is_err());
         disk.update(1000, 0);
-        assert!(disk.admit(false, 0).is_ok() && !disk.is_low());
+        assert!(disk.admit(Ordinary, 0).is_ok() && !disk.is_low());
     }
 
     #[test]
     fn essential_commands_are_written_into_the_journal_reserve_if_the_disk_is_full() {
         let disk = DiskReserve::new("d".into(), 1000);
         disk.update(0, 0);
-        assert!(disk.admit(true, 100).is_err());
+        assert!(disk.admit(Essential, 100).is_err());
         disk.update_journal_reserve(4000);
         for _ in 0..3 {
-            assert!(disk.admit(false, 0).is_err() && disk.admit(true, 100).is_ok());
+            assert!(disk.admit(Ordinary, 0).is_err() && disk.admit(Essential, 100).is_ok());
         }
-        assert!(disk.admit(true, 100).is_err(), "the reserve is used up");
+        assert!(disk.admit(Essential, 100).is_err(), "the reserve is used up");
     }
 
     #[test]
@@ -171,29 +205,29 @@ mod tests {
         let disk = DiskReserve::new("d".into(), 0);
         let failure = EngineError::storage("no such device");
         disk.set_failure(Some(failure.clone()));
-        assert!(matches!(disk.admit(false, 0), Err(MemberError::DiskFailure(reason)) if reason == failure));
-        assert!(disk.admit(true, 0).is_ok());
+        assert!(matches!(disk.admit(Ordinary, 0), Err(MemberError::DiskFailure(reason)) if reason == failure));
+        assert!(disk.admit(Essential, 0).is_ok());
         disk.set_failure(None);
-        assert!(disk.admit(false, 0).is_ok());
+        assert!(disk.admit(Ordinary, 0).is_ok());
     }
 
     #[test]
     fn writes_since_the_last_measurement_count_as_used_space() {
         let disk = DiskReserve::new("d".into(), 1000);
         disk.update(1500, 0);
-        assert!(disk.admit(false, 250).is_ok());
-        assert!(disk.admit(false, 1).is_ok());
-        assert!(disk.admit(false, 1).is_err());
+        assert!(disk.admit(Ordinary, 250).is_ok());
+        assert!(disk.admit(Ordinary, 1).is_ok());
+        assert!(disk.admit(Ordinary, 1).is_err());
         disk.update(1400, 0);
-        assert!(disk.admit(false, 1).is_ok());
+        assert!(disk.admit(Ordinary, 1).is_ok());
     }
 
     #[test]
     fn space_committed_to_pending_writes_is_not_free() {
         let disk = DiskReserve::new("d".into(), 1000);
         disk.update(1500, 500);
-        assert!(disk.admit(false, 0).is_ok());
+        assert!(disk.admit(Ordinary, 0).is_ok());
         disk.update(1500, 501);
-        assert!(disk.admit(false, 0).is_err() && disk.is_low());
+        assert!(disk.admit(Ordinary, 0).is_err() && disk.is_low());
     }
 }
